@@ -167,7 +167,7 @@ class Database(Resource):
         written `?`, `$1` or `:name`. Each thread has its own session."""
         execute: Callable[..., Result] | None = getattr(self._threads, "sql", None)
         if execute is None:
-            execute = self._threads.sql = self.frontend("sql").execute
+            execute = self._threads.sql = self.frontend("sql").execute_stored
         return execute(text, parameters).for_programs()
 
     def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:

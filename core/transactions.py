@@ -102,7 +102,7 @@ class Transaction(KeyTransaction):
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs SQL in this transaction. A statement that fails is undone, and the transaction stays open."""
-        result: Result = self.frontend("sql").execute(text, parameters)
+        result: Result = self.frontend("sql").execute_stored(text, parameters)
         return result.for_programs()
 
     def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:

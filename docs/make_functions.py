@@ -33,7 +33,7 @@ Where we are not PostgreSQL:
 - A match may take until the statement's deadline, without one 10 seconds; then it raises `statement_too_complex`.
   Neither ^ nor $ nor another constraint may be repeated. `\\s` is what Unicode calls white space, and `\\w` also the
   marks that stand on a letter.
-- `json` and `jsonb` are one type, which behaves as `jsonb`.
+- `json` converts to `jsonb` unasked, so the functions of `jsonb` take it too.
 
 """
 
@@ -103,7 +103,7 @@ CHAPTERS: dict[str, str] = {
         pg_try_advisory_xact_lock pg_try_advisory_xact_lock_shared""",
 }
 # The SQL frontend makes other functions of them: their results have the type of a row.
-BOUND = POPULATING | TYPING | {"row_to_json"}
+BOUND = POPULATING | TYPING
 WHOLE = """Also not there, each as a whole: geometric types (9.11), network addresses (9.12), text search (9.13), XML
 (9.15) and ranges (9.20). Of the system administration functions (9.27) only those in the table are there.
 """

@@ -50,7 +50,7 @@ STATEMENT = {
     "core.catalog": "catalog codec extensions kinds maps newer objects sequences signatures storage",
     "core.errors": "statements",
     "core.functions": "index properties registry",
-    "core.plans": "builder collations conditions evaluate facts locks plan rewrite set_calls",
+    "core.plans": "builder collations conditions evaluate facts json_twins locks plan rewrite set_calls",
     "core.query": "engine execution fast functions live planning query_executor repetition result rows sessions",
     "core.query.fast": "attempts control parameters plans prepared queries statements",
     "core.query.live": "queries",

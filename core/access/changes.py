@@ -130,11 +130,11 @@ class GuardedChanges(ChangeStream):
                 rights.require_use(table)
                 rights.require("select", table, _key_columns(table))
 
-    def _take(self) -> RowBatch | None:
+    def _take_stored(self) -> RowBatch | None:
         with self._ending_on_error():
             while True:
                 is_first = self._begins
-                batch = super()._take()
+                batch = super()._take_stored()
                 if self.is_closed:
                     return None
                 if is_first:

@@ -32,6 +32,7 @@ from phantomdb.core.catalog import objects
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.errors.statements import StatementTooComplex
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.json_twins import Calling, with_twin
 from phantomdb.core.plans.set_calls import as_stored, from_stored
 from phantomdb.core.values import Interval, Type, is_uuid
 
@@ -274,6 +275,8 @@ def _unpack_fields(shape: _Shape, packed: list[Any], depth: int) -> object:
     if not shape.required <= fields.keys():
         raise ValueError(f"{shape.tag} has no {min(shape.required - fields.keys())}")
     made = shape.make(**fields)
+    if isinstance(made, Calling):
+        return with_twin(made)
     return from_stored(made) if type(made) is plan.Join else made
 
 

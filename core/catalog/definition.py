@@ -62,7 +62,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.support.structs import PublicStruct
-from phantomdb.core.values import ANY, BIGINT, JSON, Kind, Type
+from phantomdb.core.values import ANY, BIGINT, JSON, Kind, Type, with_documents
 
 MAX_TABLE_COLUMNS = 1600  # including dropped ones, whose fields stay in older records; PostgreSQL's limit
 
@@ -442,7 +442,7 @@ def _check_replacement(old: View, view: View) -> None:
         has_free_digits = kind.kind is new_kind.kind is Kind.DECIMAL and not (
             _is_declared(old.query, position) and _is_declared(view.query, position)
         )
-        if kind != new_kind and not has_free_digits:
+        if with_documents(kind) != with_documents(new_kind) and not has_free_digits:
             raise InvalidDefinition(
                 f'cannot change data type of view column "{name}" from {kind} to {new_kind}', table=view.name
             )

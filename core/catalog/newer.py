@@ -75,7 +75,11 @@ _FIELDS_5 = {
     "Index": frozenset({"structure", "key_formats", "collation"}),
     "Table": frozenset({"key_formats"}),
 }
-_RELEASED_FORMS = RESERVED - {"money", "jsonpath"} | {"", "record", "void"}  # any other would be taken for a bit string
+_RELEASED_FORMS = RESERVED - {"money", "jsonpath", "json"} | {
+    "",
+    "record",
+    "void",
+}  # any other would be taken for a bit string
 
 # Those that only tell clients what was declared. Statements of that release set them, so these must not be refused.
 _DESCRIBING = {

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from phantomdb.core.plans.plan import Expression, Query
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.types import Collation, UserRange
-from phantomdb.core.values import Composite, Enumeration, Type
+from phantomdb.core.values import JSON_AS_JSONB, Composite, Enumeration, Type
 
 # Names that exist in every database.
 DEFAULT_DATABASE = "main"
@@ -463,7 +463,8 @@ class Function(PublicStruct, frozen=True):
         """Identifies the function: several may share a name and differ in the types of their arguments."""
         types = [parameter.type for parameter in self.parameters]
         names = [
-            str(type_).replace("jsonb", "json") if type_.innermost.name == "json" else str(type_) for type_ in types
+            str(type_).replace("jsonb", "json") if type_.innermost.name == JSON_AS_JSONB.name else str(type_)
+            for type_ in types
         ]
         return f"{self.name}({', '.join(names)})"
 

@@ -24,7 +24,7 @@ from phantomdb.core.functions.json.operators import document_of
 from phantomdb.core.query.result import RowStream
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.casts import output_text, to_text, writer
-from phantomdb.core.values.json import write_json
+from phantomdb.core.values.json import write_in_order, write_json
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -224,6 +224,8 @@ def _write_json_lines(result: RowStream, file: IO[bytes], _form: FileFormat, rep
 
 
 def _json_text(type_: Type, value: Any) -> str:
+    if type_.innermost.is_json:
+        return write_in_order(document_of(value, type_))
     return write_json(document_of(value, type_) if type_.needs_format else to_text(value, type_))
 
 

@@ -13,6 +13,7 @@ import datetime
 import math
 from collections.abc import Callable, Sequence
 from decimal import Decimal
+from functools import partial
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
@@ -46,7 +47,7 @@ from phantomdb.core.values import (
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import Context, can_cast
 from phantomdb.core.values.dynamic_types import type_of
-from phantomdb.core.values.json import read_json, write_json
+from phantomdb.core.values.json import write_in_order, write_json
 from phantomdb.core.values.parameters import own_value
 
 if TYPE_CHECKING:
@@ -119,8 +120,8 @@ def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[A
     if target.kind is Kind.UUID and _has_16_bytes(column):
         column = _uuid_texts(column)
     column = plain_array(column)
-    if target.kind is Kind.JSON and _is_nested(column.type):
-        return _documents(column)
+    if target.is_json and _is_nested(column.type):
+        return _documents(column, target)
     column, source = typed_by_arrow(column, target)
     if TEXT not in (source, source.element) and not can_cast(source, target, Context.ASSIGNMENT):
         raise DatatypeMismatch(f"a column is of type {target} but the data is of type {source}")
@@ -174,8 +175,8 @@ def values_or_errors(
 
 def _of_any_class(target: Type) -> Callable[[Any], Any]:
     """A cast for Python values of any class; it is chosen once for each class."""
-    if target.kind is Kind.JSON:
-        return _as_document
+    if target.is_json:
+        return partial(_as_document, target.data_type.parse)
     casts: dict[type, Callable[[Any], Any]] = {type(None): _same}
     element = None if target.element is None else _of_any_class(target.element)
 
@@ -193,9 +194,9 @@ def _of_any_class(target: Type) -> Callable[[Any], Any]:
     return convert
 
 
-def _as_document(value: Any) -> Any:
+def _as_document(parse: Callable[[str], Any], value: Any) -> Any:
     """A value from a JSON file, unchanged: the string "x" stays a JSON string. null is NULL."""
-    return None if value is None else read_json(write_json(value))
+    return None if value is None else parse(write_in_order(value))
 
 
 def _is_nested(kind: pa.DataType) -> bool:
@@ -226,16 +227,16 @@ def json_text(value: Any, *, nan_is_null: bool = False) -> str:
         value = own_value(value)
         return None if nan_is_null and isinstance(value, float) and math.isnan(value) else value
 
-    return write_json(plain(value))
+    return write_in_order(plain(value))
 
 
-def _documents(column: pa.Array) -> list[Any]:
+def _documents(column: pa.Array, target: Type) -> list[Any]:
     """Nested data as JSON."""
     try:
         values = column.to_pylist(maps_as_pydicts="strict")
     except (KeyError, ValueError) as error:
         raise DatatypeMismatch(f"JSON cannot hold the data: {error.args[0]}") from None
-    return [None if value is None else read_json(json_text(value)) for value in values]
+    return [None if value is None else target.data_type.parse(json_text(value)) for value in values]
 
 
 def fits(column: pa.Array, source: Type, target: Type) -> bool:

@@ -607,25 +607,8 @@ aggregate(
     keeps_nulls=True,
     operation=Operation.ARRAY_AGGREGATE,
 )
-for _name in ("json_agg", "jsonb_agg"):
-    aggregate(
-        _name,
-        (Like.ANY,),
-        JSON,
-        JsonArray,
-        None,
-        "the values as a JSON array, NULLs included",
-        takes_types=True,
-        keeps_nulls=True,
-    )
-for _name in ("json_object_agg", "jsonb_object_agg"):
-    aggregate(
-        _name,
-        (Like.ANY, Like.ANY),
-        JSON,
-        JsonObject,
-        None,
-        "keys and values as a JSON object",
-        takes_types=True,
-        keeps_nulls=True,
-    )
+_COLLECTING = {"takes_types": True, "keeps_nulls": True}
+aggregate("jsonb_agg", (Like.ANY,), JSON, JsonArray, None, "the values as a JSON array, NULLs included", **_COLLECTING)
+aggregate(
+    "jsonb_object_agg", (Like.ANY, Like.ANY), JSON, JsonObject, None, "keys and values as a JSON object", **_COLLECTING
+)

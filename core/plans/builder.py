@@ -35,6 +35,8 @@ from phantomdb.core.values import (
     BOOL,
     DOUBLE,
     INT,
+    JSON,
+    JSON_TEXT,
     MAX_DECIMAL_PRECISION,
     NULL,
     NUMERIC,
@@ -46,6 +48,7 @@ from phantomdb.core.values import (
     array,
     coercion,
     decimal,
+    with_documents,
 )
 from phantomdb.core.values.coercion import Context
 from phantomdb.core.values.numbers import numeric_in_range
@@ -119,7 +122,7 @@ def _is_list(expression: plan.Expression, target: Type) -> bool:
     if not isinstance(expression, plan.Parameter) or element is None:
         return False
     has_texts = element.is_text or element.kind is Kind.NULL
-    return target.kind is Kind.JSON or (
+    return target.is_json or (
         has_texts
         and target.innermost.data_type.typtype in ("r", "m")
         and (coercion.can_cast(expression.type, target, Context.EXPLICIT))
@@ -144,6 +147,7 @@ class Builder:
         self.styles: Styles | None = None  # by which a statement writes values as texts; None: the defaults
         self.is_kept = False  # the plan is cached for later statements
         self.extensions: frozenset[str] | None = None  # whose functions and operators may be called; None: all
+        self._passed: set[int] = set()  # the indexes given to parameter(); the variables of routines are not among them
         self._last_column = 0
         self._collations = Derivation()
         self._rows: dict[plan.Expression, RowParts] = {}  # what row() has made them of
@@ -182,6 +186,7 @@ class Builder:
                 f"there is no parameter ${index + 1}: {len(self.parameter_types)} were given", position=position
             )
         type_ = self.parameter_types[index]
+        self._passed.add(index)
         return plan.Parameter(type_, index, is_untyped=type_.is_text or type_.kind is Kind.NULL)
 
     # ---------------------------------------------------------------- conversions
@@ -200,6 +205,12 @@ class Builder:
                 self.asked_types.setdefault(expression.index, target)
             typed = plan.Parameter(source, expression.index)
             return typed if source == target else plan.Cast(target, typed, is_explicit)
+        if target == JSON_TEXT and self.is_programs_document(expression):
+            return self.call("json of parameter", [self.cast(expression, JSON)])
+        if source.innermost == JSON_TEXT and target.kind is Kind.ANY:
+            return self.cast(self.cast(expression, with_documents(source)), target)
+        if source == JSON_TEXT and target == JSON:
+            return plan.Cast(target, expression)  # written or implied, so that an index over it is found
         if _is_list(expression, target):
             return plan.Cast(target, expression, is_explicit)
         if is_explicit and target.element is not None:  # ARRAY[ARRAY[1]]::int[] keeps its dimensions
@@ -218,6 +229,11 @@ class Builder:
         converted = plan.Cast(with_collation(target, collation) if collation else target, expression, is_explicit)
         self._collations.derived(converted, [expression], position)
         return converted
+
+    def is_programs_document(self, expression: plan.Expression) -> bool:
+        """Whether it is a dict or a list that a program passes, whose keys have an order, unlike those of jsonb."""
+        is_passed = isinstance(expression, plan.Parameter) and expression.index in self._passed
+        return is_passed and expression.type.kind in (Kind.JSON, Kind.ARRAY)
 
     def collate(
         self, expression: plan.Expression, collation: Collation, position: int | None = None
@@ -319,6 +335,8 @@ class Builder:
         """A scalar function or operator."""
         if name in _ORDERING and len(arguments) == 2:
             _require_one_enumeration(name, arguments[0].type, arguments[1].type, position)
+        if name in COMPARISONS and any(argument.type == JSON_TEXT for argument in arguments):
+            arguments = list(map(self._constant_as_json, arguments))
         operands, resolved = self._resolved(name, arguments, position)
         if self.styles is not None and resolved.declared.writes_arguments:
             takes_arrays = Like.ARRAY in resolved.declared.arguments
@@ -353,6 +371,11 @@ class Builder:
         if self.styles is None or not target.innermost.is_text:
             return value
         return self.styled(value, by_element=target.element is not None)
+
+    def _constant_as_json(self, operand: plan.Expression) -> plan.Expression:
+        """A constant that is compared with json becomes json, so that an index of the other side serves."""
+        is_constant = isinstance(operand, plan.Parameter | plan.Literal)
+        return self.cast(operand, JSON_TEXT) if is_constant and operand.type.kind is Kind.JSON else operand
 
     def operands(
         self, name: str, arguments: Sequence[plan.Expression], position: int | None = None

@@ -118,7 +118,7 @@ _MAY_HOLD_TEXTS = (Kind.TEXT, Kind.JSON)
 def writes_in_zone(result: Type, arguments: Iterable[Type]) -> bool:
     """Whether the result of a function, such as concat(), may hold the text of an argument that is written in the
     session's time zone."""
-    if not (result.is_text or result.kind is Kind.JSON or result.composite is not None):
+    if not (result.is_text or result.is_json or result.composite is not None):
         return False
     return any(not type_.is_text and not is_immutable_cast(type_, TEXT) for type_ in arguments)
 

@@ -19,6 +19,7 @@ from phantomdb.core.context import StatementContext
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import UndefinedTable
 from phantomdb.core.storage.file_names import COLUMN_COPIES
+from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.support import machine
 from phantomdb.core.support.budgets import current_budget
 from phantomdb.core.tables.rows import TableStore
@@ -110,6 +111,11 @@ class QueryEngine:
         from phantomdb.core.tables.upkeep import Upkeep
 
         return Upkeep(self.tables, self.background_context)
+
+    @property
+    def has_older_nodes(self) -> bool:
+        """Whether the cluster may still have nodes that lack the newest types."""
+        return self.store.allowed_format() < FORMAT_OF_TYPES
 
     def may_have_outdated_keys(self) -> bool:
         """Whether some key is more than plain values in order. Most databases thus load nothing to find out."""

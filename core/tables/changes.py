@@ -15,6 +15,8 @@ the catalog as of the batch is read; a feed that has fallen behind the retention
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from itertools import groupby
+from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -26,7 +28,7 @@ from phantomdb.core.indexes.keys import ID_BYTES, Row
 from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
 from phantomdb.core.tables.old_rows import OldRows
 from phantomdb.core.tables.rows import HIDDEN, TableStore
-from phantomdb.core.values import Value
+from phantomdb.core.values import Value, documents_reader
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.spread.feed import SpreadFeed
@@ -63,6 +65,17 @@ class RowBatch(NamedTuple):
 
     timestamp: int
     changes: tuple[RowChange, ...]
+
+
+def for_programs(batch: RowBatch) -> RowBatch:
+    """The batch with documents in place of the texts of json."""
+    changes: list[RowChange] = []
+    for table, group in groupby(batch.changes, attrgetter("table")):
+        if (read := documents_reader([column.type for column in table.columns])) is None:
+            changes += group
+        else:
+            changes += [RowChange(table, key, old and read(old), new and read(new)) for _, key, old, new in group]
+    return RowBatch(batch.timestamp, tuple(changes))
 
 
 def watch_rows(

@@ -329,6 +329,11 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
         return self.kind is Kind.TEXT and self.is_primitive
 
     @property
+    def is_json(self) -> bool:
+        """Whether it is json or jsonb."""
+        return self.kind is Kind.JSON or self.name == "json"
+
+    @property
     def is_number(self) -> bool:
         return self.kind in (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 

@@ -30,6 +30,7 @@ UNLISTED = {
     "enum": ("enumerations", "Enumerated"),
     "range": ("ranges.user_types", "UserRangeType"),
     "multirange": ("ranges.user_types", "UserMultirangeType"),
+    "json as jsonb": ("json", "JsonAsJsonb"),
     "typeof": ("object_names", "TypeName"),
 }
 
@@ -41,12 +42,13 @@ FAMILIES = {
     "char": "text",
     "typeof": "text",
     "oid": "int8",
-    "json": "jsonb",
+    "json as jsonb": "jsonb",
     "int2vector": "array",
     "oidvector": "array",
     "from zero": "array",
 }
-OF_ALIAS = {"regtype": "typeof"}  # where catalogs store a member of a family under another word than its name
+# Where catalogs store a member of a family under another word than its name.
+OF_ALIAS = {"regtype": "typeof", "json": "json as jsonb"}
 
 # The types of the first releases. A type of the catalog may hide any other, since it may have had the name first.
 RESERVED = frozenset(

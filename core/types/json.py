@@ -1,20 +1,30 @@
-"""JSON documents. core/values/json.py reads and writes their texts."""
+"""JSON: jsonb is stored as a document (core/values/json.py), and json as its text (core/values/json_text.py).
+
+Unlike in PostgreSQL, json converts to jsonb and back unasked, and compares as jsonb does. So it has every operator and
+function of jsonb that it does not define itself.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidBinaryRepresentation
-from phantomdb.core.types import Kind, Primitive, Type
+from phantomdb.core.types import Cast, Context, DataType, Kind, Primitive, Type
 from phantomdb.core.types.registry import register
-from phantomdb.core.values import JSON
-from phantomdb.core.values.json import read_json, write_json
+from phantomdb.core.values import JSON, JSON_AS_JSONB, JSON_NULL, JSON_TEXT
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.coercion import can_cast
+from phantomdb.core.values.json import read_json, refuse_zero, write_json
+from phantomdb.core.values.json_text import read_stored, store_jsonb, unmarked
+from phantomdb.core.values.order_bytes import json_bytes
 
 
-@register
-class Json(Primitive):
+class JsonAsJsonb(Primitive):
+    """json as earlier releases declared it: jsonb under the other name."""
+
     name, oid, array_oid = "json", 114, 199
-    plain = Type(Kind.JSON, name="json")
+    plain = JSON_AS_JSONB
     graphql_scalar = "JSON"
 
     def parse(self, text: str) -> Any:
@@ -25,7 +35,7 @@ class Json(Primitive):
 
 
 @register
-class Jsonb(Json):
+class Jsonb(JsonAsJsonb):
     name, oid, array_oid = "jsonb", 3802, 3807
     plain = JSON
 
@@ -36,3 +46,58 @@ class Jsonb(Json):
         if data[0] != 1:
             raise InvalidBinaryRepresentation(f"unsupported jsonb version number {data[0]}")
         return super().receive(data[1:], encoding)
+
+
+def _as_jsonb(stored: str) -> Any:
+    document = read_stored(stored)
+    if "\\u0000" in stored:
+        refuse_zero(document)
+    return document
+
+
+def _least_context(source: Type, target: Type) -> Context | None:
+    return next((context for context in Context if can_cast(source, target, context)), None)
+
+
+@register
+class Json(DataType):
+    name, oid, array_oid = "json", 114, 199
+    is_canonical = False
+    graphql_scalar = "JSON"
+
+    @classmethod
+    def declare(cls, modifiers: Sequence[int] = ()) -> Type:
+        return JSON_TEXT
+
+    def parse(self, text: str) -> str:
+        read_json(text, takes_zero=True)
+        return text
+
+    def format(self, value: str) -> str:
+        return unmarked(value)
+
+    def key(self, value: str) -> bytes:
+        return json_bytes(read_stored(value))
+
+    def cast_from(self, source: Type) -> Cast | None:
+        """From jsonb, and from whatever converts to jsonb other than by its text."""
+        if source.is_text or (context := _least_context(source, JSON)) is None:
+            return None
+        convert = caster(source, JSON)
+        return Cast(context, lambda value: store_jsonb(convert(value)))
+
+    def cast_to(self, target: Type) -> Cast | None:
+        """Likewise."""
+        if target.kind is Kind.JSON:
+            return Cast(Context.IMPLICIT, _as_jsonb)
+        if target.is_text or (context := _least_context(JSON, target)) is None:
+            return None
+        convert = caster(JSON, target, context is Context.EXPLICIT)
+        return Cast(context, lambda value: convert(_as_jsonb(value)))
+
+    def to_python(self, value: str) -> Any:
+        return read_stored(value)
+
+    def to_json(self, value: str) -> object:
+        document = read_stored(value)
+        return None if document is JSON_NULL else document

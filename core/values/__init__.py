@@ -24,10 +24,10 @@ from __future__ import annotations
 
 import datetime
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from decimal import Decimal
 from importlib import import_module
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core._ext.values import objects as _objects
 from phantomdb.core.types import Composite as Composite
@@ -156,7 +156,9 @@ TIMESTAMP = Type(Kind.TIMESTAMP)
 TIMESTAMPTZ = Type(Kind.TIMESTAMPTZ)
 INTERVAL = Type(Kind.INTERVAL)
 UUID_TYPE = Type(Kind.UUID)
-JSON = Type(Kind.JSON)
+JSON = Type(Kind.JSON)  # jsonb
+JSON_TEXT = Type(Kind.TEXT, name="json")
+JSON_AS_JSONB = Type(Kind.JSON, name="json as jsonb")  # what earlier releases declared as json
 BIT = Type(Kind.TEXT, name="bit")  # of any length; a column declares one
 VARBIT = Type(Kind.TEXT, name="varbit")
 TIMETZ = Type(Kind.TEXT, name="timetz")
@@ -226,6 +228,28 @@ def record(names: Sequence[str], types: Sequence[Type]) -> Type:
 
 def array(element: Type) -> Type:
     return Type(Kind.ARRAY, element=element)
+
+
+def with_documents(type_: Type) -> Type:
+    """The type with documents in place of the texts of json, also in arrays; any other type itself."""
+    if type_.innermost.name != JSON_TEXT.name:
+        return type_
+    return JSON_AS_JSONB if type_.element is None else array(with_documents(type_.element))
+
+
+def documents_reader(types: Sequence[Type]) -> Callable[[Sequence[Any]], tuple[Any, ...]] | None:
+    """The function that gives a row the values of with_documents() of its types, for readers that take json as a
+    document. None: no column has json."""
+    readers = {at: type_.data_type.to_python for at, type_ in enumerate(types) if type_.innermost.name == "json"}
+
+    def read(row: Sequence[Any]) -> tuple[Any, ...]:
+        values = list(row)
+        for at, to_python in readers.items():
+            if isinstance(values[at], str | list):  # neither NULL nor hidden
+                values[at] = to_python(values[at])
+        return tuple(values)
+
+    return read if readers else None
 
 
 def row(parts: tuple[Type, ...]) -> Type:

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from phantomdb.core.types import Context
 from phantomdb.core.values import (
     DOUBLE,
+    JSON,
     MAX_DECIMAL_PRECISION,
     NULL,
     NUMERIC,
@@ -212,8 +213,10 @@ def compared_type(types: Sequence[Type]) -> Type | None:
 
 
 def _meet(a: Type, b: Type, is_compared: bool) -> Type | None:
-    if _EMPTY in (a, b) and Kind.JSON in (a.kind, b.kind):
-        return a if a.kind is Kind.JSON else b
+    if _EMPTY in (a, b) and (a.is_json or b.is_json):
+        return a if a.is_json else b
+    if a.is_json and b.is_json:
+        return JSON
     if Kind.ANY in (a.kind, b.kind):
         return a if a.kind is Kind.ANY else b
     if a.kind in _EXACT and b.kind in _EXACT and Kind.DECIMAL in (a.kind, b.kind):

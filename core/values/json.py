@@ -9,8 +9,11 @@ from __future__ import annotations
 import datetime
 import json
 import math
+from collections.abc import Callable, Iterable
 from decimal import Decimal
+from typing import Any
 
+from phantomdb.core._ext.text.json_text import write
 from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core.errors.statements import (
     InvalidTextRepresentation,
@@ -23,9 +26,13 @@ from phantomdb.core.values.numbers import EXACT, read_digits, write_float
 
 _ENCODE = json.JSONEncoder(ensure_ascii=False).encode
 _LONGEST_INT = 131_072
+_SHORT_NUMBER = 4000  # characters; Python reads whole numbers of up to 4300 digits
 
 
-def _read_number(text: str) -> Decimal:
+def read_number(text: str) -> Decimal:
+    """A JSON number, exactly. Raises NumericValueOutOfRange."""
+    if len(text) < _SHORT_NUMBER and text[0] != "-" and "e" not in text and "E" not in text:
+        return Decimal(text)
     value = read_digits(text)
     if value and not -16_383 <= value.adjusted() < _LONGEST_INT:
         raise NumericValueOutOfRange("value overflows numeric format")
@@ -35,19 +42,19 @@ def _read_number(text: str) -> Decimal:
     return value if value else value.copy_abs()
 
 
-def _read_int(text: str) -> int | Decimal:
-    return int(text) if len(text) < 4000 else _read_number(text)
+def read_int(text: str) -> int | Decimal:
+    return int(text) if len(text) < _SHORT_NUMBER else read_number(text)
 
 
 def _refuse(_name: str) -> object:
     raise ValueError("not a JSON number")
 
 
-_DECODER = json.JSONDecoder(parse_float=_read_number, parse_int=_read_int, parse_constant=_refuse)
+_DECODER = json.JSONDecoder(parse_float=read_number, parse_int=read_int, parse_constant=_refuse)
 
 
-def read_json(text: str) -> object:
-    """The document that `text` holds; JSON_NULL for null."""
+def read_json(text: str, *, takes_zero: bool = False) -> object:
+    """The document that `text` holds; JSON_NULL for null. `takes_zero`: strings may have the character U+0000."""
     try:
         value = _DECODER.decode(text.strip(" \t\r\n"))
     except RecursionError:
@@ -55,8 +62,8 @@ def read_json(text: str) -> object:
     except ValueError:
         shown = text if len(text) <= 100 else text[:100] + "..."
         raise InvalidTextRepresentation(f'invalid input syntax for type json: "{shown}"') from None
-    if "\\u0000" in text and _has_zero(value):
-        raise UntranslatableCharacter("unsupported Unicode escape sequence: \\u0000 cannot be converted to text")
+    if not takes_zero and "\\u0000" in text:
+        refuse_zero(value)
     if "\\u" in text and _has_surrogate(value):
         raise InvalidTextRepresentation("invalid input syntax for type json: unpaired Unicode surrogate")
     return JSON_NULL if value is None else value
@@ -70,8 +77,10 @@ def _strings(value: object) -> list[str]:
     return [text for item in value for text in _strings(item)] if isinstance(value, list) else []
 
 
-def _has_zero(value: object) -> bool:
-    return any("\0" in text for text in _strings(value))
+def refuse_zero(document: object) -> None:
+    """Raises UntranslatableCharacter if a string of the document has U+0000, which neither text nor jsonb can hold."""
+    if any("\0" in text for text in _strings(document)):
+        raise UntranslatableCharacter("unsupported Unicode escape sequence: \\u0000 cannot be converted to text")
 
 
 def _has_surrogate(value: object) -> bool:
@@ -80,44 +89,38 @@ def _has_surrogate(value: object) -> bool:
 
 def write_json(value: object) -> str:
     """Values that JSON lacks, such as moments, decimals and bytes, become JSON strings or numbers."""
-    pieces: list[str] = []
+    return written(value, keys_in_order, scalar_text)
+
+
+def write_in_order(value: object) -> str:
+    """write_json(), but the keys keep their order."""
+    return written(value, iter, scalar_text)
+
+
+def written(value: object, keys_of: Callable[[dict[str, Any]], Iterable[str]], other: Callable[[Any], str]) -> str:
+    """write() of _ext/text/json_text. Raises StatementTooComplex."""
     try:
-        _write(value, pieces)
+        return write(value, keys_of, other)
     except RecursionError:
         raise StatementTooComplex("the JSON document is nested too deeply") from None
-    return "".join(pieces)
 
 
-def _write(value: object, pieces: list[str]) -> None:
-    if value is None or isinstance(value, JsonNull):
-        pieces.append("null")
-    elif isinstance(value, str):
-        pieces.append(_ENCODE(value))
-    elif isinstance(value, bool):
-        pieces.append("true" if value else "false")
-    elif isinstance(value, int):
-        pieces.append(str(value))
-    elif isinstance(value, Decimal):
-        pieces.append(f"{value:f}" if value.is_finite() else f'"{value}"')
-    elif isinstance(value, float):
-        # JSON has no NaN; as to_jsonb does
-        pieces.append(f"{Decimal(repr(value)):f}" if math.isfinite(value) else f'"{write_float(value)}"')
-    elif isinstance(value, dict):
-        pieces.append("{")
-        for index, key in enumerate(sorted(value, key=_key_order)):
-            pieces.append(", " if index else "")
-            pieces.append(_ENCODE(key))
-            pieces.append(": ")
-            _write(value[key], pieces)
-        pieces.append("}")
-    elif isinstance(value, list | tuple) and not isinstance(value, Interval):
-        pieces.append("[")
-        for index, item in enumerate(value):
-            pieces.append(", " if index else "")
-            _write(item, pieces)
-        pieces.append("]")
-    else:
-        pieces.append(_ENCODE(text_of_json_string(value)))
+def scalar_text(value: object) -> str:
+    """The JSON text of a value that is no container."""
+    if isinstance(value, Decimal):
+        return f"{value:f}" if value.is_finite() else f'"{value}"'
+    if isinstance(value, float):  # JSON has no NaN; as to_jsonb does
+        return f"{Decimal(repr(value)):f}" if math.isfinite(value) else f'"{write_float(value)}"'
+    if isinstance(value, JsonNull):
+        return "null"
+    return _ENCODE(value if isinstance(value, str | int) else text_of_json_string(value))
+
+
+def keys_in_order(document: dict[str, Any]) -> list[str]:
+    """The keys in jsonb's order: shorter ones first."""
+    if "".join(document).isascii():
+        return sorted(sorted(document), key=len)
+    return sorted(document, key=_key_order)
 
 
 def _key_order(key: str) -> tuple[int, bytes]:

@@ -231,8 +231,8 @@ class ChangeStream:
             return None
         table = document_table(self._engine, change.table)
         number: Any = (change.key or (None,))[0]
-        key = table.layout.hidden_row_key(number) if table.layout.has_hidden_key else table.layout.row_key(row)
-        return values.decode(table.encoded(key, row))
+        key = table.layout.hidden_row_key(number) if table.layout.has_hidden_key else b""
+        return values.decode(table.encoded_change(key, row))
 
 
 def difference(old: Document, new: Document) -> Document:

@@ -266,6 +266,7 @@ class BaseSqlSession(ABC):
                 catalog=names.catalog,
                 role=self.session.role,
                 functions=self.session.engine.functions,
+                has_older_nodes=self.session.engine.has_older_nodes,
             )
         )
 

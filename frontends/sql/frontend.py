@@ -89,6 +89,10 @@ def settings_of(session: Session) -> Configuration:
 class SqlSession(KnownTexts, BaseSqlSession):
     """SQL over one core session."""
 
+    def execute(self, text: str, parameters: Parameters = ()) -> Result:
+        """execute_stored(), but json comes as documents, which released plug-ins expect."""
+        return self.execute_stored(text, parameters).with_documents()
+
     def known(self, text: str, parameters: Sequence[Any]) -> FastStatement | None:
         """The fast statement of a text that has just run in this session, or in one like it, if there is one."""
         if self.session.scope is not self._scope:
@@ -119,8 +123,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return None
         if len(constants) >= LONG_LIST and (long := self._listed(text)) is not None:
             with long.placing():
-                return self.execute(long.text, long.lists)
-        return self._generally(text, shape, constants, self.execute)
+                return self.execute_stored(long.text, long.lists)
+        return self._generally(text, shape, constants, self.execute_stored)
 
     def _insert_each(self, text: str, rows: Sequence[Parameters]) -> Result | None:
         """Runs the INSERT of one row for each. None: a default could tell that from one statement for all."""
@@ -271,7 +275,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Runs the statement for each row, as parts of one statement: all take effect, or none."""
         for row in rows:  # a value that cannot be sent must not fail the transaction
             parameter_types(statement.parameters, *passed_types(row))
-        return self.session.run_routine(lambda: [self.execute(statement.text, row) for row in rows])
+        return self.session.run_routine(lambda: [self.execute_stored(statement.text, row) for row in rows])
 
     def execute_each(self, text: str, rows: Sequence[Parameters]) -> Result:
         """execute_many() with a result, which has the rows of RETURNING."""
@@ -399,7 +403,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             statement, values = with_parameter_lists(statements[0], parameters) or (statements[0], parameters)
             if statement.kind == "SelectStmt":
                 return self.stream(statement, use, values)
-        return use(self.execute(text, parameters))
+        return use(self.execute_stored(text, parameters))
 
     def live(self, text: str, parameters: Parameters = ()) -> LiveQuery:
         """A query whose result is kept up to date, in a session of its own. FeatureNotSupported: it is not a query, or

@@ -226,7 +226,7 @@ class Statements:
         """Runs a text without parameters that has just this statement."""
         if "?" in text or ":" in text:
             self._require_standard(statement)
-        return self._within(statement, lambda: self._sql.execute(text), is_last=True)
+        return self._within(statement, lambda: self._sql.execute_stored(text), is_last=True)
 
     def run_part(self, text: str, statement: Statement, *, is_last: bool) -> Result:
         """Runs one of the statements of a text without parameters."""

@@ -176,7 +176,7 @@ class ShellState:
         return text
 
     def _executed(self, text: str, parameters: Sequence[Any]) -> tuple[str, Rows | None, int, list[str]]:
-        result = as_stored(self.sql.execute(text, parameters))
+        result = as_stored(self.sql.execute_stored(text, parameters))
         rows = Rows(result.names, result.types, result.fetchall()) if result.has_rows else None
         return result.tag, rows, result.row_count, list(self.sql.notices)
 

@@ -164,7 +164,14 @@ class Connection:
         if not self.is_open:
             raise DatabaseClosed
         transport, self._welcome = await self._dialer.dial(
-            self.driver, {"session": self.identity, "settings": session.settings, "arrow": True, "resumes": resumes}
+            self.driver,
+            {
+                "session": self.identity,
+                "settings": session.settings,
+                "arrow": True,
+                "json_text": True,
+                "resumes": resumes,
+            },
         )
         self.transport, self.version = transport, self._welcome.version
         self._patience = Watch(self._dialer, self.driver, self._welcome).wait

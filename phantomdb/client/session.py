@@ -70,6 +70,8 @@ class RemoteSession(QueryMethods):
         result: Result = self._source.run(statements.sql, text, parameters)
         return result
 
+    execute_stored = execute  # for the DB-API and the shell, which take the result with or without its Python classes
+
     def execute_many(self, text: str, rows: Sequence[Parameters]) -> int:
         if self._is_given_up:
             raise TransactionAborted

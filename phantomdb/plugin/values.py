@@ -7,6 +7,7 @@ __all__, __getattr__ = publish(
     {
         "phantomdb.core.values": """
         ANY, BIGINT, BIT, BOOL, BYTES, CIDR, DATE, DOUBLE, INET, INT, INTERVAL, JSON, JSON_NULL, MACADDR,
+        JSON_AS_JSONB, JSON_TEXT, documents_reader, with_documents,
         MAX_DECIMAL_PRECISION, MAX_TEXT_LENGTH, NAME, NULL, NUMERIC, OBJECT_NAMES, OID, REAL,
         REGCLASS, REGTYPE, SMALLINT, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, TYPES_BY_CLASS, UUID_TYPE, VARBIT,
         VARCHAR, VECTORS, VOID, Composite, Enumeration, Interval, Kind, Type, Value, array, char, composed, decimal,
@@ -27,6 +28,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.values.intervals": "read_interval",
         "phantomdb.core.values.numbers": "read_numeric",
         "phantomdb.core.values.json": "write_json",
+        "phantomdb.core.values.json_text": "store_in_order as json_of_document",
         "phantomdb.core.values.ordering": "interval_key",
         "phantomdb.core.values.time_zones": "canonical_name as canonical_zone, name_of_offset, zone_named",
         "phantomdb.core.functions.moments.zones": "zone_of_interval",

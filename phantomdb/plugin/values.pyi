@@ -16,6 +16,10 @@ from phantomdb.core.values import (
     JSON,
     JSON_NULL,
     MACADDR,
+    JSON_AS_JSONB,
+    JSON_TEXT,
+    documents_reader,
+    with_documents,
     MAX_DECIMAL_PRECISION,
     MAX_TEXT_LENGTH,
     NAME,
@@ -76,6 +80,7 @@ from phantomdb.core.values.parameters import bound_value, is_wide, own_value, ow
 from phantomdb.core.values.intervals import read_interval
 from phantomdb.core.values.numbers import read_numeric
 from phantomdb.core.values.json import write_json
+from phantomdb.core.values.json_text import store_in_order as json_of_document
 from phantomdb.core.values.ordering import interval_key
 from phantomdb.core.values.time_zones import canonical_name as canonical_zone, name_of_offset, zone_named
 from phantomdb.core.functions.moments.zones import zone_of_interval
@@ -93,7 +98,9 @@ __all__ = [
     "INT",
     "INTERVAL",
     "JSON",
+    "JSON_AS_JSONB",
     "JSON_NULL",
+    "JSON_TEXT",
     "MACADDR",
     "MAX_DECIMAL_PRECISION",
     "MAX_TEXT_LENGTH",
@@ -143,12 +150,14 @@ __all__ = [
     "data_type_named",
     "data_type_names",
     "decimal",
+    "documents_reader",
     "enumerated",
     "fields_of",
     "interval_key",
     "is_known_locale",
     "is_preferred",
     "is_wide",
+    "json_of_document",
     "name_of_offset",
     "output_text",
     "own_value",
@@ -168,6 +177,7 @@ __all__ = [
     "type_of",
     "uuid_class",
     "varchar",
+    "with_documents",
     "with_sort_keys",
     "without_parameters",
     "write_json",

@@ -25,7 +25,7 @@ from sqlalchemy.dialects.postgresql.base import PGDDLCompiler, PGDialect, PGExec
 
 from phantomdb.core.instance import MEMORY
 from phantomdb.core.types.ranges.values import Range, multirange_text, range_text
-from phantomdb.core.values import JSON_NULL, Interval, Kind, Type
+from phantomdb.core.values import JSON_NULL, Interval, Kind, Type, with_documents
 from phantomdb.sqlalchemy.reflection import ReflectingDialect
 
 if TYPE_CHECKING:
@@ -194,14 +194,14 @@ class PhantomExecutionContext(PGExecutionContext):
     def get_result_processor(self, type_: Any, name: str, kind: Any) -> Callable[[Any], Any] | None:
         """Columns whose type SQLAlchemy does not know, as in textual SQL or a function's result, get the values that
         PostgreSQL's drivers return."""
-        if isinstance(type_, types.NullType) and isinstance(kind, Type) and (of := _UNTYPED.get(_item(kind).kind)):
+        if (
+            isinstance(type_, types.NullType)
+            and isinstance(kind, Type)
+            and (of := _UNTYPED.get(with_documents(kind).innermost.kind))
+        ):
             type_ = of if kind.element is None else _Array(of)
         processor: Callable[[Any], Any] | None = super().get_result_processor(type_, name, kind)
         return processor
-
-
-def _item(kind: Type) -> Type:
-    return kind if kind.element is None else _item(kind.element)
 
 
 _UNTYPED = {Kind.INTERVAL: _Interval(), Kind.JSON: _Jsonb()}

@@ -73,9 +73,9 @@ cdef class ResultCursor:
             if not connection._autocommit and connection._session.all_rows is None:
                 connection._begin_for(operation)
             if connection._history is None or connection._autocommit:
-                result = connection._sql.execute(operation, parameters)
+                result = connection._sql.execute_stored(operation, parameters)
             else:
-                result = connection._history.run(connection._sql.execute, operation, parameters)
+                result = connection._history.run(connection._sql.execute_stored, operation, parameters)
         except Exception as error:
             self._raise(error)
             raise

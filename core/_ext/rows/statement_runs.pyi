@@ -197,5 +197,5 @@ class KnownTexts:
     session: Session
     configuration: Any
     notices: list[str]
-    def execute(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
+    def execute_stored(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs the statements of a text; gives the result of the last."""

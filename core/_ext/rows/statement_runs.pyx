@@ -521,8 +521,8 @@ cdef class KnownTexts:
     cdef public SessionFields session
     cdef public object configuration, notices, _plans, _scope, _fast
 
-    def execute(self, text, parameters=()):
-        """Runs the statements of a text; gives the result of the last."""
+    def execute_stored(self, text, parameters=()):
+        """Runs the statements of a text; gives the result of the last, with its values as they are stored."""
         cdef SessionFields session = <SessionFields?> self.session
         cdef StatementRun fast
         if self.notices:

@@ -1,1 +1,1 @@
-"""Texts that programs send: SQL, GraphQL, CSV."""
+"""Texts that programs send: SQL, GraphQL, CSV, JSON."""

@@ -163,7 +163,7 @@ def _values(column: Sequence[Any], type_: Type | None) -> Any:
     kind = None if type_ is None else type_.kind
     if kind is Kind.BYTES:
         return [value if value is None or value.__class__ is bytes else str(value).encode() for value in column]
-    if kind in (Kind.BOOL, Kind.JSON):  # as texts, which the casts read
+    if kind is Kind.BOOL or (type_ is not None and type_.is_json):  # as texts, which the casts read
         import pyarrow as pa
 
         return pa.array([None if value is None else str(_value(value)) for value in column], pa.string())

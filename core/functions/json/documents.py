@@ -14,7 +14,7 @@ from typing import Any, Literal
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import JSON_NULL, JsonNull
-from phantomdb.core.values.json import write_json
+from phantomdb.core.values.json import keys_in_order, write_json
 from phantomdb.core.values.ordering import json_key
 
 _INDEX = pattern(r"[ \t\n\r\f\v]*[+-]?[0-9]+", re.ASCII)
@@ -35,11 +35,6 @@ def text_of(value: Any) -> str | None:
     """The result of ->>: a string without quotes; None for JSON null."""
     value = inner(value)
     return value if value is None or isinstance(value, str) else write_json(value)
-
-
-def keys_in_order(document: dict[str, Any]) -> list[str]:
-    """The keys in jsonb's order: shorter ones first."""
-    return sorted(document, key=lambda key: (len(stored := key.encode("utf-8", "surrogatepass")), stored))
 
 
 def kind_of(value: Any) -> str:

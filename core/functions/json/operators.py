@@ -1,8 +1,7 @@
-"""The operators and functions of json and jsonb, on Python values.
+"""The operators and functions of jsonb, on Python values.
 
     '{"a": [1, {"b": null}]}' #> '{a,1,b}'   ->   JSON null, which is JSON_NULL; a missing value is NULL, which is None
 
-json and jsonb are one type here, which behaves as jsonb: each key once, exact numbers. The functions have both names.
 A whole value that is JSON null is JSON_NULL; inside a value it is None. `outer` and `inner` convert between the two.
 DuckDB reads numbers with a fraction as floats, so its forms call the definition where the result has such a number.
 """
@@ -10,8 +9,9 @@ DuckDB reads numbers with a fraction as floats, so its forms call the definition
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
 from phantomdb.core.errors.statements import (
@@ -36,15 +36,11 @@ from phantomdb.core.functions.registry import (
 from phantomdb.core.values import BOOL, INT, JSON, TEXT, JsonNull, Kind, Type, array
 from phantomdb.core.values.casts import fields_of, writer
 from phantomdb.core.values.dynamic_types import type_of
-from phantomdb.core.values.json import read_json
+from phantomdb.core.values.json import keys_in_order, read_json
 from phantomdb.core.values.moments import write_timestamptz
 from phantomdb.core.values.numbers import write_float
 
 TEXTS = array(TEXT)
-
-
-def _both(name: str) -> tuple[str, str]:
-    return f"jsonb_{name}", f"json_{name}"
 
 
 def _register(
@@ -106,6 +102,11 @@ def _build_array(types: Sequence[Type], *values: Any) -> list[Any]:
     return [document_of(value, type_) for value, type_ in zip(values, types, strict=True)]
 
 
+def require_scalar_key(type_: Type) -> None:
+    if type_.kind is Kind.ARRAY or type_.is_json or type_.composite is not None:
+        raise InvalidParameterValue("key value must be scalar, not array, composite, or json")
+
+
 def _build_object(types: Sequence[Type], *values: Any) -> dict[str, Any]:
     if len(values) % 2:
         raise InvalidParameterValue("argument list must have even number of elements")
@@ -113,47 +114,44 @@ def _build_object(types: Sequence[Type], *values: Any) -> dict[str, Any]:
     for index in range(0, len(values), 2):
         if values[index] is None:
             raise InvalidParameterValue(f"argument {index + 1}: key must not be null")
-        if types[index].kind in (Kind.ARRAY, Kind.JSON):
-            raise InvalidParameterValue("key value must be scalar, not array, composite, or json")
+        require_scalar_key(types[index])
         key = document_of(values[index], types[index])
         built[key if isinstance(key, str) else text_of(key) or ""] = document_of(values[index + 1], types[index + 1])
     return built
 
 
-def _object_of_pairs(pairs: Iterable[tuple[str | None, str | None]]) -> dict[str, Any]:
-    built: dict[str, Any] = {}
+def _with_keys(pairs: Iterable[Sequence[Any]]) -> Iterator[tuple[str, str | None]]:
     for key, value in pairs:
         if key is None:
             raise NullValueNotAllowed("null value not allowed for object key")
-        built[key] = value
-    return built
+        yield key, value
 
 
-def _object_of_texts(items: list[str | None]) -> dict[str, Any]:
+def pairs_of_texts(items: list[str | None]) -> Iterator[tuple[str, str | None]]:
     if len(items) % 2:
         raise ArraySubscriptError("array must have even number of elements")
-    return _object_of_pairs(zip(items[::2], items[1::2], strict=True))
+    return _with_keys(zip(items[::2], items[1::2], strict=True))
 
 
-def _object_of_rows(rows: list[list[str | None]]) -> dict[str, Any]:
+def pairs_of_rows(rows: list[list[str | None]]) -> Iterator[tuple[str, str | None]]:
     if any(len(row) != 2 for row in rows):
         raise ArraySubscriptError("array must have two columns")
-    return _object_of_pairs((row[0], row[1]) for row in rows)
+    return _with_keys(rows)
 
 
-def _object_of_two(keys: list[str | None], values: list[str | None]) -> dict[str, Any]:
+def pairs_of_two(keys: list[str | None], values: list[str | None]) -> Iterator[tuple[str, str | None]]:
     if len(keys) != len(values):
         raise ArraySubscriptError("mismatched array dimensions")
-    return _object_of_pairs(zip(keys, values, strict=True))
+    return _with_keys(zip(keys, values, strict=True))
 
 
-def _array_to_json(types: Sequence[Type], items: list[Any], _with_line_feeds: bool = False) -> Any:
-    return document_of(items, types[0])
+def _object(pairs_of: Callable[..., Iterable[tuple[str, str | None]]], *arrays: Any) -> dict[str, str | None]:
+    return dict(pairs_of(*arrays))
 
 
 # the text of a moment depends on the session's zone
 _register(
-    ("to_jsonb", "to_json"),
+    "to_jsonb",
     (Like.ANY,),
     JSON,
     _to_json,
@@ -164,7 +162,7 @@ _register(
     is_stable_in_postgresql=True,
 )
 _register(
-    _both("build_array"),
+    "jsonb_build_array",
     (Like.ANY,),
     JSON,
     _build_array,
@@ -177,7 +175,7 @@ _register(
     is_stable_in_postgresql=True,
 )
 _register(
-    _both("build_object"),
+    "jsonb_build_object",
     (Like.ANY,),
     JSON,
     _build_object,
@@ -189,33 +187,12 @@ _register(
     volatility=Volatility.STABLE,
     is_stable_in_postgresql=True,
 )
-_register(
-    "array_to_json",
-    (Like.ARRAY,),
-    JSON,
-    _array_to_json,
-    None,
-    "an array as JSON",
-    takes_types=True,
-    volatility=Volatility.STABLE,
-    is_stable_in_postgresql=True,
-)
-_register(
-    "array_to_json",
-    (Like.ARRAY, BOOL),
-    JSON,
-    _array_to_json,
-    None,
-    "an array as JSON; the boolean has no effect",
-    takes_types=True,
-    volatility=Volatility.STABLE,
-    is_stable_in_postgresql=True,
-)
-_register(_both("object"), (TEXTS,), JSON, _object_of_texts, None, "an object of alternating keys and values")
-_register(_both("object"), (array(TEXTS),), JSON, _object_of_rows, None, "an object of pairs of key and value")
-_register(
-    _both("object"), (TEXTS, TEXTS), JSON, _object_of_two, None, "an object of an array of keys and an array of values"
-)
+for _arguments, _pairs_of, _summary in (
+    ((TEXTS,), pairs_of_texts, "an object of alternating keys and values"),
+    ((array(TEXTS),), pairs_of_rows, "an object of pairs of key and value"),
+    ((TEXTS, TEXTS), pairs_of_two, "an object of an array of keys and an array of values"),
+):
+    _register("jsonb_object", _arguments, JSON, partial(_object, _pairs_of), None, _summary)
 
 
 # ---- a part of a document
@@ -281,8 +258,8 @@ for _second, _python in ((TEXT, _field), (INT, _element)):
     )
 _register("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path", is_not_longer=True)
 _register("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text", is_not_longer=True)
-_register(_both("extract_path"), (JSON, TEXT), JSON, _at_steps, None, "the value at a path", is_variadic=True)
-_register(_both("extract_path_text"), (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text", is_variadic=True)
+_register("jsonb_extract_path", (JSON, TEXT), JSON, _at_steps, None, "the value at a path", is_variadic=True)
+_register("jsonb_extract_path_text", (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text", is_variadic=True)
 
 
 # ---- tests
@@ -322,6 +299,8 @@ _register(
     operation=Operation.CONTAINED,
     commutator="@>",
 )
+_register("jsonb_contains", (JSON, JSON), BOOL, documents.contains, None, "the operator @>")
+_register("jsonb_contained", (JSON, JSON), BOOL, lambda a, b: documents.contains(b, a), None, "the operator <@")
 for _name in ("?", "jsonb_exists"):
     _register(_name, (JSON, TEXT), BOOL, _has_key, None, "whether the document has the key, or the text as an element")
 for _name in ("?|", "jsonb_exists_any"):
@@ -357,7 +336,7 @@ for _name, _kinds in (
         "whether the document is of the kind",
     )
 
-_register(_both("typeof"), (JSON,), TEXT, documents.kind_of, None, "object, array, string, number, boolean or null")
+_register("jsonb_typeof", (JSON,), TEXT, documents.kind_of, None, "object, array, string, number, boolean or null")
 
 
 def _array_length(document: Any) -> int:
@@ -367,14 +346,16 @@ def _array_length(document: Any) -> int:
     return len(document)
 
 
-_register(_both("array_length"), (JSON,), INT, _array_length, None, "the number of elements")
+_register("jsonb_array_length", (JSON,), INT, _array_length, None, "the number of elements")
 
 
 # ---- changed documents
 
-_register("||", (JSON, JSON), JSON, documents.concatenate, None, "two objects merged, two arrays joined")
 _register(
-    "-",
+    ("||", "jsonb_concat"), (JSON, JSON), JSON, documents.concatenate, None, "two objects merged, two arrays joined"
+)
+_register(
+    ("-", "jsonb_delete"),
     (JSON, TEXT),
     JSON,
     documents.without_key,
@@ -382,8 +363,15 @@ _register(
     "the document without a key, or without elements equal to the text",
 )
 _register("-", (JSON, TEXTS), JSON, documents.without_keys, None, "the document without the keys")
-_register("-", (JSON, INT), JSON, documents.without_element, None, "the array without one element")
-_register("#-", (JSON, TEXTS), JSON, documents.without_path, None, "the document without the value at a path")
+_register(("-", "jsonb_delete"), (JSON, INT), JSON, documents.without_element, None, "the array without one element")
+_register(
+    ("#-", "jsonb_delete_path"),
+    (JSON, TEXTS),
+    JSON,
+    documents.without_path,
+    None,
+    "the document without the value at a path",
+)
 
 
 def _set(document: Any, path: list[str | None], value: Any, creates: bool = True) -> Any:
@@ -443,7 +431,7 @@ _register(
     optional=1,
 )
 _register(
-    _both("strip_nulls"), (JSON,), JSON, documents.without_nulls, None, "the document without fields that are null"
+    "jsonb_strip_nulls", (JSON,), JSON, documents.without_nulls, None, "the document without fields that are null"
 )
 _register("jsonb_pretty", (JSON,), TEXT, documents.pretty, None, "the document as indented text")
 
@@ -462,7 +450,7 @@ def _pairs(name: str, convert: Callable[[Any], Any]) -> Callable[[Any], list[tup
     def python(document: Any) -> list[tuple[str, Any]]:
         if not isinstance(document, dict):
             raise InvalidParameterValue(f"cannot call {name} on a non-object")
-        return [(key, convert(document[key])) for key in documents.keys_in_order(document)]
+        return [(key, convert(document[key])) for key in keys_in_order(document)]
 
     return python
 
@@ -471,28 +459,26 @@ def _keys(document: Any) -> list[str]:
     if not isinstance(document, dict):
         what = "an array" if isinstance(document, list) else "a scalar"
         raise InvalidParameterValue(f"cannot call jsonb_object_keys on {what}")
-    return documents.keys_in_order(document)
+    return keys_in_order(document)
 
 
 def _table(
-    names: str | tuple[str, str],
+    name: str,
     python: Callable[..., Any],
     result: Type,
     summary: str,
     columns: tuple[tuple[str, Type], ...] = (),
 ) -> None:
-    for name in (names,) if isinstance(names, str) else names:
-        register(Overload(name, FunctionKind.TABLE, (JSON,), result, python, summary=summary, columns=columns))
+    register(Overload(name, FunctionKind.TABLE, (JSON,), result, python, summary=summary, columns=columns))
 
 
-_table(_both("array_elements"), _elements, JSON, "a row for each element")
+_table("jsonb_array_elements", _elements, JSON, "a row for each element")
 _table(
-    _both("array_elements_text"), lambda document: [text_of(item) for item in _elements(document)], TEXT, "... as text"
+    "jsonb_array_elements_text", lambda document: [text_of(item) for item in _elements(document)], TEXT, "... as text"
 )
-_table(_both("object_keys"), _keys, TEXT, "a row for each key")
-for _prefix in ("jsonb", "json"):
-    for _name, _convert, _value_type, _summary in (
-        (f"{_prefix}_each", outer, JSON, "a row for each field"),
-        (f"{_prefix}_each_text", text_of, TEXT, "... as text"),
-    ):
-        _table(_name, _pairs(_name, _convert), _value_type, _summary, (("key", TEXT), ("value", _value_type)))
+_table("jsonb_object_keys", _keys, TEXT, "a row for each key")
+for _name, _convert, _value_type, _summary in (
+    ("jsonb_each", outer, JSON, "a row for each field"),
+    ("jsonb_each_text", text_of, TEXT, "... as text"),
+):
+    _table(_name, _pairs(_name, _convert), _value_type, _summary, (("key", TEXT), ("value", _value_type)))

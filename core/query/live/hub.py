@@ -30,7 +30,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.indexes.keys import Row, picker
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, Wanted, open_feed
-from phantomdb.core.tables.changes import RowBatch, RowChange, RowDecoder, watch_rows
+from phantomdb.core.tables.changes import RowBatch, RowChange, RowDecoder, for_programs, watch_rows
 from phantomdb.core.tables.subscription import Subscription
 
 if TYPE_CHECKING:
@@ -498,6 +498,10 @@ class ChangeStream(Subscription[RowBatch]):
         self._queued_after_ts = until_ts
 
     def _take(self) -> RowBatch | None:
+        batch = self._take_stored()
+        return None if batch is None else for_programs(batch)
+
+    def _take_stored(self) -> RowBatch | None:
         """FeedLost: the subscriber was too slow for the retention window."""
         self._check()
         if self._begins:

@@ -38,7 +38,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.tables.subscription import Subscription
-from phantomdb.core.values import BYTES, Kind, Type
+from phantomdb.core.values import BYTES, Kind, Type, documents_reader, with_documents
 
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
@@ -113,7 +113,7 @@ class LiveQuery(Subscription[LiveUpdate]):
 
     @property
     def types(self) -> tuple[Type, ...]:
-        return self._result.types
+        return tuple(map(with_documents, self._result.types))
 
     def _take(self) -> Any:
         """Errors of the query end the subscription."""
@@ -259,7 +259,7 @@ class LiveResult:
             update = LiveUpdate(self._seen_ts, None, steps, len(self._rows))
         else:
             return None
-        return update if self._bound.write is None else self._bound.write(update)
+        return _for_programs(update, self.types) if self._bound.write is None else self._bound.write(update)
 
     def _run(self) -> list[Row]:
         session = self.session
@@ -378,6 +378,16 @@ class LiveResult:
 
     def _is_equal(self, before: Rows, after: Rows) -> bool:
         return list(before) == list(after) and all(map(self._is_same, before.values(), after.values()))
+
+
+def _for_programs(update: LiveUpdate, types: Sequence[Type]) -> LiveUpdate:
+    """The update with documents in place of the texts of json."""
+    if (read := documents_reader(types)) is None:
+        return update
+    return update._replace(
+        rows=update.rows and list(map(read, update.rows)),
+        steps=tuple([step._replace(row=step.row and read(step.row)) for step in update.steps]),
+    )
 
 
 def _quick(dependency: Dependency) -> Dependency:

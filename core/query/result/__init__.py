@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from phantomdb.core._ext.rows.result_fields import ResultFields
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.hints import RESULT, hide, lead
-from phantomdb.core.values import Type
+from phantomdb.core.values import Type, documents_reader, with_documents
 
 if TYPE_CHECKING:
     import pandas
@@ -84,6 +84,13 @@ class Result(ResultFields):
         if self._rows is not None or not hasattr(source, "streams") or source.row_count < least:
             return None
         return source.row_count, source.streams(size)
+
+    def with_documents(self) -> Result:
+        """The result with documents in place of the texts of json."""
+        if (read := documents_reader(self.types)) is None:
+            return self
+        types = tuple(map(with_documents, self.types))
+        return Result(self.names, types, list(map(read, self._all())), None, self.tag, self.row_count)
 
     def _next_part(self) -> bool:
         """Converts the next batch of rows; False: there are no more."""
@@ -206,7 +213,7 @@ class Result(ResultFields):
 
 
 lead(Result, RESULT)
-hide(Result, "parts", "streams", "for_programs")
+hide(Result, "parts", "streams", "for_programs", "with_documents")
 
 
 def result_of(names: Sequence[str], types: Sequence[Type], rows: list[Row], tag: str = "") -> Result:

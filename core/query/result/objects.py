@@ -78,7 +78,7 @@ def _structs(cls: type[msgspec.Struct], names: Sequence[str], rows: Sequence[Row
 
 def _plain(types: Sequence[Type], rows: Sequence[Row]) -> Sequence[Row]:
     """The rows without our own classes, which validators do not know: an interval without months is a timedelta."""
-    if not any((type_.element or type_).kind in (Kind.INTERVAL, Kind.JSON, Kind.ANY) for type_ in types):
+    if not any(type_.innermost.kind in (Kind.INTERVAL, Kind.ANY) or type_.innermost.is_json for type_ in types):
         return rows
     import datetime
 

@@ -26,7 +26,7 @@ class ProgramSession(Session):
     __iter__ = None  # else Python would iterate by __getitem__
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
-        result: Result = self.frontend("sql").execute(text, parameters)
+        result: Result = self.frontend("sql").execute_stored(text, parameters)
         return result.for_programs()
 
     def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:

@@ -681,6 +681,7 @@ class Session(DefiningSession):
                 locks=SessionLocks(self, rows),
                 routines=SessionRoutines(ref(self), rows),
                 catalog=rows.catalog,
+                has_older_nodes=self.engine.has_older_nodes,
                 cancellation=self.cancellation,
                 measure=self.engine.figures.size_of,
                 caller=(self, rows),

@@ -19,7 +19,7 @@ from phantomdb.core.functions.numbers.scales import GROUP, SIGNIFICANT_DIGITS, s
 from phantomdb.core.query.vector.arrow import values as arrow_values
 from phantomdb.core.query.vector.arrow.values import read_document
 from phantomdb.core.query.vector.lowering.literals import digits_of
-from phantomdb.core.values import NUMERIC, Kind, Type
+from phantomdb.core.values import JSON_TEXT, NUMERIC, Kind, Type
 from phantomdb.core.values.json import write_json
 from phantomdb.core.values.numbers import EXACT, round_half_away
 
@@ -163,7 +163,7 @@ def for_users(column: pa.Array, type_: Type) -> pa.Array:
     """A column with documents as JSON text."""
     import pyarrow as pa
 
-    if not is_document(type_):
+    if not is_document(type_) and type_.innermost != JSON_TEXT:
         return column
     if type_.element is not None:
         return pa.ListArray.from_arrays(
@@ -171,6 +171,5 @@ def for_users(column: pa.Array, type_: Type) -> pa.Array:
             for_users(column.values, type_.element),
             mask=column.is_null() if column.null_count else None,
         )
-    return pa.array(
-        [None if data is None else write_json(read_document(data)) for data in column.to_pylist()], pa.string()
-    )
+    write = type_.data_type.format if type_ == JSON_TEXT else lambda data: write_json(read_document(data))
+    return pa.array([None if value is None else write(value) for value in column.to_pylist()], pa.string())

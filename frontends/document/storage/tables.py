@@ -36,7 +36,20 @@ from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.indexes import ByteRange, OrderedKeys, class_range, denied_ranges, is_outdated
 from phantomdb.plugin.rows import DEFAULT, HIDDEN, Row, TableLayout
 from phantomdb.plugin.sessions import QueryEngine
-from phantomdb.plugin.values import ANY, JSON, JSON_NULL, CastContext, Kind, Type, Value, can_cast, caster, type_of
+from phantomdb.plugin.values import (
+    ANY,
+    JSON,
+    JSON_NULL,
+    CastContext,
+    Kind,
+    Type,
+    Value,
+    can_cast,
+    caster,
+    documents_reader,
+    json_of_document,
+    type_of,
+)
 
 CACHED_SHAPES = 200  # of filters, with the access paths that access.py has chosen for them
 ID = FLEXIBLE_KEY
@@ -141,6 +154,10 @@ class DocumentTable:
     def encoded(self, row_key: bytes, row: Row) -> bytes:
         """The document of a row, as core stores documents."""
         raise NotImplementedError
+
+    def encoded_change(self, row_key: bytes, row: Row) -> bytes:
+        """encoded() for a row of a subscription, which has documents in place of the texts of json."""
+        return self.encoded(row_key, row)
 
     def row(self, document: Document, old: Row | None) -> Sequence[Any]:
         """The values of a new row, or of one that replaces `old`."""
@@ -261,8 +278,12 @@ class SqlTable(DocumentTable):
         self.names = [column.name for column in self.table.columns]
         self.has_own_id = ID in self.names
         self._key_positions = layout.key_positions
+        self._with_documents = documents_reader([column.type for column in self.table.columns])
 
     def encoded(self, row_key: bytes, row: Row) -> bytes:
+        return self.encoded_change(row_key, row if self._with_documents is None else self._with_documents(row))
+
+    def encoded_change(self, row_key: bytes, row: Row) -> bytes:
         fields: dict[str, Any] = {}
         cells: Sequence[object] = row
         if not self.has_own_id and all(cells[position] is not HIDDEN for position in self._key_positions):
@@ -371,7 +392,7 @@ class SqlTable(DocumentTable):
         column = self.table.column(path)
         return (
             None
-            if column is None or column.type.kind in (Kind.JSON, Kind.ARRAY, Kind.ANY)
+            if column is None or column.type.is_json or column.type.kind in (Kind.ARRAY, Kind.ANY)
             else FieldColumn(column.id, column.type)
         )
 
@@ -431,6 +452,8 @@ def _assigned(name: str, value: Any, target: Type) -> Any:
     """A value of a document converted for a column. TypeMismatch, and the errors of casts."""
     if target.kind is Kind.JSON:
         return value
+    if target.is_json:
+        return json_of_document(value)
     if isinstance(value, list) and target.element is not None:
         element = target.element
         return [None if item is None else _assigned(name, item, element) for item in value]

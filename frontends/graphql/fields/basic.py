@@ -38,7 +38,7 @@ from phantomdb.frontends.graphql.schema.model import AGGREGATE, CONNECTIVES, Att
 from phantomdb.frontends.graphql.schema.scalars import identity_shape_of, loose_shape_of, scalar_of, shape_of
 from phantomdb.plugin.plans import Builder, plan
 from phantomdb.plugin.text import JsonShape
-from phantomdb.plugin.values import BOOL, INT, Kind
+from phantomdb.plugin.values import BOOL, INT, JSON_TEXT, Kind
 
 
 class AttributeField(SchemaField, Struct, frozen=True):
@@ -59,6 +59,7 @@ class AttributeField(SchemaField, Struct, frozen=True):
             )
         if path is not None:  # into a JSON value
             value = at_path(source.builder, value, path)
+            shape = shape_of(value.type) if item.type == JSON_TEXT else shape
         return Member(selection.output_index(value), WHOLE_ROW, shape, item.is_nullable or path is not None)
 
 

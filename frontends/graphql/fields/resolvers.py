@@ -77,7 +77,7 @@ class Context:
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs a SQL statement, as Database.sql() does."""
-        result: Result = frontend("sql").session(self.session).execute(text, parameters)
+        result: Result = frontend("sql").session(self.session).execute_stored(text, parameters)
         return result.for_programs()
 
 

@@ -34,7 +34,7 @@ from phantomdb.plugin.catalog import FLEXIBLE_KEY
 from phantomdb.plugin.errors import RowNotWanted
 from phantomdb.plugin.plans import plan, resolve
 from phantomdb.plugin.rows import DEFAULT, RowStatement
-from phantomdb.plugin.values import BIGINT, array, caster
+from phantomdb.plugin.values import BIGINT, JSON_TEXT, array, caster, json_of_document
 
 Row = tuple[Any, ...]
 Written = list[tuple[bytes, Row]]  # (row key, row)
@@ -374,7 +374,9 @@ def _values(entity: Entity, inputs: Mapping[str, Any]) -> Values:
     for name, item in (entity.attributes if grants is None else {**grants.inserted, **grants.updated}).items():
         if name in inputs:
             value, scalar = inputs[name], scalar_of(item.type).type
-            if value is not None and not entity.is_collection:
+            if value is not None and item.type == JSON_TEXT:
+                value = json_of_document(value)
+            elif value is not None and not entity.is_collection:
                 value = caster(scalar if item.type.element is None else array(scalar), item.type)(value)
             values[item.column, item.path] = value
     return values

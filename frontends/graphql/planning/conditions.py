@@ -23,7 +23,7 @@ from msgspec.structs import replace
 from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
 from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import ANY, BOOL, JSON, TEXT, Kind, Type, array
+from phantomdb.plugin.values import ANY, BOOL, JSON, JSON_TEXT, TEXT, Kind, Type, array, with_documents
 
 MANY_ITEMS = 50  # from this length on a list is one value of the plan, as a variable's list is
 
@@ -216,6 +216,8 @@ def operators_of(type_: Type, is_array: bool = False) -> dict[str, Operator]:
 def condition(builder: Builder, value: Expression, attribute: Attribute, tests: dict[str, Any]) -> Expression | None:
     """All `tests` (operator -> operand) of an attribute's value."""
     scalar = scalar_of(attribute.type)
+    if value.type.element == JSON_TEXT:
+        value = builder.cast(value, with_documents(value.type), is_explicit=False)
     operators = operators_of(scalar.type, attribute.type.kind is Kind.ARRAY)
     if value.type.kind is Kind.ANY and attribute.type.kind is Kind.ARRAY:
         operators = {**operators, **_DOCUMENT_ARRAY}
@@ -249,7 +251,7 @@ def at_path(builder: Builder, value: Expression, path: Any) -> Expression:
         return builder.call("#>", [builder.cast(value, JSON), value_of(builder, path, array(TEXT))])
     if isinstance(value, plan.Field):
         return plan.Field(JSON, value.document, (*value.path, *path))
-    return plan.Field(JSON, value, tuple(path))
+    return plan.Field(JSON, builder.cast(value, JSON) if value.type == JSON_TEXT else value, tuple(path))
 
 
 def _at_path(builder: Builder, value: Expression, tests: dict[str, Any]) -> Expression | None:

@@ -9,7 +9,7 @@ from phantomdb.plugin.plans import resolve
 from phantomdb.plugin.values import INT, Kind, Type
 
 FUNCTIONS = ("countDistinct", "sum", "avg", "min", "max")
-_UNORDERED = (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.BOOL)
+_UNORDERED = (Kind.ANY, Kind.ARRAY, Kind.BOOL)
 
 
 def result_type(function: str, item: Attribute) -> Type | None:
@@ -18,6 +18,7 @@ def result_type(function: str, item: Attribute) -> Type | None:
         return INT
     if (
         item.type.kind in _UNORDERED
+        or item.type.is_json
         or (item.path and not has_class(item.type))
         or (function in ("sum", "avg") and not item.type.is_number and item.type.kind is not Kind.INTERVAL)
     ):

@@ -59,6 +59,7 @@ from phantomdb.plugin.values import (
     INTERVAL,
     JSON,
     JSON_NULL,
+    JSON_TEXT,
     NUMERIC,
     TEXT,
     TIME,
@@ -245,6 +246,8 @@ def scalar_of(type_: Type) -> Scalar:
     """The scalar of a type; for an array, that of its elements."""
     inner = type_.innermost
     scalar = _SCALARS[inner.data_type.graphql_scalar]
+    if inner == JSON_TEXT:
+        return Scalar(scalar.graphql, JSON, ConvertedShape(inner.data_type.to_python, scalar.shape, True))
     if inner.needs_format and scalar.type == TEXT:
         return Scalar(scalar.graphql, TEXT, ConvertedShape(inner.data_type.format, scalar.shape, True))
     return scalar

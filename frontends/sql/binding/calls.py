@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding import catalog_types, record_sets
+from phantomdb.frontends.sql.binding import catalog_types, json_calls, record_sets
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import require_function, require_type
@@ -78,13 +78,15 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         require_plain(body)
         return bind_constructor(binder, type_, arguments, position)
     require_function(names, path, position)
-    is_known = kind is not None or name in _OF_ROWS | record_sets.POPULATING
+    is_known = kind is not None or name in record_sets.POPULATING
     if kind not in (FunctionKind.AGGREGATE, FunctionKind.WINDOW) and not (name in HYPOTHETICAL and "agg_order" in body):
         if not is_known and any(option in body for option in OF_AGGREGATES):
             raise UndefinedFunction(f"function {name} does not exist", position=position)
         require_plain(body)
-    if name in _OF_ROWS and len(arguments) == 1 and (row := RowBinder(binder).as_json(arguments[0])) is not None:
-        return catalog_types.of_call(binder.builder, name, [], binder.builder.call("to_jsonb", [row], position))
+    if name in _OF_ROWS and len(arguments) == 1:
+        row = RowBinder(binder).as_json(arguments[0], json_calls.meant(binder.builder, name))
+        if row is not None:
+            return json_calls.labelled(name, [], row)
     if name in record_sets.POPULATING and len(arguments) == 2:
         return record_sets.populated_value(binder, name, arguments, position)
     if body.get("agg_within_group"):
@@ -104,7 +106,7 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         listed = name if name not in _JSON_LISTS or "agg_distinct" not in body else "array_agg"
         value = _of_its_level(binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position)
         value = rectangular(binder.builder, value) if name == "array_agg" else value
-        value = value if listed == name else binder.builder.call("to_jsonb", [value])
+        value = value if listed == name else _distinct_as_json(binder, name, value)
         return catalog_types.of_call(binder.builder, name, [], value)
     if kind is FunctionKind.WINDOW:
         raise WrongObjectType(f"window function {name} requires an OVER clause", position=position)
@@ -121,7 +123,14 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     if any("NamedArgExpr" in argument for argument in arguments):
         return binder.builder.call(name, _by_name(binder, name, arguments), position)
     values = binder.bind_all(arguments)
-    return catalog_types.of_call(binder.builder, name, values, binder.builder.call(name, values, position))
+    return catalog_types.of_call(binder.builder, name, values, json_calls.call(binder.builder, name, values, position))
+
+
+def _distinct_as_json(binder: BaseExpressionBinder, name: str, items: plan.Expression) -> plan.Expression:
+    """json_agg(DISTINCT x) of array_agg(DISTINCT x), which has sorted the values."""
+    return binder.builder.call(
+        "json_agg of array" if json_calls.meant(binder.builder, name) == "json_agg" else "to_jsonb", [items]
+    )
 
 
 def _python(binder: BaseExpressionBinder, function: PythonFunction, body: Node) -> plan.Expression:
@@ -179,6 +188,11 @@ def _aggregate(
     """count(*), sum(DISTINCT x), array_agg(x ORDER BY y), percentile_cont(p) WITHIN GROUP (ORDER BY x)."""
     inner = binder.within(clause)
     keys = [inner.sort_key(item) for item in body.get("agg_order", ())]
+    name = json_calls.meant(binder.builder, name)
+    if name in _JSON_LISTS and len(arguments) == 1 and isinstance(arguments[0], dict):
+        row = RowBinder(inner).as_json(arguments[0], name)
+        if row is not None:
+            name, arguments = "json_agg of rows" if name == "json_agg" else name, [row]
     values = [
         argument
         if isinstance(argument, plan.Expression)

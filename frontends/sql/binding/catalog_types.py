@@ -2,17 +2,16 @@
 
 int2vector, oidvector    arrays that count from 0, also after a cast to smallint[], and whose text is "1 2 3"
 name                     name[0] is its first character
-json                     the type of the results of json_agg() and its like
 """
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
+from phantomdb.frontends.sql.binding import json_calls
 from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import INT, JSON, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
+from phantomdb.plugin.values import INT, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
 
-PLAIN_JSON = replace(JSON, name="json")
 _POSITIONS = {"array_lower", "array_upper", "array_position", "generate_subscripts"}
 
 
@@ -60,9 +59,4 @@ def of_call(builder: Builder, name: str, arguments: list[plan.Expression], value
         return builder.call("-", [value, builder.literal(1)])
     if name.removeprefix("to_") in OBJECT_NAMES and value.type.kind is Kind.INT:
         return builder.cast(value, Type(Kind.TEXT, name=name.removeprefix("to_")))
-    is_json = (
-        name.startswith("json_")
-        or name.endswith("to_json")
-        or (name in ("->", "#>") and arguments[0].type.name == "json")
-    )
-    return replace(value, type=PLAIN_JSON) if is_json and value.type.kind is Kind.JSON else value
+    return json_calls.labelled(name, arguments, value)

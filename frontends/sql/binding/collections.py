@@ -18,7 +18,7 @@ from phantomdb.plugin.catalog import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Tabl
 from phantomdb.plugin.documents import DOCUMENT_COLUMN, KnownFields, column_type
 from phantomdb.plugin.errors import DuplicateColumn, QueryError
 from phantomdb.plugin.plans import Builder, is_untyped, plan, walk
-from phantomdb.plugin.values import ANY, JSON, TEXT, Kind, Type, array
+from phantomdb.plugin.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type, array
 
 Path = tuple[str, ...]
 
@@ -94,6 +94,8 @@ class FieldTargets:
         """A value converted for the field: a quoted literal to the known type of the field, a number to a type of
         documents."""
         builder, path = self._builder, self._paths[column.id]
+        if isinstance(value, plan.Literal) and value.type == JSON_TEXT and value.value is not None:
+            value = plan.Literal(JSON, JSON_TEXT.data_type.to_python(value.value))
         if path == (DOCUMENT_COLUMN,):
             return (
                 builder.call("read document", [value])

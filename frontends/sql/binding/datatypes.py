@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from phantomdb.frontends.sql.binding.json_calls import keeps_text
 from phantomdb.frontends.sql.syntax import hints
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin import values as v
@@ -57,7 +58,11 @@ def type_named(name: str) -> Type | None:
     if name in _SPELLINGS:
         return None if name in _SERIALS else _SPELLINGS[name]
     definition = data_type_named(name)
-    return definition.declare() if definition is not None and definition.is_declarable else None
+    return _usable(definition.declare()) if definition is not None and definition.is_declarable else None
+
+
+def _usable(type_: Type) -> Type:
+    return v.JSON_AS_JSONB if type_.name == "json" and not keeps_text() else type_
 
 
 def is_built_in(type_name: Node) -> bool:
@@ -129,7 +134,7 @@ def _element(type_name: Node, names: Names | None) -> Type:
 
 def _declared(definition: type[DataType], modifiers: list[int], position: int | None) -> Type:
     try:
-        return definition.declare(modifiers)
+        return _usable(definition.declare(modifiers))
     except InvalidParameterValue as error:
         error.position = position
         raise

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.frontends.sql.binding import catalog_types
+from phantomdb.frontends.sql.binding import catalog_types, json_calls
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
 from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
@@ -170,8 +170,8 @@ class ExpressionBinder(BaseExpressionBinder):
         other = self.bind(right)
         if operator in COMPARISONS and (left.type.composite or other.type.composite):
             return self.rows.compared_whole(operator, left, other, position)
-        value = self.builder.call(operator, [left, other], position)
-        return catalog_types.of_call(self.builder, operator, [left], value) if left.type.name == "json" else value
+        operands = json_calls.joined(self.builder, [left, other]) if operator == "||" else [left, other]
+        return json_calls.labelled(operator, operands, self.builder.call(operator, operands, position))
 
     def _any(self, body: Node) -> plan.Expression:
         """a = ANY (array); with a subquery it is a SubLink."""
@@ -463,8 +463,10 @@ class ExpressionBinder(BaseExpressionBinder):
         return self.builder.call("slices", [value, self.builder.array(bounds)])
 
     def _subscript(self, value: plan.Expression, body: Node) -> plan.Expression:
-        if value.type.kind is Kind.ANY:
+        if value.type.kind is Kind.ANY or value.type.is_json:
             value = self.builder.cast(value, JSON)
+            if body.get("is_slice"):
+                raise DatatypeMismatch("jsonb subscript does not support slices")
         if body.get("is_slice"):  # a missing bound is that of the array
             bounds = [
                 catalog_types.position_in(self.builder, value.type, self.builder.cast(self.bind(body[name]), INT))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding import catalog_types, record_sets
+from phantomdb.frontends.sql.binding import catalog_types, json_calls, record_sets
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import require_function
 from phantomdb.frontends.sql.binding.call_options import require_plain
@@ -135,6 +135,7 @@ def table_function(
         types = [argument.type.element for argument in arguments]
         columns = [builder.column(type_, name) for type_ in types if type_ is not None]
     else:
+        name = json_calls.meant(builder, name, arguments)
         call = builder.call(name, arguments, position)
         arguments = list(call.arguments)
         fields = resolve(name, [argument.type for argument in arguments]).overload.columns

@@ -11,13 +11,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from phantomdb.frontends.sql.binding import json_calls
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.syntax.parse import Node
 from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
 from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import BOOL, JSON, TEXT, Composite, Kind, Type, array
+from phantomdb.plugin.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Type, array
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
@@ -47,7 +48,7 @@ def bind(
         (column["colname"], names.collated(type_of(column["typeName"], names), column))
         for column in [definition["ColumnDef"] for definition in definitions]
     ]
-    return _members(builder, arguments[0], columns, function in TYPING_SEVERAL, position)
+    return _members(builder, _document(builder, function, arguments[0], position), columns, function in TYPING_SEVERAL)
 
 
 def populated(
@@ -55,9 +56,9 @@ def populated(
 ) -> tuple[plan.Project, NamedColumns]:
     """The rows of the type of `base`, whose fields fill in for members that are missing."""
     row = _row_type(function, base, position)
-    return _members(
-        builder, document, list(zip(row.names, row.types, strict=True)), function in POPULATING_SEVERAL, position, base
-    )
+    columns = list(zip(row.names, row.types, strict=True))
+    source = _document(builder, function, document, position)
+    return _members(builder, source, columns, function in POPULATING_SEVERAL, base)
 
 
 def populated_value(
@@ -65,15 +66,25 @@ def populated_value(
 ) -> plan.Expression:
     """The same in an expression: a row."""
     builder, (base, source) = binder.builder, binder.bind_all(arguments)
-    row, document = _row_type(function, base, position), builder.cast(source, JSON, position=position)
+    row, document = _row_type(function, base, position), _document(builder, function, source, position)
     if function in POPULATING_SEVERAL:
-        document = bind_set_call(binder, "jsonb_array_elements", [document], position)
+        document = bind_set_call(binder, _function("array_elements", document), [document], position)
     is_null = plan.Call(BOOL, "and", (builder.parts(base).is_null, plan.Call(BOOL, "is null", (document,))))
     return builder.row(
         base.type,
         [_field(builder, document, name, type_, base) for name, type_ in zip(row.names, row.types, strict=True)],
         is_null,
     )
+
+
+def _document(builder: Builder, function: str, source: plan.Expression, position: int | None) -> plan.Expression:
+    """The argument as json or as jsonb, whichever the function reads."""
+    reads_text = function.startswith("json_") and json_calls.reads_text(builder, source)
+    return builder.cast(source, JSON_TEXT if reads_text else JSON, position=position)
+
+
+def _function(name: str, document: plan.Expression) -> str:
+    return f"json_{name}" if document.type == JSON_TEXT else f"jsonb_{name}"
 
 
 def _row_type(function: str, base: plan.Expression, position: int | None) -> Composite:
@@ -85,10 +96,10 @@ def _row_type(function: str, base: plan.Expression, position: int | None) -> Com
 def _field(
     builder: Builder, document: plan.Expression, name: str, type_: Type, base: plan.Expression | None
 ) -> plan.Expression:
-    member = _member(builder, document, name, type_)
+    member = _member(builder, document, plan.Literal(TEXT, name), type_)
     if base is None or base == plan.Literal(base.type, None):
         return member
-    is_there = builder.call("?", [document, plan.Literal(TEXT, name)])
+    is_there = builder.call("is not null", [builder.call("->", [document, plan.Literal(TEXT, name)])])
     return plan.Case(type_, ((is_there, member),), builder.cast(builder.field(base, name), type_))
 
 
@@ -97,13 +108,11 @@ def _members(
     source: plan.Expression,
     columns: Sequence[tuple[str, Type]],
     are_several: bool,
-    position: int | None,
     base: plan.Expression | None = None,
 ) -> tuple[plan.Project, NamedColumns]:
-    document = builder.column(JSON, "value")
-    source = builder.cast(source, JSON, position=position)
+    document = builder.column(source.type, "value")
     rows: plan.Node = (
-        plan.TableFunction("jsonb_array_elements", (source,), (document,))
+        plan.TableFunction(_function("array_elements", source), (source,), (document,))
         if are_several
         else plan.Project(plan.Values((), ((),)), (plan.Item(document, source),))
     )
@@ -113,23 +122,30 @@ def _members(
     return plan.Project(rows, tuple(items)), [(item.column.name, item.column) for item in items]
 
 
-def _member(builder: Builder, document: plan.Expression, name: str, type_: Type) -> plan.Expression:
-    key = plan.Literal(TEXT, name)
-    if type_.kind is Kind.JSON or type_.composite is not None:
-        value = builder.call("->", [document, key])
-        is_null = plan.Call(BOOL, "is null", (builder.call("->>", [document, key]),))
-        if type_.composite is None:
-            return plan.Case(type_, ((is_null, plan.Literal(type_, None)),), value)
+def _member(builder: Builder, document: plan.Expression, key: plan.Literal, type_: Type) -> plan.Expression:
+    return _typed(builder, builder.call("->", [document, key]), builder.call("->>", [document, key]), type_)
+
+
+def _typed(builder: Builder, part: plan.Expression, text: plan.Expression, type_: Type) -> plan.Expression:
+    """A part of a document as a value of the type. `text`: the part as ->> gives it."""
+    is_null = plan.Call(BOOL, "is null", (text,))
+    if type_.is_json:
+        return plan.Case(type_, ((is_null, plan.Literal(type_, None)),), builder.cast(part, type_))
+    if type_.composite is None and type_.element is None:
+        return builder.cast(text, type_)
+    kind = builder.call(_function("typeof", part), [part])
+    if type_.composite is not None:
         fields = zip(type_.composite.names, type_.composite.types, strict=True)
-        return builder.row(type_, [_member(builder, value, *field) for field in fields], is_null)
-    if type_.element is None:
-        return builder.cast(builder.call("->>", [document, key]), type_)
-    member = builder.call("->", [document, key])
-    text = builder.column(TEXT, name)
-    item = plan.Item(builder.column(type_.element, name), builder.cast(text, type_.element))
-    is_array = builder.compare("=", builder.call("jsonb_typeof", [member]), plan.Literal(TEXT, "array"))
-    there = builder.case([(is_array, member)], None)  # the subquery may be computed for all rows
-    elements = plan.Project(plan.TableFunction("jsonb_array_elements_text", (there,), (text,)), (item,))
+        values = [_member(builder, part, plan.Literal(TEXT, name), field) for name, field in fields]
+        return builder.row(type_, values, is_null)
+    assert type_.element is not None
+    is_array = builder.compare("=", kind, plan.Literal(TEXT, "array"))
+    there = builder.case([(is_array, part)], None)  # the subquery may be computed for all rows
+    element = builder.column(part.type, "value")
+    as_text = builder.call("#>>", [element, plan.Literal(array(TEXT), [])])
+    item = plan.Item(builder.column(type_.element, "value"), _typed(builder, element, as_text, type_.element))
+    elements = plan.Project(plan.TableFunction(_function("array_elements", part), (there,), (element,)), (item,))
+    items = plan.Subquery(type_, plan.SubqueryKind.ARRAY, elements, (item.column,))
     return builder.case(
-        [(is_array, plan.Subquery(array(type_.element), plan.SubqueryKind.ARRAY, elements, (item.column,)))], None
+        [(is_array, items)], builder.cast(builder.case([(is_array, builder.literal(None))], text), type_)
     )

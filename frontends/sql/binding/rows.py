@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from phantomdb.frontends.sql.binding import json_calls
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, text_of
 from phantomdb.plugin.errors import CannotCoerce, DatatypeMismatch, SyntaxFailure, UndefinedTable, WrongObjectType
 from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import BOOL, TEXT, Type, composed, record
+from phantomdb.plugin.values import BOOL, Type, composed, record
 
 MANY_ROWS = 50  # of a list: fewer are compared one by one
 _UNEQUAL = "unequal number of entries in row expressions"
@@ -296,30 +297,22 @@ class RowBinder:
         nulls = [] if one.is_null == other.is_null else [(one.is_null, other.is_null)]
         return self._any_differs([*zip(one.fields, other.fields, strict=True), *nulls])
 
-    def as_json(self, node: Node) -> plan.Expression | None:
-        """A row that is named or written out, as an object; None: it is something else."""
+    def as_json(self, node: Node, function: str) -> plan.Expression | None:
+        """A row that is named or written out, as an object of the type that `function` gives. None: it is no row."""
         row = self.binder.bind(node) if kind_of(node) in ("RowExpr", "ColumnRef") else None
         if row is None or row.type.composite is None:
             return None
         fields, is_null = self.builder.parts(row)
-        document = self._object(list(zip(row.type.composite.names, fields, strict=True)))
+        values = list(map(self.builder.resolve_type, fields))
+        document = json_calls.of_fields(self.builder, function, row.type.composite.names, values)
         return (
             document
             if is_null == plan.FALSE
             else self.builder.case([(is_null, plan.Literal(document.type, None))], document)
         )
 
-    def _object(self, named: Sequence[tuple[str, plan.Expression]]) -> plan.Expression:
-        arguments: list[plan.Expression] = []
-        for name, value in named:
-            arguments += [plan.Literal(TEXT, name), self.builder.resolve_type(value)]
-        return self.builder.call("jsonb_build_object", arguments)
-
     def aggregated(self, name: str, node: Node, is_distinct: bool) -> plan.Expression:
-        """The argument of an aggregate. json_agg(t) takes whole rows; count(t) skips those that an outer join lacks."""
-        if name in ("json_agg", "jsonb_agg"):
-            row = self.as_json(node)
-            return self.binder.bind(node) if row is None else row
+        """The argument of an aggregate. count(t) skips the rows that an outer join lacks."""
         if name == "count":
             if (parts := parts_of(node)) is not None:  # a row is never NULL, and equal if its parts are
                 values = [self.builder.resolve_type(value) for value in self._parts(parts)]

@@ -12,6 +12,7 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.frontends.sql.binding import json_calls
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns
 from phantomdb.plugin.errors import FeatureNotSupported
@@ -25,6 +26,7 @@ def bind_set_call(
     binder: BaseExpressionBinder, name: str, arguments: list[plan.Expression], position: int | None
 ) -> plan.Expression:
     """A built-in function; a row if it has several columns."""
+    name = json_calls.meant(binder.builder, name, arguments)
     call = binder.builder.call(name, arguments, position)
     fields = resolve(name, [argument.type for argument in call.arguments]).overload.columns or ((name, call.type),)
     values = columns_of_call(binder, name, call.arguments, fields, position)

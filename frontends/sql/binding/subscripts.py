@@ -8,7 +8,7 @@ from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node, text_of
 from phantomdb.plugin.errors import FeatureNotSupported
 from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import INT, JSON, TEXT, Kind, Type
+from phantomdb.plugin.values import INT, JSON, TEXT, Type
 
 
 def type_of_part(whole: Type, steps: Sequence[Node]) -> Type:
@@ -49,7 +49,7 @@ def with_subscripts(
     if any("A_Indices" not in step for step in steps):
         raise FeatureNotSupported(f'column "{name}" has no fields that could be assigned to')
     subscripts = [step["A_Indices"] for step in steps]
-    if before.type.kind is Kind.JSON and not any(subscript.get("is_slice") for subscript in subscripts):
+    if before.type.is_json and not any(subscript.get("is_slice") for subscript in subscripts):
         keys = [builder.cast(binder.bind(subscript["uidx"]), TEXT) for subscript in subscripts]
         return builder.call("with member", [before, builder.array(keys), builder.assign(value, JSON, name)])
     if before.type.element is None and len(subscripts) == 1 and not subscripts[0].get("is_slice"):

@@ -45,8 +45,8 @@ from phantomdb.plugin.ddl import Change, IndexDefinition, columns_named, create_
 from phantomdb.plugin.errors import FeatureNotSupported, QueryError, UndefinedColumn, UndefinedObject, WrongObjectType
 from phantomdb.plugin.indexes import check_index, has_index_method
 from phantomdb.plugin.plans import plan
-from phantomdb.plugin.text import quote_ident
-from phantomdb.plugin.values import Kind, interval_key, read_interval
+from phantomdb.plugin.text import quote_ident, string_text
+from phantomdb.plugin.values import JSON_TEXT, Kind, interval_key, read_interval
 
 
 def bind_create_index(work: Work, node: Node) -> None:
@@ -86,7 +86,7 @@ def bind_create_index(work: Work, node: Node) -> None:
             written = Written.behind_word(work.statement, node["whereClause"])
             predicate = x.condition(work.queries, written, columns, x.PREDICATE)
         parts = tuple(
-            bind_part(work, of, columns, item["IndexElem"], index == 0)
+            bind_part(work, of, columns, item["IndexElem"], index == 0, searches_parts=method in ("gin", "gist"))
             for index, item in enumerate(node["indexParams"])
         )
         included = tuple(item["IndexElem"]["name"] for item in node.get("indexIncludingParams", ()))
@@ -154,7 +154,10 @@ def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ..
 # -------------------------------------------------------------------- columns, fields and expressions
 
 
-def bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first: bool) -> IndexColumn:
+def bind_part(
+    work: Work, table: Table, columns: x.Columns, node: Node, is_first: bool, *, searches_parts: bool = False
+) -> IndexColumn:
+    """`searches_parts`: the index finds values by their parts, which json has only as jsonb."""
     only(work, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
     operator_class = "".join(names_of(node.get("opclass", []))[-1:])
     is_descending = node["ordering"] == "SORTBY_DESC"
@@ -166,19 +169,30 @@ def bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first
     path = [node["name"]] if "name" in node else names_of(expression.get("ColumnRef", {}).get("fields", []))
     if "name" in node or (len(path) > 1 and (table.is_flexible or table.column(path[0]) is not None)):
         column, rest = _field(table, path, location_of(expression))
-        if "collation" not in node or (rest and not work.names.collation(node["collation"]).locale):
-            return replace(part, column=column, path=rest)
         text = ".".join(map(quote_ident, path))
-    elif "collation" in node:
-        text = f"({Written.enclosed(work.statement, expression, is_first).text})"
-    if "collation" in node:
-        written = Written.parsed(f"{text} COLLATE {'.'.join(map(quote_ident, names_of(node['collation'])))}")
+        if table.column_by_id(column).type == JSON_TEXT and (rest or searches_parts):
+            written = Written.parsed(text := _of_json(path[0], rest, as_text=not searches_parts))
+        elif "collation" not in node or (rest and not work.names.collation(node["collation"]).locale):
+            return replace(part, column=column, path=rest)
     else:
         written = Written.enclosed(work.statement, expression, is_first)
+        text = f"({written.text})"
+    if "collation" in node:
+        written = Written.parsed(f"{text} COLLATE {'.'.join(map(quote_ident, names_of(node['collation'])))}")
     stored = x.indexed(work.queries, written, columns)
+    if searches_parts and stored.bound.type == JSON_TEXT:
+        stored = x.indexed(work.queries, Written.parsed(f"{text}::jsonb"), columns)
     if isinstance(stored.bound, plan.Column):
         return replace(part, column=stored.bound.id)
     return replace(part, expression=stored)
+
+
+def _of_json(column: str, path: tuple[str, ...], *, as_text: bool) -> str:
+    """The expression for a field of a json column. Only a stored document has fields that an index reads directly."""
+    steps = [f" -> {string_text(name)}" for name in path]
+    if as_text:
+        steps[-1] = steps[-1].replace("->", "->>", 1)
+    return f"({quote_ident(column)}{''.join(steps)})"
 
 
 def _field(table: Table, path: list[str], position: int | None) -> tuple[int, tuple[str, ...]]:
@@ -188,7 +202,7 @@ def _field(table: Table, path: list[str], position: int | None) -> tuple[int, tu
         column, path = table.column(FLEXIBLE_FIELDS), [FLEXIBLE_FIELDS, *path]
     if column is None:
         raise UndefinedColumn(f'column "{path[0]}" does not exist', position=position, column=path[0], table=table.name)
-    if len(path) > 1 and column.type.kind not in (Kind.JSON, Kind.ANY):
+    if len(path) > 1 and not (column.type.is_json or column.type.kind is Kind.ANY):
         raise WrongObjectType(
             f'column "{path[0]}" is of type {column.type}, which has no fields',
             position=position,

@@ -45,7 +45,17 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import BIGINT, REGCLASS, TEXT, VOID, Kind, Type
+from phantomdb.plugin.values import (
+    BIGINT,
+    JSON,
+    JSON_AS_JSONB,
+    JSON_TEXT,
+    REGCLASS,
+    TEXT,
+    VOID,
+    Type,
+    with_documents,
+)
 
 KINDS = {"OBJECT_FUNCTION": "function", "OBJECT_PROCEDURE": "procedure", "OBJECT_ROUTINE": ""}
 _NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "support"}
@@ -224,6 +234,9 @@ def _create(catalog: Catalog, work: Work, function: Function, may_replace: bool)
         function = replace(function, id=catalog.new_id())
         change = Change(catalog.with_object(function), created=function.id)
     elif may_replace:
+        if _has_documents_for_json(old):  # stored calls pass and expect documents
+            function = _with_documents_for_json(function)
+            signature = signature_of(function, catalog)
         _require_same_use(old, function, catalog)
         function = replace(function, comment=old.comment, id=old.id, grants=old.grants)
         change = with_replaced(work, catalog, function)
@@ -245,9 +258,31 @@ def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence
         # release 799e944 stored a regclass as a bigint
         wanted = [BIGINT if type_ == REGCLASS and not function.language else type_ for type_ in types]
         with suppress(UndefinedObject):  # it takes the rows of a table that is gone
-            if [current_type(parameter.type, catalog) for parameter in function.parameters] == wanted:
+            declared = [current_type(parameter.type, catalog) for parameter in function.parameters]
+            if list(map(with_documents, declared)) == list(map(with_documents, wanted)):
                 return function
     return None
+
+
+def _has_documents_for_json(function: Function) -> bool:
+    """Whether an earlier release, or a cluster with its nodes, has declared the function with json."""
+    types = [function.result, *[item.type for item in function.parameters], *[type_ for _, type_ in function.columns]]
+    return not function.language or any(type_.innermost.name == JSON_AS_JSONB.name for type_ in types)
+
+
+def _with_documents_for_json(function: Function) -> Function:
+    def converted(parameter: FunctionParameter) -> FunctionParameter:
+        type_, default = with_documents(parameter.type), parameter.default
+        if default is not None and type_ != parameter.type:
+            default = default.changed(partial(plan.Cast, type_))
+        return replace(parameter, type=type_, default=default)
+
+    return replace(
+        function,
+        parameters=tuple(map(converted, function.parameters)),
+        result=with_documents(function.result),
+        columns=tuple([(name, with_documents(type_)) for name, type_ in function.columns]),
+    )
 
 
 def _require_same_use(old: Function, new: Function, catalog: Catalog) -> None:
@@ -333,8 +368,7 @@ def existing_function(work: Work, body: Node, kind: str) -> Function:
     else:
         types = [current_type(_type(work.names, item["TypeName"])[0], catalog) for item in body.get("objargs", ())]
         swapped = [
-            replace(type_, name="jsonb" if type_.name == "json" else "json") if type_.kind is Kind.JSON else type_
-            for type_ in types
+            (JSON if type_.data_type.name == "json" else JSON_TEXT) if type_.is_json else type_ for type_ in types
         ]
         function = _with_types(catalog, functions, types) or _with_types(catalog, functions, swapped)
         shown = f"{shown}({', '.join(map(str, types))})"

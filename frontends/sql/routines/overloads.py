@@ -123,7 +123,7 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
 
 
 def fits(binder: BaseExpressionBinder, value: plan.Expression, type_: Type) -> bool:
-    if is_list(value) and binder.queries.variables is None and type_.kind in (Kind.ARRAY, Kind.JSON):
+    if is_list(value) and binder.queries.variables is None and (type_.kind is Kind.ARRAY or type_.is_json):
         return True
     if type_ == REGCLASS and value.type.kind in (Kind.INT, Kind.TEXT):
         return True
@@ -150,8 +150,8 @@ def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
 
 
 def json_names(types: Sequence[Type]) -> list[str]:
-    """Which of the types are json and which jsonb. The two are equal as types, but a function may exist for each."""
-    return [type_.innermost.data_type.name for type_ in types if type_.innermost.kind is Kind.JSON]
+    """Which of the types are json and which jsonb. A function may exist for each."""
+    return [type_.innermost.data_type.name for type_ in types if type_.innermost.is_json]
 
 
 def _exact(values: Sequence[plan.Expression], types: Sequence[Type]) -> int:

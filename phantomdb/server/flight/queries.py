@@ -63,7 +63,7 @@ def answer(call: Call, request: Request) -> Answer:
             return _sliced(call, session, request, statement, parameters)
 
         def run() -> tuple[pa.Table | None, int]:
-            result = session.frontend("sql").execute(request.text, parameters)
+            result = session.frontend("sql").execute_stored(request.text, parameters)
             if not result.has_rows:
                 return None, result.row_count
             schema = schema_of(result.names, result.types)

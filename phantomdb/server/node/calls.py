@@ -22,6 +22,7 @@ from phantomdb.core.roles import Role, role_named
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
+from phantomdb.core.values import documents_reader
 from phantomdb.core.version import __version__
 from phantomdb.protocol.answers import (
     MESSAGE_BYTES_MAX,
@@ -114,6 +115,7 @@ class Calls(SessionCalls):
         super().__init__(server.database, peer.client)
         self._server, self._peer = server, peer
         self._takes_arrow = False
+        self._takes_json_text = False
         self.placement = Placement(server.host, self._end_with_term)
         self._settings: dict[str, str] = {}  # of the session, as the client knows them
         self._texts: dict[str, int] = {}  # statements that the client may name by a number
@@ -256,6 +258,7 @@ class Calls(SessionCalls):
         self._session = session
         session.backend.connect(self.client.protocol, self.client.origin.address, lambda _: self._peer.hang_up())
         self._takes_arrow = greeting.get("arrow") is True
+        self._takes_json_text = greeting.get("json_text") is True
         self._configure(greeting.get("settings") or {})
         if (identity := greeting.get("session")) is not None:
             self._server.sessions.enter(identity, self._peer)
@@ -334,7 +337,7 @@ class Calls(SessionCalls):
     # ---------------------------------------------------------------- SQL
 
     def call_sql(self, text: str, parameters: Any = ()) -> Rows:
-        result = self._frontend("sql").execute(text, parameters)
+        result = self._frontend("sql").execute_stored(text, parameters)
         number = self._texts.get(text)
         if number is None and len(self._by_number) < TEXTS_MAX and len(text) <= TEXT_LENGTH_MAX:
             number = self._texts[text] = len(self._by_number)
@@ -347,9 +350,9 @@ class Calls(SessionCalls):
         """Run an earlier statement again, by its number."""
         if not 0 <= number < len(self._by_number):
             raise InvalidArgument(f"this connection has no statement {number}")
-        result = self._frontend("sql").execute(self._by_number[number], parameters)
+        result = self._frontend("sql").execute_stored(self._by_number[number], parameters)
         if self._columns.get(number) == (result.names, result.types):
-            self._fast.learn(number, self._by_number[number], parameters)
+            self._learn(number, parameters, result)
             return self._answered(result, has_columns=False)
         answer = self._answered(result)
         self._note_columns(number, parameters, result)
@@ -361,7 +364,12 @@ class Calls(SessionCalls):
         if self._columns.get(number, columns) != columns:
             self._peer.fast.forget()  # with other parameters it has other columns
         self._columns[number] = columns
-        self._fast.learn(number, self._by_number[number], parameters)
+        self._learn(number, parameters, result)
+
+    def _learn(self, number: int, parameters: Any, result: Result) -> None:
+        """The fast path sends values as they are stored."""
+        if self._takes_json_text or documents_reader(result.types) is None:
+            self._fast.learn(number, self._by_number[number], parameters)
 
     def call_many(self, text: str, rows: list[Any], has_result: bool = False) -> Answer:
         if has_result:
@@ -391,6 +399,8 @@ class Calls(SessionCalls):
             answer.settings = self._settings = dict(session.settings)
         if not result.has_rows:
             return answer
+        if not self._takes_json_text:
+            result = result.with_documents()
         if self._takes_arrow and (arrow := result.streams(PAGE_ROWS, STREAM_BYTES)) is not None:
             answer.row_count, streams = arrow
             answer.rows, answer.rest = next(streams), self._keep(streams)

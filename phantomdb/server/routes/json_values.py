@@ -13,9 +13,9 @@ from typing import Any
 import msgspec
 
 from phantomdb.core.functions.json.operators import document_of
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import JSON_TEXT, Kind, Type
 from phantomdb.core.values.casts import to_text
-from phantomdb.core.values.json import write_json
+from phantomdb.core.values.json import write_in_order, write_json
 
 Row = Sequence[Any]
 _encoder = msgspec.json.Encoder(decimal_format="number")
@@ -34,6 +34,8 @@ def _document(value: Any) -> Any:
 
 
 def _converter(type_: Type) -> Callable[[Any], Any] | None:
+    if type_.innermost == JSON_TEXT:  # written anew, since an answer in lines cannot take its line feeds
+        return lambda value: msgspec.Raw(write_in_order(document_of(value, type_)).encode())
     if type_.needs_format:
         return lambda value: document_of(value, type_)
     if type_.kind in _PLAIN:

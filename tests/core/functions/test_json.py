@@ -289,18 +289,19 @@ def test_wrong_arguments_are_refused(
     ],
 )
 def test_to_jsonb_converts_each_type(type_: Type, value: Any, expected: str) -> None:
-    assert shown(call("to_jsonb", (type_, value))) == shown(call("to_json", (type_, value))) == expected
+    assert shown(call("to_jsonb", (type_, value))) == expected
+    assert shown(read_json(call("to_json", (type_, value)))) == expected
     assert shown(call("jsonb_build_array", (type_, value))) == f"[{expected}]"
 
 
 def test_builders_make_objects_and_arrays() -> None:
     pairs = (TEXT, "foo"), (INT, 1), (INT, 2), (JSON, "null"), (BOOL, True), (TEXT, None)
     assert call("jsonb_build_object", *pairs) == {"foo": 1, "2": None, "true": None}
-    assert call("jsonb_build_object") == {} and call("json_build_array") == []
+    assert call("jsonb_build_object") == {} and call("jsonb_build_array") == []
     assert call("jsonb_object", (TEXTS, ["a", "1", "b", None])) == {"a": "1", "b": None}
     assert call("jsonb_object", (array(TEXTS), [["a", "1"], ["b", "2"]])) == {"a": "1", "b": "2"}
-    assert call("json_object", (TEXTS, ["a", "b"]), (TEXTS, ["1", "2"])) == {"a": "1", "b": "2"}
-    assert call("array_to_json", (array(array(INT)), [[1, 5], [99, 100]])) == [[1, 5], [99, 100]]
+    assert call("jsonb_object", (TEXTS, ["a", "b"]), (TEXTS, ["1", "2"])) == {"a": "1", "b": "2"}
+    assert call("array_to_json", (array(array(INT)), [[1, 5], [99, 100]])) == "[[1,5],[99,100]]"
 
 
 def test_strip_nulls_length_and_typeof_give_postgresqls_values() -> None:
@@ -310,7 +311,7 @@ def test_strip_nulls_length_and_typeof_give_postgresqls_values() -> None:
         '{\n    "a": [\n        1,\n        {\n        }\n    ],\n    "b": [\n    ]\n}'
     )
     assert call("jsonb_array_length", (JSON, "[1,2,[3]]")) == 3
-    assert [call("json_typeof", (JSON, text)) for text in ("{}", "[]", '"a"', "1.5", "true")] == [
+    assert [call("jsonb_typeof", (JSON, text)) for text in ("{}", "[]", '"a"', "1.5", "true")] == [
         "object",
         "array",
         "string",
@@ -346,7 +347,7 @@ def test_elements_and_pairs_become_rows() -> None:
     ]
     assert call("jsonb_array_elements_text", (JSON, '["foo", null, 1.0, [1]]')) == ["foo", None, "1.0", "[1]"]
     assert call("jsonb_each", (JSON, '{"bb":null,"a":"foo"}')) == [("a", "foo"), ("bb", JSON_NULL)]
-    assert call("json_each_text", (JSON, '{"a":"foo", "b":{"c":1}, "d":null}')) == [
+    assert call("jsonb_each_text", (JSON, '{"a":"foo", "b":{"c":1}, "d":null}')) == [
         ("a", "foo"),
         ("b", '{"c": 1}'),
         ("d", None),

@@ -42,7 +42,7 @@ ROWS = [
         "SELECT (v * p)::text, (p / v)::text, coalesce(v, 0)::text, greatest(v, 1)::text FROM t WHERE id = 3",
         [("2.76750", "1.8292682926829268", "1.230", "1.230")],
     ),
-    ("SELECT to_json(v)::text, json_build_object('v', v)::text FROM t WHERE id = 2", [("0.50", '{"v": 0.50}')]),
+    ("SELECT to_json(v)::text, json_build_object('v', v)::text FROM t WHERE id = 2", [("0.50", '{"v" : 0.50}')]),
 ]
 
 

@@ -1,0 +1,14 @@
+"""Takes the text of a `json` value apart without rewriting it, and writes a document as such a text."""
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+def parts(text: str) -> list[str]:
+    """The texts of an array's elements, or of an object's keys and values in turns. A scalar has none."""
+
+def member(text: str, key: str) -> str | None:
+    """The text of the last value that an object has for the key. None: it has no such key, or is no object."""
+
+def write(document: object, keys_of: Callable[[dict[str, Any]], Iterable[str]], other: Callable[[Any], str]) -> str:
+    """The text of a document, with a blank after each comma and colon. `keys_of` gives the keys of a dict in the wanted
+    order; `other` gives the text of a value that is no str, int, bool, None or container. Raises RecursionError."""

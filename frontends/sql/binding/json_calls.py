@@ -1,0 +1,89 @@
+"""Where a statement means json, and where jsonb.
+
+json keeps its text. Columns of earlier releases hold documents under that name (JSON_AS_JSONB), and so does whatever a
+cluster defines while it has nodes of such a release. For both, the functions of jsonb stand in.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from phantomdb.plugin import values
+from phantomdb.plugin.errors import QueryError
+from phantomdb.plugin.plans import JSON_READERS, JSON_WRITERS, Builder, is_untyped, plan
+from phantomdb.plugin.sessions import context
+from phantomdb.plugin.values import JSON, JSON_AS_JSONB, JSON_TEXT, TEXT, Kind
+
+_PARTS = ("->", "#>")
+
+
+def keeps_text() -> bool:
+    """Whether the statement that is being bound may use the type json that keeps its text."""
+    return not context.current().has_older_nodes
+
+
+def reads_text(builder: Builder, argument: plan.Expression) -> bool:
+    """Whether a function of json reads this argument as a text. A program's document has an order of keys to keep."""
+    is_stored_document = argument.type.kind in (Kind.JSON, Kind.ANY) and not builder.is_programs_document(argument)
+    return keeps_text() and not is_stored_document
+
+
+def meant(builder: Builder, name: str, arguments: Sequence[plan.Expression] = ()) -> str:
+    """Returns the built-in function that a call means: the named one, or its twin of jsonb."""
+    if name in JSON_WRITERS:
+        return name if keeps_text() else JSON_WRITERS[name]
+    if name not in JSON_READERS or not arguments:
+        return name
+    return name if reads_text(builder, arguments[0]) else JSON_READERS[name]
+
+
+def labelled(name: str, arguments: Sequence[plan.Expression], value: plan.Expression) -> plan.Expression:
+    """Returns the result of a call with the type json, if a function of jsonb has stood in for one of json."""
+    if value.type.kind is not Kind.JSON:
+        return value
+    is_part = name in _PARTS and arguments[0].type.name == JSON_AS_JSONB.name
+    is_json = is_part or name.startswith("json_") or name.endswith("to_json")
+    return replace(value, type=JSON_AS_JSONB) if is_json else value
+
+
+def of_fields(
+    builder: Builder, function: str, names: Sequence[str], fields: Sequence[plan.Expression]
+) -> plan.Expression:
+    """Returns the object that `function` makes of a row with these fields."""
+    if function not in JSON_WRITERS:
+        pairs = [part for name, field in zip(names, fields, strict=True) for part in (plan.Literal(TEXT, name), field)]
+        return builder.call("jsonb_build_object", pairs)
+    template = ",".join([f"{values.write_json(name).replace('%', '%%')}:%s" for name in names])
+    return builder.call("json of fields", [plan.Literal(TEXT, f"{{{template}}}"), *fields])
+
+
+def call(builder: Builder, name: str, arguments: Sequence[plan.Expression], position: int | None) -> plan.Expression:
+    """Returns a call of a built-in scalar function, or of its twin."""
+    function = meant(builder, name, arguments)
+    if function != name and function == "to_jsonb":
+        arguments = arguments[:1]  # jsonb has no line feeds
+    return builder.call(function, arguments, position)
+
+
+def as_jsonb(builder: Builder, value: plan.Expression) -> plan.Expression:
+    """Returns json as jsonb, and any other value as it is."""
+    return builder.cast(value, JSON, is_explicit=False) if value.type == JSON_TEXT else value
+
+
+def joined(builder: Builder, operands: Sequence[plan.Expression]) -> list[plan.Expression]:
+    """Returns the operands of ||. Beside json, a quoted literal that is JSON and a parameter are merged as jsonb. Any
+    other literal is joined as a text, as in PostgreSQL."""
+    has_json = any(operand.type == JSON_TEXT for operand in operands)
+    is_merged = has_json and any(is_untyped(operand) and _may_be_json(operand) for operand in operands)
+    return [as_jsonb(builder, operand) if is_merged else operand for operand in operands]
+
+
+def _may_be_json(operand: plan.Expression) -> bool:
+    try:
+        if isinstance(operand, plan.Literal):
+            values.caster(TEXT, JSON)(operand.value)
+    except QueryError:
+        return False
+    return True
