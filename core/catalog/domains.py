@@ -15,11 +15,12 @@ from msgspec.structs import replace
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.objects import VALUE_ID, Check, Column, Domain, StoredExpression, Table
+from phantomdb.core.catalog.objects import NOT_NULL_CHECK, VALUE_ID, Check, Column, Domain, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, RowWork, ValidateCheck
 from phantomdb.core.errors.statements import DuplicateObject, UndefinedObject
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import transform
+from phantomdb.core.values import BOOL
 
 
 def create_domain(catalog: Catalog, domain: Domain) -> Change:
@@ -79,14 +80,18 @@ def add_check(catalog: Catalog, domain: Domain, check: Check, *, validates: bool
     """`validates`: check existing rows, too. May raise DuplicateObject."""
     if any(other.name == check.name for other in domain.checks):
         raise DuplicateObject(f'constraint "{check.name}" for domain "{domain.name}" already exists')
-    catalog = catalog.with_object(replace(domain, checks=(*domain.checks, check)))
+    change = _with_columns_checked(catalog.with_object(replace(domain, checks=(*domain.checks, check))), domain, check)
+    return change if validates else Change(change.catalog)
+
+
+def _with_columns_checked(catalog: Catalog, domain: Domain, check: Check) -> Change:
     work: list[RowWork] = []
     for table, column in users(catalog, domain.id):
         added = _for_column(domain.id, check, column)
         now = catalog.table(table.id)
         catalog = catalog.with_object(replace(now, checks=(*now.checks, added)))
         work.append(ValidateCheck(table.id, added.name))
-    return Change(catalog, tuple(work) if validates else ())
+    return Change(catalog, tuple(work))
 
 
 def drop_check(catalog: Catalog, domain: Domain, name: str) -> Change:
@@ -96,6 +101,10 @@ def drop_check(catalog: Catalog, domain: Domain, name: str) -> Change:
     catalog = catalog.with_object(
         replace(domain, checks=tuple([check for check in domain.checks if check.name != name]))
     )
+    return _without_in_columns(catalog, domain, name)
+
+
+def _without_in_columns(catalog: Catalog, domain: Domain, name: str) -> Change:
     for table, column in users(catalog, domain.id):
         now = catalog.table(table.id)
         catalog = catalog.with_object(
@@ -111,6 +120,39 @@ def validate(catalog: Catalog, domain: Domain, name: str) -> Change:
     return Change(
         catalog, tuple([ValidateCheck(table.id, f"{column.id} {name}") for table, column in users(catalog, domain.id)])
     )
+
+
+def rename_check(catalog: Catalog, domain: Domain, name: str, new_name: str) -> Change:
+    """May raise UndefinedObject or DuplicateObject."""
+    if not any(check.name == name for check in domain.checks):
+        raise UndefinedObject(f'constraint "{name}" of domain "{domain.name}" does not exist')
+    if any(check.name == new_name for check in domain.checks):
+        raise DuplicateObject(f'constraint "{new_name}" for domain "{domain.name}" already exists')
+
+    def renamed(checks: tuple[Check, ...], prefix: str) -> tuple[Check, ...]:
+        return tuple([replace(one, name=prefix + new_name) if one.name == prefix + name else one for one in checks])
+
+    catalog = catalog.with_object(replace(domain, checks=renamed(domain.checks, "")))
+    for table, column in users(catalog, domain.id):
+        now = catalog.table(table.id)
+        catalog = catalog.with_object(replace(now, checks=renamed(now.checks, f"{column.id} ")))
+    return Change(catalog)
+
+
+def set_not_null(catalog: Catalog, domain: Domain) -> Change:
+    """The domain's columns get a check, so that drop_not_null() can tell it from a NOT NULL of their own."""
+    if not domain.is_nullable:
+        return Change(catalog)
+    catalog = catalog.with_object(replace(domain, is_nullable=False))
+    is_present = plan.Call(BOOL, "is not null", (plan.Column(domain.type, VALUE_ID, "value"),))
+    return _with_columns_checked(
+        catalog, domain, Check(NOT_NULL_CHECK, StoredExpression("VALUE IS NOT NULL", is_present))
+    )
+
+
+def drop_not_null(catalog: Catalog, domain: Domain) -> Change:
+    """A column that was created while the domain was NOT NULL is so itself, and stays so."""
+    return _without_in_columns(catalog.with_object(replace(domain, is_nullable=True)), domain, NOT_NULL_CHECK)
 
 
 def set_default(catalog: Catalog, domain: Domain, default: StoredExpression | None) -> Change:

@@ -108,9 +108,15 @@ def without_descriptions(value: T) -> T:
     if not isinstance(value, Struct):
         return value
     changes = {name: without_descriptions(getattr(value, name)) for name in value.__struct_fields__}
-    if isinstance(value, Type) and value.name != value.family:
-        changes["name"] = "varchar" if value.is_text and value.length is not None else value.family
-    return cast("T", replace(value, **changes | _without_effect(type(value))))
+    return cast("T", replace(value, **changes | _without_effect(type(value)) | _name_of_family(value)))
+
+
+def _name_of_family(value: Struct) -> dict[str, object]:
+    """For a Type, the name that is stored without an alias."""
+    if not isinstance(value, Type):
+        return {}
+    is_limited = value.family == "text" and value.length is not None
+    return {"name": "varchar" if is_limited else value.family}
 
 
 def newer_part(encoded: bytes) -> tuple[int, str] | None:

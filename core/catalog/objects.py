@@ -422,6 +422,7 @@ class Domain(PublicStruct, frozen=True):
 
 
 VALUE_ID = 1
+NOT_NULL_CHECK = ""  # the name of the check by which ALTER DOMAIN ... SET NOT NULL holds for a column
 
 
 class FunctionParameter(PublicStruct, frozen=True):

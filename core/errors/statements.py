@@ -386,6 +386,10 @@ class DatetimeOutOfRange(QueryError):
     code, sqlstate = "datetime_out_of_range", "22008"
 
 
+class IntervalFieldOverflow(DatetimeOutOfRange):
+    code, sqlstate = "interval_field_overflow", "22015"
+
+
 class InvalidZoneDisplacement(DatetimeOutOfRange):
     code, sqlstate = "invalid_zone_displacement", "22009"
 

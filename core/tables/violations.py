@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import ForeignKey, Index, Table
+from phantomdb.core.catalog.objects import NOT_NULL_CHECK, ForeignKey, Index, Table
 from phantomdb.core.errors.statements import (
     CannotCoerce,
     CheckOptionViolation,
@@ -36,10 +36,12 @@ def not_null(table: Table, position: int, row: Sequence[Value]) -> NotNullViolat
     )
 
 
-def check(table: Table, name: str, row: Sequence[Value]) -> CheckViolation:
+def check(table: Table, name: str, row: Sequence[Value]) -> CheckViolation | NotNullViolation:
     if any(check.name == name and check.domain is not None for check in table.checks):
         number, _, name = name.partition(" ")
         column = table.column_by_id(int(number)).name
+        if name == NOT_NULL_CHECK:
+            return not_null(table, table.columns.index(table.column_by_id(int(number))), row)
         return CheckViolation(
             f'value for column "{column}" violates check constraint "{name}" of its domain',
             table=table.name,
@@ -107,6 +109,9 @@ def check_of_some_row(table: Table, name: str) -> CheckViolation | NotNullViolat
 
     if name == ROUTING:
         return CheckViolation(f'no partition of relation "{table.name}" found for some row', table=table.name)
+    number, blank, own_name = name.partition(" ")
+    if blank and own_name == NOT_NULL_CHECK and any(one.name == name and one.domain for one in table.checks):
+        name = NOT_NULL + number
     if name.startswith(NOT_NULL):
         return null_in_column(table, table.columns.index(table.column_by_id(int(name.removeprefix(NOT_NULL)))))
     return CheckViolation(

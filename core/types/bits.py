@@ -176,7 +176,7 @@ scalar(
     "strpos",
     (BIT, BIT),
     INT,
-    lambda bits, sought: bits.find(sought) + 1,
+    lambda bits, sought: bits.find(sought) + 1 if bits else 0,
     None,
     "the position of the second in the first; 0 if absent",
 )

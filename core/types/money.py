@@ -1,7 +1,7 @@
 """Amounts of money, written as in PostgreSQL under the locale C: -$1,234.50.
 
-An amount is stored as a numeric with two decimals, and converts to numeric implicitly. Sums, differences and whole
-multiples are money again. Other results are numerics, so that nothing is rounded unasked.
+An amount is stored as a numeric with two decimals, and converts to numeric implicitly. Sums, differences,
+products and quotients are money again, as in PostgreSQL.
 """
 
 from __future__ import annotations
@@ -10,15 +10,16 @@ import re
 import struct
 from collections.abc import Sequence
 from decimal import ROUND_HALF_UP, Decimal
+from fractions import Fraction
 from typing import Any
 
-from phantomdb.core.errors.statements import InvalidTextRepresentation, NumericValueOutOfRange
+from phantomdb.core.errors.statements import DivisionByZero, InvalidTextRepresentation, NumericValueOutOfRange
 from phantomdb.core.functions.aggregates import Fold, aggregate
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.types import Cast, Context, DataType, Kind, Type
 from phantomdb.core.types.registry import register
-from phantomdb.core.values import BIGINT, INT, NUMERIC, SMALLINT, decimal
+from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, REAL, SMALLINT, TEXT, decimal
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.numbers import EXACT
 
@@ -90,13 +91,67 @@ def _sum(a: Decimal, b: Decimal) -> Decimal:
     return amount_of(EXACT.add(a, b))
 
 
+def _of_cents(cents: int) -> Decimal:
+    return amount_of(Decimal(cents).scaleb(-2, EXACT))
+
+
+def _exact(number: float | Decimal) -> Fraction:
+    try:
+        return Fraction(number)
+    except (ValueError, OverflowError):  # NaN and infinity
+        raise NumericValueOutOfRange("money out of range") from None
+
+
 def _product(a: Any, b: Any) -> Decimal:
-    return amount_of(EXACT.multiply(a, b))
+    """Half a cent is rounded to the even one."""
+    return _of_cents(round(100 * _exact(a) * _exact(b)))
+
+
+def _ratio(amount: Decimal, divisor: Any) -> Fraction:
+    if not divisor:
+        raise DivisionByZero("division by zero")
+    return Fraction(amount) / _exact(divisor)
+
+
+def _quotient(amount: Decimal, divisor: Any) -> Decimal:
+    """A division by an integer cuts the rest off, and any other rounds."""
+    cents = 100 * _ratio(amount, divisor)
+    return _of_cents(int(cents) if isinstance(divisor, int) else round(cents))
+
+
+_ONES = """zero one two three four five six seven eight nine ten eleven twelve thirteen fourteen fifteen sixteen
+seventeen eighteen nineteen""".split()
+_TENS = "twenty thirty forty fifty sixty seventy eighty ninety".split()
+_THOUSANDS = ("", " thousand", " million", " billion", " trillion", " quadrillion")
+
+
+def _small_words(number: int) -> str:
+    """A number below 1000."""
+    hundreds, rest = divmod(number, 100)
+    words = [_ONES[hundreds], "hundred"] if hundreds else []
+    if rest >= 20:
+        words += [_TENS[rest // 10 - 2], *[_ONES[rest % 10]] * bool(rest % 10)]
+    elif rest or not hundreds:
+        words += [*["and"] * bool(hundreds), _ONES[rest]]
+    return " ".join(words)
+
+
+def _words(amount: Decimal) -> str:
+    dollars, cents = divmod(abs(int(amount.scaleb(2, EXACT))), 100)
+    groups = [(dollars // 1000**power % 1000, name) for power, name in enumerate(_THOUSANDS)]
+    whole = " ".join([_small_words(count) + name for count, name in reversed(groups) if count]) or "zero"
+    text = f"{whole} dollar{'s' * (dollars != 1)} and {_small_words(cents)} cent{'s' * (cents != 1)}"
+    return (f"minus {text}" if amount < 0 else text).capitalize()
 
 
 scalar("+", (MONEY, MONEY), MONEY, _sum, None, "sum")
 scalar("-", (MONEY, MONEY), MONEY, lambda a, b: amount_of(EXACT.subtract(a, b)), None, "difference")
-for _whole in (SMALLINT, INT, BIGINT):
-    scalar("*", (MONEY, _whole), MONEY, _product, None, "product")
-    scalar("*", (_whole, MONEY), MONEY, _product, None, "product")
+for _number in (SMALLINT, INT, BIGINT, NUMERIC, REAL, DOUBLE):
+    scalar("*", (MONEY, _number), MONEY, _product, None, "product")
+    scalar("*", (_number, MONEY), MONEY, _product, None, "product")
+    scalar("/", (MONEY, _number), MONEY, _quotient, None, "quotient")
+scalar("/", (MONEY, MONEY), DOUBLE, lambda a, b: float(_ratio(a, b)), None, "quotient")
+scalar("cashlarger", (MONEY, MONEY), MONEY, max, None, "the larger amount")
+scalar("cashsmaller", (MONEY, MONEY), MONEY, min, None, "the smaller amount")
+scalar("cash_words", (MONEY,), TEXT, _words, None, "the amount in English words")
 aggregate("sum", (MONEY,), MONEY, lambda: Fold(_sum), "CAST(sum({distinct}{0}){tail} AS DECIMAL(19,2))", "sum")

@@ -7,8 +7,10 @@ macaddr    08:00:2b:01:02:03
 
 from __future__ import annotations
 
+import operator
 import re
 from collections.abc import Callable
+from functools import partial
 from ipaddress import IPv4Address, IPv4Interface, IPv6Interface, ip_address, ip_interface
 from typing import Any
 
@@ -24,6 +26,7 @@ Interface = IPv4Interface | IPv6Interface
 
 # An address without a mask as it is stored. Most are given so, and the module ipaddress takes 20 µs to read one.
 _PLAIN_IPV4 = pattern(r"\.".join([r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"] * 4))
+_LEADING_ZEROS = pattern(r"(?<![0-9])0+(?=[0-9])")  # 010 is ten; the module ipaddress refuses it
 
 
 class _Address(DataType):
@@ -114,7 +117,7 @@ def _read(text: str, kind: str) -> Interface:
     try:
         if "%" in address or address.count("/") > 1 or "." in address.partition("/")[2]:
             raise ValueError
-        return ip_interface(address)
+        return ip_interface(address if ":" in address else _LEADING_ZEROS.sub("", address))
     except ValueError:
         raise InvalidTextRepresentation(f'invalid input syntax for type {kind}: "{text}"') from None
 
@@ -185,6 +188,32 @@ def _distance(a: str, b: str) -> int:
     return int_in_range(int(one.ip) - int(other.ip), 64)
 
 
+def _at(like: Interface, number: int, length: int) -> Interface:
+    """The address of that number, in the family of another."""
+    return type(like)((number, length))
+
+
+def _inverted(text: str) -> str:
+    value = ip_interface(text)
+    return write_inet(_at(value, int(value.ip) ^ ((1 << value.max_prefixlen) - 1), value.network.prefixlen))
+
+
+def _bit_by_bit(word: str, combine: Callable[[int, int], int], a: str, b: str) -> str:
+    one, other = ip_interface(a), ip_interface(b)
+    if one.version != other.version:
+        raise InvalidParameterValue(f"cannot {word} inet values of different sizes")
+    length = max(one.network.prefixlen, other.network.prefixlen)
+    return write_inet(_at(one, combine(int(one.ip), int(other.ip)), length))
+
+
+def _merged(a: str, b: str) -> str:
+    one, other = ip_interface(a), ip_interface(b)
+    if one.version != other.version:
+        raise InvalidParameterValue("cannot merge addresses from different families")
+    shared = one.max_prefixlen - (int(one.ip) ^ int(other.ip)).bit_length()
+    return str(_at(one, int(one.ip), min(shared, one.network.prefixlen, other.network.prefixlen)).network)
+
+
 def _abbreviated(text: str) -> str:
     address, slash, length = text.partition("/")
     if slash and ":" not in address:
@@ -214,6 +243,10 @@ for _symbol, _python, _summary in (
 scalar("+", (INET, BIGINT), INET, _moved, None, "the address n after this one")
 scalar("-", (INET, BIGINT), INET, lambda text, count: _moved(text, -count), None, "the address n before this one")
 scalar("-", (INET, INET), BIGINT, _distance, None, "the number of addresses between the two")
+scalar("~", (INET,), INET, _inverted, None, "each bit inverted")
+scalar("&", (INET, INET), INET, partial(_bit_by_bit, "AND", operator.and_), None, "the bits that both have")
+scalar("|", (INET, INET), INET, partial(_bit_by_bit, "OR", operator.or_), None, "the bits that either has")
+scalar("inet_merge", (INET, INET), CIDR, _merged, None, "the smallest network that contains both")
 scalar("host", (INET,), TEXT, lambda text: _shown(text).partition("/")[0], None, "the address without its mask")
 scalar("abbrev", (INET,), TEXT, _shown, None, "the shortest form")
 scalar("abbrev", (CIDR,), TEXT, _abbreviated, None, "the shortest form")

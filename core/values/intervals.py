@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import math
 import re
 from decimal import Decimal
+from typing import NamedTuple
 
-from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.core.errors.statements import DatetimeOutOfRange, IntervalFieldOverflow
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Interval
 from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, invalid_text
 
-_MONTHS_PER = {"year": 12, "decade": 120, "century": 1200, "millennium": 12000, "month": 1}
+_INT32 = range(-(2**31), 2**31)
+_YEARS_PER = {"year": 1, "decade": 10, "century": 100, "millennium": 1000}
 _DAYS_PER = {"week": 7, "day": 1}
 _MICROSECONDS_PER = {
     "hour": 3_600_000_000,
@@ -22,7 +25,7 @@ _MICROSECONDS_PER = {
 _UNITS = {
     name: unit
     for unit, names in {
-        "millennium": "millennia mil mils millenium millennium",
+        "millennium": "millennia mil mils millenium millennium millenniums",
         "century": "c cent century centuries",
         "decade": "dec decs decade decades",
         "year": "y yr yrs year years",
@@ -51,21 +54,47 @@ _SIGN_APART = pattern(r"([+-])\s+(?=[\d.])", re.ASCII)  # 1 month - 1 day
 _WITHOUT_HOURS = pattern(r"(?<![\d:])\d+:\d+[.]", re.ASCII)  # 2:03.5 has minutes and seconds
 
 
+class _IsoPart(NamedTuple):
+    """How ISO 8601 writes the part of an interval before or after the T."""
+
+    letters: dict[str, str]  # the units by the letters behind their numbers
+    units: tuple[str, str, str]  # of numbers without letters
+    separator: str
+    packed: str  # the pattern of these numbers without separators
+
+
+_FLOAT_DIGITS = 17  # PostgreSQL reads these numbers as floats, which matters only for longer ones
+_ISO_NUMBER = r"[+-]?(?:\d+(?:[.]\d*)?|[.]\d+)(?:e[+-]?\d{1,3})?"
+_ISO_DATE = _IsoPart(
+    {"y": "year", "m": "month", "w": "week", "d": "day"},
+    ("year", "month", "day"),
+    "-",
+    r"(\d{4})(\d\d)(\d\d(?:[.]\d*)?)",
+)
+_ISO_CLOCK = _IsoPart(
+    {"h": "hour", "m": "minute", "s": "second"}, ("hour", "minute", "second"), ":", r"(\d\d)(\d\d)(\d\d(?:[.]\d*)?)"
+)
+
+
+def _field_overflow(text: str) -> IntervalFieldOverflow:
+    return IntervalFieldOverflow(f'interval field value out of range: "{text}"')
+
+
 class _Span:
     """The sum of an interval's fields; a fraction of a unit spills into the smaller ones."""
 
     def __init__(self) -> None:
-        self.months = self.days = self.microseconds = Decimal(0)
+        self.years = self.months = self.days = 0
+        self.microseconds = Decimal(0)
 
-    def add(self, count: Decimal, unit: str) -> None:
-        if unit in _MONTHS_PER:
-            months = count * _MONTHS_PER[unit]
-            if unit == "month":
-                self.months += int(months)
-                self._add_days((months - int(months)) * 30)
-            else:
-                # a fraction of a year is rounded to whole months
-                self.months += months.quantize(Decimal(1))
+    def add(self, digits: str | Decimal, unit: str) -> None:
+        count = Decimal(digits)
+        if unit in _YEARS_PER:
+            self.years += int(count) * _YEARS_PER[unit]
+            self.months += round((count - int(count)) * _YEARS_PER[unit] * 12)  # no days come of a fraction of years
+        elif unit == "month":
+            self.months += int(count)
+            self._add_days((count - int(count)) * 30)
         elif unit in _DAYS_PER:
             self._add_days(count * _DAYS_PER[unit])
         else:
@@ -76,11 +105,13 @@ class _Span:
         self.microseconds += (days - int(days)) * MICROSECONDS_PER_DAY
 
     def result(self, text: str, sign: int = 1) -> Interval:
-        months, days = sign * int(self.months), sign * int(self.days)
-        microseconds = sign * int(self.microseconds.quantize(Decimal(1)))
-        if not (-(2**31) <= months < 2**31 and -(2**31) <= days < 2**31 and -(2**63) <= microseconds < 2**63):
-            raise DatetimeOutOfRange(f'interval field value out of range: "{text}"')
-        return Interval(months, days, microseconds)
+        years, months, days = sign * self.years, sign * self.months, sign * self.days
+        microseconds = sign * round(self.microseconds)
+        if not (all(count in _INT32 for count in (years, months, days)) and -(2**63) <= microseconds < 2**63):
+            raise _field_overflow(text)
+        if 12 * years + months not in _INT32:
+            raise DatetimeOutOfRange("interval out of range")
+        return Interval(12 * years + months, days, microseconds)
 
 
 def read_interval(text: str) -> Interval:
@@ -91,7 +122,7 @@ def read_interval(text: str) -> Interval:
         return _read_iso_interval(lowered[1:], text)
     if lowered.lstrip("+-") == "infinity":
         raise DatetimeOutOfRange(f'infinite intervals are not supported: "{text}"')
-    lowered = lowered.removeprefix("@").strip()
+    lowered = lowered.replace("@", " ").strip()
     is_ago = lowered.endswith("ago")
     body = _SIGN_APART.sub(r"\1", lowered.removesuffix("ago") if is_ago else lowered)
     body = _WITHOUT_HOURS.sub(r"0:\g<0>", body)
@@ -117,14 +148,14 @@ def read_interval(text: str) -> Interval:
                 pending = None
             minus = -1 if match["sign"] == "-" else 1
             if int(match["minutes"]) > 59 or Decimal(match["seconds"] or 0) >= 60:
-                raise DatetimeOutOfRange(f'interval field value out of range: "{text}"')
+                raise _field_overflow(text)
             for count, unit in ((match["hours"], "hour"), (match["minutes"], "minute"), (match["seconds"], "second")):
                 if count is not None:
                     take(minus * Decimal(count), unit)
         elif match["years"]:
             years, months = match["years"].lstrip("+-").split("-")
             if int(months) > 11:
-                raise DatetimeOutOfRange(f'interval field value out of range: "{text}"')
+                raise _field_overflow(text)
             minus = -1 if match["years"].startswith("-") else 1
             take(Decimal(minus * int(years)), "year")
             take(Decimal(minus * int(months)), "month")
@@ -146,28 +177,28 @@ def read_interval(text: str) -> Interval:
 
 
 def _read_iso_interval(body: str, text: str) -> Interval:
-    """Reads P1Y2M3DT4H5M6S and P0001-02-03T04:05:06, without the P."""
-    span = _Span()
-    dates, _, clock = body.partition("t")
-    if match := re.fullmatch(r"(-?\d+)-(\d+)-(\d+)", dates):
-        for count, unit in zip(match.groups(), ("year", "month", "day"), strict=True):
-            span.add(Decimal(count), unit)
-        dates = ""
-    if match := re.fullmatch(r"(-?\d+):(\d+)(?::(\d+(?:[.]\d*)?))?", clock):
-        for digits, unit in zip(match.groups("0"), ("hour", "minute", "second"), strict=True):
-            span.add(Decimal(digits), unit)
-        clock = ""
-    for pieces, letters in (
-        (dates, {"y": "year", "m": "month", "w": "week", "d": "day"}),
-        (clock, {"h": "hour", "m": "minute", "s": "second"}),
-    ):
-        position = 0
-        while position < len(pieces):
-            match = re.compile(r"([+-]?(?:\d+[.]?\d*|[.]\d+))([a-z])", re.ASCII).match(pieces, position)
-            if match is None or match.group(2) not in letters:
-                raise invalid_text(text, "interval")
-            span.add(Decimal(match.group(1)), letters[match.group(2)])
-            position = match.end()
+    """Reads P1Y2M3DT4H5M6S, P0001-02-03T04:05:06 and P00010203T040506, without the P."""
     if not body:
         raise invalid_text(text, "interval")
+    span = _Span()
+    dates, _, clock = body.partition("t")
+    for part, form in ((dates, _ISO_DATE), (clock, _ISO_CLOCK)):
+        fields = _iso_fields(part, form)
+        if fields is None:
+            raise invalid_text(text, "interval")
+        for digits, unit in fields:
+            if math.isinf(float(digits)):
+                raise _field_overflow(text)
+            span.add(Decimal(float(digits)) if len(digits) > _FLOAT_DIGITS else digits, unit)
     return span.result(text)
+
+
+def _iso_fields(part: str, form: _IsoPart) -> list[tuple[str, str]] | None:
+    """The numbers of one part of an interval with their units; None if it is malformed."""
+    if re.fullmatch(f"(?:{_ISO_NUMBER}[{''.join(form.letters)}])*", part, re.ASCII):
+        return [(digits, form.letters[letter]) for digits, letter in re.findall(f"({_ISO_NUMBER})([a-z])", part)]
+    number, mark = f"({_ISO_NUMBER})", form.separator
+    match = re.fullmatch(form.packed, part, re.ASCII) or re.fullmatch(
+        f"{number}(?:{mark}{number}(?:{mark}{number})?)?", part, re.ASCII
+    )
+    return None if match is None else list(zip(match.groups("0"), form.units, strict=True))

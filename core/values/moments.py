@@ -76,6 +76,7 @@ MICROSECONDS_PER_DAY = 86_400_000_000
 _FIELD = pattern(
     r"""
       (?P<clock>\d{1,2}:\d{1,2}(?::\d{1,2}(?:[.]\d*)?)?)
+    | (?P<julian>j\d{1,8}(?:[.]\d+)?(?!\d))
     | (?P<joined>\d+[-/. ]?[a-z]{3,9}[-/. ]?\d+|[a-z]{3,9}-\d+-\d+)
     | (?P<dashed>\d+-\d+-\d+|\d+/\d+/\d+|\d+[.]\d+[.]\d+)
     | (?P<offset>[+-]\d{1,2}:\d{2}(?::\d{2})?|[+-]\d{1,4}(?!\d))
@@ -93,6 +94,7 @@ class _Parts(Struct):
     day: int | None = None
     day_of_year: int | None = None
     is_year_first: bool = False
+    is_julian: bool = False
     clock: int | None = None  # microseconds since midnight
     is_afternoon: bool | None = None
     is_before_christ: bool = False
@@ -154,12 +156,14 @@ def _parse(text: str, kind: str) -> _Parts:
             case "clock" if parts.clock is None:
                 hours, minutes, *seconds = field.split(":")
                 parts.clock = _clock(hours, minutes, seconds[0] if seconds else "", text)
+            case "julian" if parts.day is None and parts.year is None:
+                _julian(parts, field[1:], text)
             case "dashed" if parts.day is None and parts.year is None:
                 _dashed(parts, re.split(r"[-/.]", field), text, kind)
             case "joined" if parts.day is None and parts.month is None:
                 _joined(parts, field, text, kind)
             case "offset" if parts.offset is None and (
-                parts.clock is not None or field[0] == "+" or lowered[match.start() - 1] == " "
+                parts.clock is not None or field[0] == "+" or parts.is_julian or lowered[match.start() - 1] == " "
             ):
                 is_posix = parts.zone is not None and lowered[match.start() - 1].isalpha()  # GMT+4 is behind UTC
                 parts.offset = -_offset(field, text) if is_posix else _offset(field, text)
@@ -258,8 +262,6 @@ def _word(parts: _Parts, word: str, text: str, kind: str) -> None:
         parts.zone = abbreviated(word.upper())
     elif word in _DAYS or word in _IGNORED:
         pass
-    elif match := re.fullmatch(r"j(\d+)", word):
-        _set_date(parts, datetime.date.fromordinal(int(match.group(1)) - 1_721_425))
     else:
         try:
             parts.zone = zone_named(word)
@@ -269,8 +271,16 @@ def _word(parts: _Parts, word: str, text: str, kind: str) -> None:
             raise invalid_text(text, kind) from None
 
 
-def _set_date(parts: _Parts, date: datetime.date) -> None:
-    parts.year, parts.month, parts.day = date.year, date.month, date.day
+def _julian(parts: _Parts, number: str, text: str) -> None:
+    """J2451187 is a Julian day, and J2451187.5 its noon."""
+    whole, point, fraction = number.partition(".")
+    try:
+        date = datetime.date.fromordinal(int(whole) - 1_721_425)
+    except (ValueError, OverflowError):
+        raise _out_of_range(text) from None
+    parts.year, parts.month, parts.day, parts.is_julian = date.year, date.month, date.day, True
+    if point:
+        parts.clock = round(Decimal(f"0.{fraction}") * MICROSECONDS_PER_DAY)
 
 
 def _date(parts: _Parts, text: str, kind: str) -> datetime.date:
@@ -307,19 +317,12 @@ def _clock_of(parts: _Parts, text: str) -> int:
 
 
 def _prepare(text: str, kind: str) -> _Parts:
-    """Parses a text. A number before a month's name is the day: 8 Jan 1999. J2451187 is a Julian day."""
+    """Parses a text. A number before a month's name is the day: 8 Jan 1999."""
     swapped = re.sub(
         r"^(\s*(?:[A-Za-z]+,?\s+)?)(\d{1,2})\s+([A-Za-z]{3,9})\b(?!/)",
         lambda m: f"{m[1]}{m[3]} {m[2]}" if m[3].lower() in MONTHS else m[0],
         text,
     )
-    if match := re.fullmatch(r"\s*[jJ](\d{1,8})\s*", text):
-        parts = _Parts()
-        try:
-            _set_date(parts, datetime.date.fromordinal(int(match.group(1)) - 1_721_425))
-        except (ValueError, OverflowError):
-            raise _out_of_range(text) from None
-        return parts
     try:
         return _parse(swapped, kind)
     except QueryError as error:

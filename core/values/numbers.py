@@ -70,6 +70,17 @@ def to_real(value: float) -> float:
         return math.copysign(math.inf, value)
 
 
+def _nearest_real(value: float, exact: str | int | Decimal) -> float:
+    """The 32-bit float that is nearest to a number whose nearest 64-bit float is `value`. If that lies just between
+    two, the number itself decides."""
+    real = to_real(value)
+    other = 2 * value - real
+    if real == value or not math.isfinite(other) or to_real(other) != other:
+        return real
+    side = Decimal(exact).compare(Decimal(value))
+    return max(real, other) if side > 0 else min(real, other) if side < 0 else real
+
+
 def read_int(text: str, bits: int) -> int:
     if not _INT_TEXT.fullmatch(text):
         raise InvalidTextRepresentation(f'invalid input syntax for type {Type(Kind.INT, bits)}: "{text}"')
@@ -88,7 +99,7 @@ def read_float(text: str, bits: int) -> float:
         raise InvalidTextRepresentation(f'invalid input syntax for type {Type(Kind.FLOAT, bits)}: "{text}"')
     value = float(text)
     if bits == 32:
-        value = to_real(value)
+        value = _nearest_real(value, text)
     is_zero = not re.search("[1-9]", re.split("[eE]", text)[0])
     if math.isinf(value) or (value == 0.0 and not is_zero):
         raise NumericValueOutOfRange(f'"{text.strip()}" is out of range for type {Type(Kind.FLOAT, bits)}')
@@ -177,7 +188,7 @@ def float_from_numeric(value: Decimal | int, bits: int) -> float:
     except OverflowError:
         result = math.inf
     if bits == 32:
-        result = to_real(result)
+        result = _nearest_real(result, value)
     if (math.isinf(result) and abs(value) != INFINITY) or (result == 0.0 and value):
         raise NumericValueOutOfRange(f'"{value}" is out of range for type {Type(Kind.FLOAT, bits)}')
     return result

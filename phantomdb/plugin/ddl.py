@@ -30,6 +30,8 @@ __all__, __getattr__ = publish(
         rename_constraint, rename_index, require_same_life, set_expiry, set_index_state, set_validity""",
         "phantomdb.core.catalog.domains": """
         add_check as add_domain_check, create_domain, drop_check as drop_domain_check,
+        drop_not_null as drop_domain_not_null, rename_check as rename_domain_check,
+        set_not_null as set_domain_not_null, users as columns_of_domain,
         set_default as set_domain_default, validate as validate_domain, with_domain_checks, without_domain_checks""",
         "phantomdb.core.catalog.collations": "built_in_collation, create_collation, locale_of_system",
         "phantomdb.core.plans.collations": "declared_with",

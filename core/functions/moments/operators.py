@@ -35,7 +35,7 @@ from phantomdb.core.values import (
     Type,
 )
 from phantomdb.core.values import digits as cast_digits
-from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, clock_of, is_infinite, time_of
+from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, clock_of, is_infinite, read_timestamptz, time_of
 from phantomdb.core.values.ordering import equal_intervals
 
 IMMUTABLE, STABLE, VOLATILE = Volatility.IMMUTABLE, Volatility.STABLE, Volatility.VOLATILE
@@ -454,6 +454,8 @@ def _constructor_zone(name: str) -> Any:
 def _from_epoch(seconds: float) -> datetime:
     if math.isnan(seconds):
         raise DatetimeOutOfRange("timestamp cannot be NaN")
+    if math.isinf(seconds):
+        return read_timestamptz("infinity" if seconds > 0 else "-infinity")
     try:
         # PostgreSQL counts from 2000, which decides how the last digit is rounded
         microseconds = round((seconds - 946_684_800) * 1e6)

@@ -6,6 +6,7 @@ import base64
 import binascii
 import codecs
 import re
+from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.errors.statements import (
@@ -15,8 +16,9 @@ from phantomdb.core.errors.statements import (
     InvalidTextRepresentation,
 )
 from phantomdb.core.functions.registry import scalar
+from phantomdb.core.functions.text.pattern_syntax import like_pattern
 from phantomdb.core.functions.text.strings import hasher, overlay, substring
-from phantomdb.core.values import BIGINT, BYTES, INT, SMALLINT, TEXT, UUID_TYPE
+from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, REAL, SMALLINT, TEXT, UUID_TYPE, Type
 
 scalar("||", (BYTES, BYTES), BYTES, lambda a, b: a + b, "({0} || {1})", "the two joined")
 for _name in ("length", "octet_length"):
@@ -263,3 +265,32 @@ scalar(
     "bytes converted from one encoding to another",
     is_stable_in_postgresql=True,
 )
+
+
+def _like(data: bytes, pattern: bytes, escape: bytes = b"\\") -> bool:
+    return (
+        like_pattern(pattern.decode("latin-1"), escape.decode("latin-1")).fullmatch(data.decode("latin-1")) is not None
+    )
+
+
+for _name in ("like", "~~"):
+    _arguments = (BYTES, BYTES) if _name == "~~" else (BYTES, BYTES, BYTES)
+    scalar(_name, _arguments, BOOL, _like, None, "whether the bytes match", optional=len(_arguments) - 2)
+scalar("!~~", (BYTES, BYTES), BOOL, lambda data, pattern: not _like(data, pattern), None, "the opposite of ~~")
+
+
+def _sent(types: Sequence[Type], value: Any) -> bytes:
+    return types[0].data_type.send(value, "utf-8")
+
+
+for _name, _type in {
+    "boolsend": BOOL,
+    "int2send": SMALLINT,
+    "int4send": INT,
+    "int8send": BIGINT,
+    "float4send": REAL,
+    "float8send": DOUBLE,
+    "numeric_send": NUMERIC,
+    "textsend": TEXT,
+}.items():
+    scalar(_name, (_type,), BYTES, _sent, None, "the value in the binary format", takes_types=True)

@@ -11,7 +11,6 @@ from functools import cache, partial
 from typing import Any
 
 from phantomdb.core.errors.statements import (
-    CharacterNotInRepertoire,
     InvalidParameterValue,
     ProgramLimitExceeded,
     SubstringError,
@@ -489,14 +488,14 @@ def _unistr(text: str) -> str:
             return "\\"
         code = int(next(digits for digits in match.groups()[1:] if digits), 16)
         if code == 0 or code > 0x10FFFF:
-            raise SyntaxFailure("invalid Unicode escape value")
+            raise InvalidParameterValue(f"invalid Unicode code point: {code:04X}")
         return chr(code)
 
     decoded = match_code.sub(letter, text)
     try:
         return decoded.encode("utf-16", "surrogatepass").decode("utf-16")  # a surrogate pair becomes one character
     except UnicodeDecodeError:
-        raise CharacterNotInRepertoire("invalid Unicode surrogate pair") from None
+        raise SyntaxFailure("invalid Unicode surrogate pair") from None
 
 
 scalar("unistr", (TEXT,), TEXT, _unistr, None, "the text with Unicode escapes replaced by their characters")

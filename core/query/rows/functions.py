@@ -10,7 +10,7 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.errors.statements import DatetimeOutOfRange, QueryError
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Volatility, resolve
 from phantomdb.core.plans import plan
@@ -212,5 +212,5 @@ def _row_count(node: plan.TableFunction) -> float:
     try:
         start, stop, *steps = values
         return float(max(0.0, (stop - start) / (steps[0] if steps else 1)) + 1.0)  # type: ignore[operator]
-    except (TypeError, ZeroDivisionError, ArithmeticError):
+    except (TypeError, ArithmeticError, DatetimeOutOfRange):
         return 400.0  # assumed for moments by an interval, such as the days of a year

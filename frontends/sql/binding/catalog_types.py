@@ -39,6 +39,8 @@ def converted(builder: Builder, value: plan.Expression, target: Type, position: 
         return builder.call("ascii", [value], position)
     elif source == INT and target.name == "char":
         value = builder.call("chr", [value], position)
+    elif isinstance(value, plan.Literal) and source.is_text and target.name == "char":  # it may be an octal byte
+        value = replace(value, is_untyped=True)
     value = builder.cast(value, target, position=position)
     if isinstance(value, plan.Literal) and value.type.is_text:  # else a varchar(3) stays one where a text is asked for
         return replace(value, type=replace(target, collation=value.type.collation))

@@ -34,6 +34,7 @@ from phantomdb.plugin.values import (
     REAL,
     TEXT,
     Kind,
+    Type,
     array,
     category,
     common_type,
@@ -335,24 +336,16 @@ class ExpressionBinder(BaseExpressionBinder):
         type_name, argument = body["typeName"], body["arg"]
         position = location_of(argument) if "A_Const" in argument else location_of(body)
         target = type_of(type_name, self.queries.names)
-        if "A_ArrayExpr" not in argument:
-            value = self.bind(argument)
-        elif target.element is not None and target.element.composite is not None:  # each row by its own types
-            return plan.Call(
-                target,
-                "array",
-                tuple(
-                    [
-                        self.builder.cast(self.bind(node), target.element)
-                        for node in argument["A_ArrayExpr"].get("elements", ())
-                    ]
-                ),
-            )
+        if "A_ArrayExpr" in argument and target.element is not None and _converts_each(argument, target.element):
+            elements = argument["A_ArrayExpr"].get("elements", ())
+            items = [self.builder.cast(self.bind(node), target.element, position=position) for node in elements]
+            value: plan.Expression = plan.Call(target, "array", tuple(items))
+        elif target.composite is not None and "RowExpr" in argument:
+            value = self.rows.as_type(self.bind(argument), target, position)
         else:
-            value = self._items(argument["A_ArrayExpr"], has_type=True)
-        if target.composite is not None and "RowExpr" in argument:
-            return self.rows.as_type(value, target, position)
-        value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
+            is_array = "A_ArrayExpr" in argument
+            value = self._items(argument["A_ArrayExpr"], has_type=True) if is_array else self.bind(argument)
+            value = catalog_types.converted(self.builder, value, target, position)
         if (domain := domain_of(type_name, self.queries.names)) is not None:
             return self._as_domain(value, domain)
         return value
@@ -504,6 +497,14 @@ class ExpressionBinder(BaseExpressionBinder):
             rows = plan.Subquery(array(bound.columns[0].type), plan.SubqueryKind.ARRAY, bound.plan, bound.columns)
             return rectangular(self.builder, rows)
         return plan.Subquery(bound.columns[0].type, plan.SubqueryKind.SCALAR, bound.plan, bound.columns)
+
+
+def _converts_each(array_node: Node, element: Type) -> bool:
+    """Whether a cast of ARRAY[...] converts each item, since the items may have no common type: rows, and quoted
+    literals beside other constants, as in ARRAY[1, 'NaN']::float8[]."""
+    constants = [node["A_Const"] for node in array_node["A_ArrayExpr"].get("elements", ()) if "A_Const" in node]
+    are_quoted = {"sval" in constant for constant in constants if "isnull" not in constant}
+    return element.composite is not None or len(are_quoted) == 2
 
 
 _LIKES = {"~~": "like", "~~*": "ilike", "!~~": "not like", "!~~*": "not ilike"}

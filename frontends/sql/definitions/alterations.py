@@ -18,6 +18,7 @@ from phantomdb.frontends.sql.definitions import filled
 from phantomdb.frontends.sql.definitions.column_types import change_type
 from phantomdb.frontends.sql.definitions.columns import bind_column, bind_key, own_constraints
 from phantomdb.frontends.sql.definitions.composites import alter_attributes, rename_attribute
+from phantomdb.frontends.sql.definitions.domains import bind_rename_check
 from phantomdb.frontends.sql.definitions.exclusions import bind_constraint_of
 from phantomdb.frontends.sql.definitions.indexes import expiry
 from phantomdb.frontends.sql.definitions.nodes import (
@@ -202,8 +203,14 @@ def _drop(work: Work, table: int, command: Node) -> list[_Ranked]:
 
 def _default(work: Work, table: int, command: Node) -> list[_Ranked]:
     name = command["name"]
+
+    def drop(catalog: Catalog) -> Change:
+        """The default of the column's domain holds again."""
+        domain = column_of(catalog.table(table), name).domain
+        return Change(ddl.set_default(catalog, table, name, None if domain is None else catalog.domain(domain).default))
+
     if "def" not in command:
-        return [(_DROP, lambda catalog: Change(ddl.set_default(catalog, table, name, None)))]
+        return [(_DROP, drop)]
 
     def apply(catalog: Catalog) -> Change:
         of = catalog.table(table)
@@ -373,6 +380,9 @@ def bind_rename_part(work: Work, node: Node) -> None:
     kind, old, new = node["renameType"], node.get("subname", ""), node["newname"]
     if kind == "OBJECT_ATTRIBUTE":
         rename_attribute(work, node["relation"], old, new)
+        return
+    if kind == "OBJECT_DOMCONSTRAINT":
+        bind_rename_check(work, node)
         return
     if kind not in ("OBJECT_INDEX", "OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
         raise FeatureNotSupported(f"ALTER {kind.removeprefix('OBJECT_')} ... RENAME is not supported")

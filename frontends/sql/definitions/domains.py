@@ -12,9 +12,9 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, on
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import VALUE_ID, Catalog, Check, Domain, composite_of
+from phantomdb.plugin.catalog import VALUE_ID, Catalog, Check, Domain
 from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
+from phantomdb.plugin.errors import SyntaxFailure, UndefinedObject
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import Type
 
@@ -25,8 +25,6 @@ def bind_create_domain(work: Work, node: Node) -> None:
     name = QualifiedName.joined(work.names, names_of(node["domainname"]))
     type_ = work.names.collated(stored_type(node["typeName"], work.names), node)
     below = domain_of(node["typeName"], work.names)
-    if composite_of(type_) is not None:
-        raise FeatureNotSupported(f"domains of the composite type {type_} are not supported")
     domain = Domain(0, work.names.creation_schema(name.schema).id, name.name, type_)
     if below is not None:
         domain = replace(domain, is_nullable=below.is_nullable, default=below.default, checks=below.checks)
@@ -91,10 +89,19 @@ def bind_alter_domain(work: Work, node: Node) -> None:
             now(lambda catalog, domain: ddl.drop_domain_check(catalog, domain, node["name"]))
     elif kind == "V":
         now(lambda catalog, domain: ddl.validate_domain(catalog, domain, node["name"]))
+    elif kind == "O":
+        now(ddl.set_domain_not_null)
     else:
-        raise FeatureNotSupported(
-            "ALTER DOMAIN ... SET NOT NULL and DROP NOT NULL are not supported; alter the columns"
-        )
+        now(ddl.drop_domain_not_null)
+        for table, column in ddl.columns_of_domain(work.names.catalog, domain.id):
+            if not (domain.is_nullable or column.is_nullable):
+                work.notice(f'column "{column.name}" of "{table.name}" stays NOT NULL; ALTER TABLE can change that')
+
+
+def bind_rename_check(work: Work, node: Node) -> None:
+    """RenameStmt of a domain's constraint."""
+    number = find_domain(work, names_of(node["object"]["List"]["items"])).id
+    work.add(lambda catalog: ddl.rename_domain_check(catalog, catalog.domain(number), node["subname"], node["newname"]))
 
 
 def find_domain(work: Work, path: list[str]) -> Domain:

@@ -208,7 +208,7 @@ class Frame:
         if value is None and not domain.is_nullable:
             raise NotNullViolation(f"domain {domain.name} does not allow null values")
         for name, holds in _conditions(domain):
-            if holds((value,)) is False:
+            if holds((sql_value(value, domain.type),)) is False:
                 raise CheckViolation(
                     f'value for domain {domain.name} violates check constraint "{name}"', constraint=name
                 )

@@ -426,7 +426,6 @@ def test_constructors_make_moments_from_their_parts() -> None:
         ("make_time", (1, 0, float("nan"))),
         ("make_timestamp", (2013, 1, 1, 24, 0, 1.0)),
         ("make_interval", (2**31 - 1,)),
-        ("to_timestamp", (float("inf"),)),
         ("to_timestamp", (float("nan"),)),
         ("to_timestamp", (1e15,)),
     ],

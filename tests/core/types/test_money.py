@@ -11,7 +11,7 @@ import phantomdb
 
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize(
-    "expression", ["v", "-v", "v + 1", "v * 2", "v * 1.5", "v / 4", "round(v, 1)", "coalesce(v, 0)", "v > 1.5::float8"]
+    "expression", ["v", "-v", "v + 1", "v * 2", "round(v, 1)", "coalesce(v, 0)", "v > 1.5::float8"]
 )
 def test_money_computes_like_a_numeric(expression: str, executor: str) -> None:
     with phantomdb.open(":memory:") as db:

@@ -208,7 +208,7 @@ def test_moments_are_read_in_each_spelling(text: str, expected: str) -> None:
         ("1 foo", "22007"),
         ("", "22007"),
         ("1 day 1 day", "22007"),
-        ("99999999999 years", "22008"),
+        ("99999999999 years", "22015"),
         ("1 mon -1 day", "1 mon -1 days"),
     ],
 )

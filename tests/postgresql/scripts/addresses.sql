@@ -34,3 +34,6 @@ select x'ff'::int::inet;
 select '10.0.0.1'::inet = '10.0.0.1/32'::inet, '10.0.0.1/24'::inet = '10.0.0.1', '10.0.0.1'::text::inet;
 create index on host (mac);
 select id from host where mac = '08:00:2b:01:02:03' or mac > '08:00:2b:01:02:04' order by mac;
+select ~a, a & b, a | b, inet_merge(a, b) from (values ('192.168.1.5/24'::inet, '192.168.002.010/25'::inet), ('10:23::f1/64', '10:23::8000/113')) x(a, b);
+select '10.0.0.1'::inet & '::1';
+select inet_merge('10.0.0.1', '::1');

@@ -52,3 +52,4 @@ select greatest(timetz '10:00+02', timetz '10:00+01'), coalesce(null, timetz '10
 select t, count(*) from tz group by t having t is not null order by t limit 2;
 set timezone = 'America/New_York';
 select time '10:00'::timetz = '10:00'::timetz, '10:00'::time = '10:00'::timetz;
+select position(B'' in B''), position(B'' in B'1');

@@ -95,3 +95,4 @@ select 0.1 + 0.2 = 0.3, 0.1::float + 0.2::float = 0.3::float, 1.10, 1.10 + 1, 10
 select 5.0, 5.00::numeric(5,1), 5::numeric, 1000000 * 1000000::bigint, 12345678901234567890;
 select sum(v), avg(v), sum(v::float), avg(v::real) from (values (1.5),(2.25)) t(v);
 select bool 'yes', date 'today' = current_date, 'now'::timestamp <= localtimestamp + interval '1 s';
+select 'J2452271-08'::timestamptz, 'J2452271.5+08'::timestamptz, 'J2452271T04:05:06'::timestamp, 'j2452271'::date;

@@ -48,3 +48,5 @@ select * from pk where d = 'infinity';
 select count(*) from generate_series(1, 20000), price where valid_to = 'infinity';
 analyze price;
 select id from price where valid_to > '2030-01-01' order by id;
+select to_timestamp('inf'::float8), to_timestamp('-inf'::float8);
+select generate_series('2022-01-01'::timestamp, 'infinity', '1 month') limit 2;
