@@ -12,9 +12,16 @@ from phantomdb.frontends.sql.binding import json_calls
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, text_of
-from phantomdb.plugin.errors import CannotCoerce, DatatypeMismatch, SyntaxFailure, UndefinedTable, WrongObjectType
+from phantomdb.plugin.errors import (
+    CannotCoerce,
+    DatatypeMismatch,
+    FeatureNotSupported,
+    SyntaxFailure,
+    UndefinedTable,
+    WrongObjectType,
+)
 from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import BOOL, Type, composed, record
+from phantomdb.plugin.values import BOOL, TEXT, Type, category, composed, record
 
 MANY_ROWS = 50  # of a list: fewer are compared one by one
 _UNEQUAL = "unequal number of entries in row expressions"
@@ -39,9 +46,10 @@ class RowBinder:
         node, outputs, lefts = bound.plan, [], []
         items = []
         for value, column in zip(values, bound.columns, strict=True):
-            compared = self.builder.compare(
-                operator, value, self.binder.queries.untyped.get(column.id, column), location_of(left)
-            )
+            # A quoted literal there is a text in PostgreSQL. Beside another category it takes the type of `value`.
+            is_text_taken = category(value.type) == "text" and value.type.enumeration is None and column.type == TEXT
+            other = column if is_text_taken else self.binder.queries.untyped.get(column.id, column)
+            compared = self.builder.compare(operator, value, other, location_of(left))
             first, second = compared.arguments
             lefts.append(first)
             if second is not column:
@@ -228,6 +236,8 @@ class RowBinder:
 
     def _compared(self, operator: str, pairs: list[tuple[plan.Expression, plan.Expression]]) -> plan.Expression:
         builder = self.builder
+        if not pairs:
+            raise FeatureNotSupported("cannot compare rows of zero length")
         if operator in ("=", "<>"):
             equal = builder.both(*[builder.compare("=", a, b) for a, b in pairs])
             assert equal is not None

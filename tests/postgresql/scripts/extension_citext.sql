@@ -49,3 +49,4 @@ INSERT INTO blind_child VALUES ('Ada'), ('ADA');
 UPDATE plain_parent SET name = 'Eve' WHERE name = 'Ada';
 DELETE FROM plain_parent WHERE name = 'ADA';
 SELECT name::text FROM blind_child;
+select 'Ada'::citext in (values ('ADA')), 'Ada'::citext in (select 'ADA'), 'Ada'::citext in (values ('Ada'));

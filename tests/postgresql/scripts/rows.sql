@@ -14,3 +14,4 @@ select count(*) from m tablesample bernoulli (0);
 select count(*) <= 6 from m tablesample bernoulli (50);
 select current_time is not null, current_time(2) is not null;
 select x from (select 1 as x) x;
+select row() = row();
