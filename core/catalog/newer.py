@@ -80,6 +80,8 @@ _RELEASED_FORMS = RESERVED - {"money", "jsonpath", "json"} | {
     "record",
     "void",
 }  # any other would be taken for a bit string
+_NEWER_CLASSES = _CLASSES | _CLASSES_5
+_NEWER_FIELDS = {tag: frozenset([*_FIELDS.get(tag, ()), *_FIELDS_5.get(tag, ())]) for tag in _FIELDS | _FIELDS_5}
 
 # Those that only tell clients what was declared. Statements of that release set them, so these must not be refused.
 _DESCRIBING = {
@@ -129,13 +131,16 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
         if type(item) is dict:
             waiting += item.values()
         elif type(item) is list:
+            waiting += item[1:]
             if item[0] == "Type" and (part := _newer_type(item[1])) is not None:
                 return FORMAT_OF_TYPES, part
+            has_newer_field = item[0] in _NEWER_FIELDS and not _NEWER_FIELDS[item[0]].isdisjoint(item[1])
+            if not has_newer_field and item[0] not in _NEWER_CLASSES:
+                continue
             if (part := _part_among(item, _CLASSES_5, _FIELDS_5)) is not None:
                 return FORMAT_OF_TYPES, part
             if found is None and (part := _part_among(item, _CLASSES, _FIELDS)) is not None:
                 found = FORMAT_OF_ROLES, part
-            waiting += item[1:]
     return found
 
 

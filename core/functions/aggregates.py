@@ -12,6 +12,7 @@ sorted value as the last argument; the others are the same in each row.
 from __future__ import annotations
 
 import math
+import operator
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
@@ -421,11 +422,11 @@ def _extreme_form(name: str) -> DuckForm:
 
 
 def minimum(types: Sequence[Type]) -> Extreme:
-    return Extreme(lambda a, b: a < b, types)
+    return Extreme(operator.lt, types)
 
 
 def maximum(types: Sequence[Type]) -> Extreme:
-    return Extreme(lambda a, b: a > b, types)
+    return Extreme(operator.gt, types)
 
 
 def _extreme_type(types: Sequence[Type]) -> Type:

@@ -4,6 +4,7 @@ cimport cython
 from importlib import import_module
 
 cdef object _plain_types = None      # of the latest result that needed no conversion; a statement's results share them
+cdef object _converted = None
 
 
 @cython.auto_pickle(True)            # users copy and pickle results
@@ -19,13 +20,15 @@ cdef class ResultFields:
 
     def for_programs(self):
         """The result with the Python classes of its data types: core/query/result/converted.py."""
-        global _plain_types
+        global _converted, _plain_types
         if self.types is _plain_types or not self.types:
             return self
         for type_ in self.types:
             while type_.element is not None:
                 type_ = type_.element
             if not type_.is_primitive:
-                return import_module("phantomdb.core.query.result.converted").converted(self)
+                if _converted is None:
+                    _converted = import_module("phantomdb.core.query.result.converted").converted
+                return _converted(self)
         _plain_types = self.types
         return self

@@ -50,6 +50,7 @@ class Default(NamedTuple):
 
 
 Part = Column | Default | Check | ForeignKey | Index | Trigger | Policy
+_WITHOUT_PARTS = frozenset({type(None), bool, int, str})
 
 
 class Dependency(NamedTuple):
@@ -164,4 +165,4 @@ def _nodes(definition: object) -> Iterator[Struct]:
         elif isinstance(item, Struct) and not isinstance(item, plan.ScanColumn):
             yield item
             if item is definition or not (isinstance(item, Composite) and item.id):
-                waiting += astuple(item)
+                waiting += [field for field in astuple(item) if field.__class__ not in _WITHOUT_PARTS]

@@ -7,8 +7,9 @@ checks, partitions and the sequences that it owns) is dropped in either case.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from functools import cached_property
+from typing import get_args
 
 from msgspec.structs import replace
 
@@ -44,6 +45,8 @@ from phantomdb.core.catalog.triggers import drop_trigger
 from phantomdb.core.catalog.triggers import uses_column as trigger_uses
 from phantomdb.core.catalog.work import Change, DropRange, RowWork
 from phantomdb.core.errors.statements import DependentObjects
+
+_RELATIONS = frozenset(get_args(Relation))
 
 
 def drop_objects(
@@ -82,17 +85,19 @@ class _Users:
         self._catalog, self._search_path = catalog, search_path
         self._by_owner: dict[int, dict[int, list[Dependency]]] = {}
 
-    def of(self, item: CatalogObject, is_owned: bool) -> Iterator[Dependency]:
-        """`is_owned`: it is a sequence that goes with its table."""
+    def of(self, item: CatalogObject, doomed: Container[int]) -> Iterator[Dependency]:
+        """The parts of tables that are among the `doomed` ids anyway are left out."""
         if isinstance(item, Database | Schema):
             owners = [other for other in self._catalog.objects.values() if container_of(other) == item.id]
             owners.sort(key=lambda owner: owner.id)
             return (next(dependencies(self._catalog, owner)) for owner in owners)
-        may_be_named = isinstance(item, objects.Sequence) and not is_owned and self._search_path is not None
+        goes_with_table = isinstance(item, objects.Sequence) and item.owner is not None and item.owner[0] in doomed
+        may_be_named = isinstance(item, objects.Sequence) and not goes_with_table and self._search_path is not None
         if isinstance(item, Relation) and not may_be_named:
             owners = [*self._catalog.users(item.id), *self._other_users[item.id]]
         else:
             owners = [*self._relation_users[item.id], *self._other_users[item.id]]
+        owners = [owner for owner in owners if not (isinstance(owner, Table) and owner.id in doomed)]
         return (dependency for owner in owners for dependency in self._dependencies(owner).get(item.id, ()))
 
     @cached_property
@@ -101,7 +106,7 @@ class _Users:
 
     @cached_property
     def _other_users(self) -> dict[int, list[CatalogObject]]:
-        return self._by_used(item for item in self._catalog.objects.values() if not isinstance(item, Relation))
+        return self._by_used([item for item in self._catalog.objects.values() if type(item) not in _RELATIONS])
 
     def _by_used(self, owners: Iterable[CatalogObject]) -> dict[int, list[CatalogObject]]:
         users: dict[int, list[CatalogObject]] = defaultdict(list)
@@ -127,8 +132,7 @@ def _with_dependents(
     doomed, reasons = dict(named), list[Dependency]()
     found = list(named.values())
     for item in found:  # which grows
-        is_owned = isinstance(item, objects.Sequence) and item.owner is not None and item.owner[0] in doomed
-        for reason in users.of(item, is_owned):
+        for reason in users.of(item, doomed):
             reasons.append(reason)
             if reason.part is None and reason.owner.id not in doomed:
                 doomed[reason.owner.id] = reason.owner

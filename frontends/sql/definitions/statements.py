@@ -23,27 +23,7 @@ from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
-from phantomdb.frontends.sql.definitions.alterations import (
-    bind_alter_sequence,
-    bind_alter_table,
-    sequence_owner,
-)
-from phantomdb.frontends.sql.definitions.collations import bind_define, bind_refresh_collation
-from phantomdb.frontends.sql.definitions.comments import bind_comment
-from phantomdb.frontends.sql.definitions.composites import bind_create_composite
-from phantomdb.frontends.sql.definitions.domains import (
-    bind_alter_domain,
-    bind_create_domain,
-)
-from phantomdb.frontends.sql.definitions.enumerations import bind_add_value, bind_create_type
-from phantomdb.frontends.sql.definitions.extensions import bind_create_extension, bind_update_extension
-from phantomdb.frontends.sql.definitions.indexes import bind_create_index
-from phantomdb.frontends.sql.definitions.materialized import bind_create_materialized, bind_refresh
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
-from phantomdb.frontends.sql.definitions.objects import bind_alter_owner, bind_drop, bind_rename, bind_set_schema
-from phantomdb.frontends.sql.definitions.ranges import bind_create_range
-from phantomdb.frontends.sql.definitions.reindexing import bind_reindex
-from phantomdb.frontends.sql.definitions.schemas import bind_create_schema
 from phantomdb.frontends.sql.definitions.sequences import sequence_options, with_calls_renamed
 from phantomdb.frontends.sql.definitions.steps import (
     ChangeCatalog,
@@ -56,14 +36,8 @@ from phantomdb.frontends.sql.definitions.steps import (
     Work,
 )
 from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_create_table, bind_select_into, free_name
-from phantomdb.frontends.sql.definitions.views import bind_create_view
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.partitions import statements as partitions
-from phantomdb.frontends.sql.routines.definitions import (
-    bind_alter_function,
-    bind_create_function,
-)
-from phantomdb.frontends.sql.routines.triggers import bind_create_trigger
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
 from phantomdb.plugin import ddl
 from phantomdb.plugin.access import Role
@@ -98,21 +72,48 @@ from phantomdb.plugin.values import BIGINT
 _AS_ALL_DATABASES = {"encoding": ("utf8", "utf-8", "unicode")}
 _WITHOUT_EFFECT = "owner lc_collate lc_ctype locale locale_provider tablespace connection_limit strategy".split()
 _EMPTY_TEMPLATES = ("template0", "template1")
-_ACCESS = {
-    "CreateRoleStmt": "roles.bind_create_role",
-    "AlterRoleStmt": "roles.bind_alter_role",
-    "AlterRoleSetStmt": "roles.bind_role_setting",
-    "DropRoleStmt": "roles.bind_drop_role",
-    "RenameStmt OBJECT_ROLE": "roles.bind_rename_role",
-    "GrantRoleStmt": "roles.bind_grant_role",
-    "DropOwnedStmt": "roles.bind_drop_owned",
-    "ReassignOwnedStmt": "roles.bind_reassign_owned",
-    "GrantStmt": "grants.bind_grant",
-    "AlterDefaultPrivilegesStmt": "grants.bind_default_privileges",
-    "CreatePolicyStmt": "policies.bind_create_policy",
-    "AlterPolicyStmt": "policies.bind_alter_policy",
-    "RenameStmt OBJECT_POLICY": "policies.bind_rename_policy",
-    "DropStmt OBJECT_POLICY": "policies.bind_drop_policy",
+# Binders that are loaded when they are first needed, since many programs begin with CREATE TABLE IF NOT EXISTS. By the
+# kind of statement, or by that and the kind of object of a DROP or RENAME.
+_LATER_BINDERS = {
+    "IndexStmt": "definitions.indexes.bind_create_index",
+    "ViewStmt": "definitions.views.bind_create_view",
+    "CreateSchemaStmt": "definitions.schemas.bind_create_schema",
+    "CreateExtensionStmt": "definitions.extensions.bind_create_extension",
+    "AlterExtensionStmt": "definitions.extensions.bind_update_extension",
+    "AlterTableStmt": "definitions.alterations.bind_alter_table",
+    "RenameStmt": "definitions.objects.bind_rename",
+    "AlterSeqStmt": "definitions.alterations.bind_alter_sequence",
+    "DropStmt": "definitions.objects.bind_drop",
+    "CommentStmt": "definitions.comments.bind_comment",
+    "CreateFunctionStmt": "routines.definitions.bind_create_function",
+    "AlterFunctionStmt": "routines.definitions.bind_alter_function",
+    "CreateTrigStmt": "routines.triggers.bind_create_trigger",
+    "CreateDomainStmt": "definitions.domains.bind_create_domain",
+    "AlterDomainStmt": "definitions.domains.bind_alter_domain",
+    "DefineStmt": "definitions.collations.bind_define",
+    "AlterCollationStmt": "definitions.collations.bind_refresh_collation",
+    "CreateRangeStmt": "definitions.ranges.bind_create_range",
+    "CreateEnumStmt": "definitions.enumerations.bind_create_type",
+    "AlterEnumStmt": "definitions.enumerations.bind_add_value",
+    "AlterOwnerStmt": "definitions.objects.bind_alter_owner",
+    "CompositeTypeStmt": "definitions.composites.bind_create_composite",
+    "RefreshMatViewStmt": "definitions.materialized.bind_refresh",
+    "AlterObjectSchemaStmt": "definitions.objects.bind_set_schema",
+    "ReindexStmt": "definitions.reindexing.bind_reindex",
+    "CreateRoleStmt": "access.roles.bind_create_role",
+    "AlterRoleStmt": "access.roles.bind_alter_role",
+    "AlterRoleSetStmt": "access.roles.bind_role_setting",
+    "DropRoleStmt": "access.roles.bind_drop_role",
+    "RenameStmt OBJECT_ROLE": "access.roles.bind_rename_role",
+    "GrantRoleStmt": "access.roles.bind_grant_role",
+    "DropOwnedStmt": "access.roles.bind_drop_owned",
+    "ReassignOwnedStmt": "access.roles.bind_reassign_owned",
+    "GrantStmt": "access.grants.bind_grant",
+    "AlterDefaultPrivilegesStmt": "access.grants.bind_default_privileges",
+    "CreatePolicyStmt": "access.policies.bind_create_policy",
+    "AlterPolicyStmt": "access.policies.bind_alter_policy",
+    "RenameStmt OBJECT_POLICY": "access.policies.bind_rename_policy",
+    "DropStmt OBJECT_POLICY": "access.policies.bind_drop_policy",
 }
 # Words between CREATE and what is created.
 _BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE"}
@@ -272,7 +273,7 @@ class DefinitionBinder:
         kind, node = part(statement.node)
         word = next(filterfalse(_BETWEEN.__contains__, map(str.upper, islice(statement.words(), 1, None))), "")
         tag = f"{statement.word} {'COLLECTION' if statement.is_collection else word}"
-        bind = _of_access(node.get("removeType") or node.get("renameType"), kind) or _BINDERS.get(kind)
+        bind = _binder(kind, node.get("removeType") or node.get("renameType"))
         if bind is None:
             raise FeatureNotSupported(f"{tag} is not supported")
         if statement.parameters and kind not in ("CreateTableAsStmt", "SelectStmt"):
@@ -288,10 +289,10 @@ class DefinitionBinder:
         return work.definition
 
 
-def _of_access(what: str | None, kind: str) -> Callable[[Work, Node], None] | None:
-    """The binder of a statement about roles, grants or policies. `what`: the kind of object of DROP or RENAME."""
-    module, _, name = _ACCESS.get(kind if what is None else f"{kind} {what}", "").partition(".")
-    return getattr(import_module(f"phantomdb.frontends.sql.access.{module}"), name) if module else None
+def _binder(kind: str, what: str | None) -> Callable[[Work, Node], None] | None:
+    """The binder of a kind of statement. `what`: the kind of object of DROP or RENAME."""
+    module, _, name = (_LATER_BINDERS.get(f"{kind} {what}") or _LATER_BINDERS.get(kind, "")).rpartition(".")
+    return getattr(import_module(f"phantomdb.frontends.sql.{module}"), name) if module else _BINDERS.get(kind)
 
 
 # -------------------------------------------------------------------- databases, sequences
@@ -315,6 +316,8 @@ def _create_database(work: Work, node: Node) -> None:
 
 
 def _create_sequence(work: Work, node: Node) -> None:
+    from phantomdb.frontends.sql.definitions.alterations import sequence_owner
+
     only(work, node, "sequence", "options", "if_not_exists")
     chosen = sequence_options(node.get("options", ()), of_sequence=True)
     if chosen.is_restarted:
@@ -389,6 +392,8 @@ def _truncate(work: Work, node: Node) -> None:
 
 def _create_as(work: Work, node: Node) -> None:
     if node["objtype"] == "OBJECT_MATVIEW":
+        from phantomdb.frontends.sql.definitions.materialized import bind_create_materialized
+
         bind_create_materialized(work, node)
     else:
         bind_create_as(work, node)
@@ -398,33 +403,8 @@ _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "CreateStmt": partial(bind_create_table, bind_partition=partitions.bind_create_partition),
     "CreateTableAsStmt": _create_as,
     "SelectStmt": bind_select_into,
-    "IndexStmt": bind_create_index,
-    "ViewStmt": bind_create_view,
     "CreateSeqStmt": _create_sequence,
-    "CreateSchemaStmt": bind_create_schema,
     "CreatedbStmt": _create_database,
-    "CreateExtensionStmt": bind_create_extension,
-    "AlterExtensionStmt": bind_update_extension,
-    "AlterTableStmt": bind_alter_table,
-    "RenameStmt": bind_rename,
-    "AlterSeqStmt": bind_alter_sequence,
-    "DropStmt": bind_drop,
     "DropdbStmt": _drop_database,
-    "CommentStmt": bind_comment,
     "TruncateStmt": _truncate,
-    "CreateFunctionStmt": bind_create_function,
-    "AlterFunctionStmt": bind_alter_function,
-    "CreateTrigStmt": bind_create_trigger,
-    "CreateDomainStmt": bind_create_domain,
-    "AlterDomainStmt": bind_alter_domain,
-    "DefineStmt": bind_define,
-    "AlterCollationStmt": bind_refresh_collation,
-    "CreateRangeStmt": bind_create_range,
-    "CreateEnumStmt": bind_create_type,
-    "AlterEnumStmt": bind_add_value,
-    "AlterOwnerStmt": bind_alter_owner,
-    "CompositeTypeStmt": bind_create_composite,
-    "RefreshMatViewStmt": bind_refresh,
-    "AlterObjectSchemaStmt": bind_set_schema,
-    "ReindexStmt": bind_reindex,
 }
