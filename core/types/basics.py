@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation
 from phantomdb.core.support.pattern import pattern
-from phantomdb.core.types import DataType, Kind, Primitive
+from phantomdb.core.types import Cast, Context, DataType, Kind, Primitive, Type, unchanged
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import BOOL, BYTES, UUID_TYPE
 from phantomdb.core.values.dynamic_types import type_of
@@ -154,6 +154,10 @@ class Void(_Pseudo):
     """The result of a function that returns nothing: an empty text."""
 
     name, oid = "void", 2278
+
+    def cast_to(self, target: Type) -> Cast | None:
+        """Stored plans may pass it to the functions of texts."""
+        return Cast(Context.IMPLICIT, unchanged) if target.is_text else None
 
 
 @register

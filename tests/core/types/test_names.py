@@ -8,6 +8,7 @@ import dataclasses
 import pytest
 from msgspec import msgpack
 
+import phantomdb
 from phantomdb.core.catalog import codec
 from phantomdb.core.types import registry
 from phantomdb.core.values import BIGINT, OID, TEXT, VARCHAR, Enumeration, Kind, Type, char, varchar
@@ -50,3 +51,8 @@ def test_released_programs_change_a_type_by_its_labels() -> None:
 def test_the_members_of_a_family_are_equal() -> None:
     assert len({TEXT, VARCHAR, OID, BIGINT}) == 2
     assert len({TEXT, varchar(3), char(3), Type(Kind.TEXT, name="inet")}) == 4
+
+
+def test_void_is_still_taken_for_a_text() -> None:
+    with phantomdb.open(":memory:") as db:
+        assert db.sql("SELECT length(pg_sleep(0)), pg_typeof(pg_sleep(0))").fetchall() == [(0, "void")]
