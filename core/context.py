@@ -73,9 +73,15 @@ class Routines(Protocol):
     def trigger_depth(self) -> int: ...
 
     def call(
-        self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+        self,
+        function: int,
+        arguments: Sequence[Any],
+        may_write: bool,
+        columns: Sequence[Type] | None = None,
+        types: Sequence[Type] = (),
     ) -> Any:
-        """The function's value; with `columns`, the list of its rows, which have these types."""
+        """The function's value; with `columns`, the list of its rows, which have these types. `types`: of the call and
+        of its arguments, for a generic function."""
 
 
 class ProgramFunctions(Protocol):

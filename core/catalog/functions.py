@@ -5,7 +5,7 @@ from __future__ import annotations
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.kinds import describe
-from phantomdb.core.catalog.objects import Trigger
+from phantomdb.core.catalog.objects import Support, Trigger
 from phantomdb.core.plans import plan
 
 
@@ -19,7 +19,7 @@ def user_of_temporary(catalog: Catalog, schema: int) -> str | None:
     functions = {function.id for function in catalog.functions(schema)}
     for item in catalog.objects.values() if functions else ():
         if getattr(item, "schema", schema) != schema and any(
-            (part.function if isinstance(part, Trigger) else plan.called_routine(part)) in functions
+            (part.function if isinstance(part, Trigger | Support) else plan.called_routine(part)) in functions
             for part in parts(item)
         ):
             return describe(item)

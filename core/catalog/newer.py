@@ -66,11 +66,12 @@ _FIELDS = {
     }.items()
 }
 
-_CLASSES_5 = frozenset({"Collation", "Extension", "UserRange"})
+_CLASSES_5 = frozenset({"Collation", "Extension", "UserRange", "Aggregate", "Support", "Transition"})
 _FIELDS_5 = {
     "Type": frozenset({"collation", "user_ranges"}),
     "Enumeration": frozenset({"positions"}),
     "ForeignKey": frozenset({"is_match_full", "set_on_delete"}),
+    "Function": frozenset({"is_generic", "aggregate"}),
     "IndexColumn": frozenset({"exclusion"}),
     "Index": frozenset({"structure", "key_formats", "collation"}),
     "Table": frozenset({"key_formats"}),

@@ -432,10 +432,46 @@ class FunctionParameter(PublicStruct, frozen=True):
     domain: int | None = None
 
 
+class Support(PublicStruct, frozen=True):
+    """A function of an aggregate: a user's by its id, or a built-in one by its name."""
+
+    function: int = 0
+    name: str = ""
+
+
+class Transition(PublicStruct, frozen=True):
+    """How an aggregate folds its rows. The comments name the options of CREATE AGGREGATE."""
+
+    state: Type  # STYPE
+    step: Support  # SFUNC
+    initial: str | None = None  # INITCOND
+    final: Support | None = None  # FINALFUNC
+    inverse: Support | None = None  # MINVFUNC
+    final_takes_arguments: bool = False  # FINALFUNC_EXTRA: it gets a NULL for each argument
+    final_modifies: str = "r"  # FINALFUNC_MODIFY, as in pg_aggregate.aggfinalmodify
+    space: int = 0  # SSPACE, only shown
+    domain: int | None = None  # of the state
+
+
+class Aggregate(PublicStruct, frozen=True):
+    """CREATE AGGREGATE. `moving`: for windows whose frames lose rows. `combine` is only shown, since the rows of a
+    group are never folded in parts."""
+
+    plain: Transition
+    moving: Transition | None = None
+    combine: Support | None = None
+
+    @property
+    def supports(self) -> list[Support]:
+        transitions = filter(None, (self.plain, self.moving))
+        named = [support for item in transitions for support in (item.step, item.final, item.inverse)]
+        return list(filter(None, [*named, self.combine]))
+
+
 class Function(PublicStruct, frozen=True):
-    """CREATE FUNCTION and CREATE PROCEDURE. `text`: the body, in `language`. `parameters`: those that a call passes;
-    `columns`: OUT, INOUT and TABLE (...). Release 799e944 stored no language: its body is `block` if there is one, and
-    `columns` may be those of a table whose rows it returns."""
+    """CREATE FUNCTION, PROCEDURE and AGGREGATE. `text`: the body, in `language`. `parameters`: those that a call
+    passes; `columns`: OUT, INOUT and TABLE (...). Release 799e944 stored no language: its body is `block` if there is
+    one, and `columns` may be those of a table whose rows it returns."""
 
     id: int
     schema: int
@@ -458,6 +494,8 @@ class Function(PublicStruct, frozen=True):
     grants: tuple[Grant, ...] | None = None
     is_definer: bool = False  # SECURITY DEFINER: it runs as the admin
     comment: str = ""
+    is_generic: bool = False  # each call decides its polymorphic types, and those declared as `record`: signatures.py
+    aggregate: Aggregate | None = None
 
     @property
     def signature(self) -> str:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from functools import lru_cache
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function
-from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.core.errors.statements import DatatypeMismatch, UndefinedObject
 from phantomdb.core.plans import plan
-from phantomdb.core.values import BIGINT, BOOL, VOID, Type, array, composed, record
+from phantomdb.core.values import BIGINT, BOOL, RECORD, VOID, Kind, Type, array, composed, record
 from phantomdb.core.values.coercion import without_parameters
 
 
@@ -89,6 +93,42 @@ def _by_names(passed: list[Parameter], outputs: list[Parameter]) -> list[Paramet
     return [item._replace(is_output=item.name in returned) for item in passed] + [
         item for item in outputs if item.name not in taken
     ]
+
+
+def instance_of(function: Function, types: Sequence[Type]) -> Function:
+    """A generic function with the types of one call. `types`: that of the call, which for a call in FROM is a row of
+    its columns, and then those of the arguments. Equal types give the same object, as long as it is cached. Raises
+    DatatypeMismatch if the arguments do not tell the type of a result."""
+    return _instance(function, tuple(types), tuple([type_.full_name for type_ in types]))
+
+
+@lru_cache(maxsize=1024)
+def _instance(function: Function, types: tuple[Type, ...], _names: tuple[str, ...]) -> Function:
+    from phantomdb.core.types.polymorphic import deduced, is_polymorphic
+
+    called, *arguments = types
+    found = deduced([parameter.type for parameter in function.parameters], arguments) or {}
+
+    def actual(type_: Type) -> Type:
+        if is_polymorphic(type_) and type_.name not in found:
+            raise DatatypeMismatch(f"could not determine polymorphic type {type_} of function {function.name}")
+        return found.get(type_.name, type_)
+
+    result = actual(function.result)
+    if result == RECORD and not function.columns and called.kind is Kind.ROW and called.parts != (RECORD,):
+        result = record([f"f{number}" for number, _ in enumerate(called.parts, 1)], called.parts)
+    aggregate = function.aggregate
+    if aggregate is not None:
+        plain, moving = (
+            item and replace(item, state=actual(item.state)) for item in (aggregate.plain, aggregate.moving)
+        )
+        aggregate = replace(aggregate, plain=plain, moving=moving)
+    parameters = [
+        replace(parameter, type=given) if is_polymorphic(parameter.type) or parameter.type == RECORD else parameter
+        for parameter, given in zip(function.parameters, arguments, strict=True)
+    ]
+    columns = tuple([(name, actual(type_)) for name, type_ in function.columns])
+    return replace(function, parameters=tuple(parameters), result=result, columns=columns, aggregate=aggregate)
 
 
 def leading_arguments(function: Function, result: Type) -> tuple[plan.Expression, ...]:

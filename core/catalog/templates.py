@@ -42,6 +42,8 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.View: ("id", "schema", "depends_on"),
     objects.Function: ("id", "schema", "domains"),
     objects.FunctionParameter: ("domain",),
+    objects.Support: ("function",),
+    objects.Transition: ("domain",),
     UserRange: ("id", "schema", "partner"),
     plan.Scan: ("table",),
     plan.ViewScan: ("view",),

@@ -179,6 +179,10 @@ class ViewNotUpdatable(QueryError):
     code, sqlstate = "view_not_updatable", "55000"
 
 
+class InvalidCursorDefinition(QueryError):
+    code, sqlstate = "invalid_cursor_definition", "42P11"
+
+
 class InvalidCursorState(QueryError):
     code, sqlstate = "invalid_cursor_state", "24000"
 

@@ -344,6 +344,7 @@ NAMES: dict[str, set[str]] = {
         "value rank",
     },
     "functions.routines": {
+        "call aggregate",
         "call routine",
         "pg_trigger_depth",
         "routine rows",

@@ -2,6 +2,7 @@
 
     call routine(function, may_write, NULL of its type, argument, ...)             a value
     routine rows(function, may_write, NULL of the type of a row, argument, ...)    rows
+    call aggregate(function, may_write, NULL of its type, argument, ...)           the value of an aggregate
 
 Views and other definitions store these calls. A call that may not write is planned like one of a STABLE function
 (plans/facts.py).
@@ -9,7 +10,7 @@ Views and other definitions store these calls. A call that may not write is plan
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from phantomdb.core import context
@@ -17,6 +18,8 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.core.values import BIGINT, BOOL, INT, Type
+
+FOLDED_ROWS = 64  # that a group of an aggregate gathers before they are folded
 
 
 def _routines() -> context.Routines:
@@ -26,12 +29,49 @@ def _routines() -> context.Routines:
     return routines
 
 
-def _call(function: int, may_write: bool, _type: None, *arguments: Any) -> Any:
-    return _routines().call(function, arguments, may_write)
+def _caller(types: Sequence[Type]) -> Callable[..., Any]:
+    own_types = types[2:]
+
+    def call(function: int, may_write: bool, _type: None, *arguments: Any) -> Any:
+        return _routines().call(function, arguments, may_write, None, own_types)
+
+    return call
 
 
 def _rows(types: Sequence[Type], function: int, may_write: bool, _type: None, *arguments: Any) -> Any:
-    return _routines().call(function, arguments, may_write, types[2].parts)
+    return _routines().call(function, arguments, may_write, types[2].parts, types[2:])
+
+
+class _Fold:
+    """The state of a user's aggregate. The frontend folds many rows in one call, whose arguments are the state so far,
+    the rows, what to do with them, and whether the aggregate's moving transition is meant.
+
+    The executor passes `function` and `may_write` when it makes the state, since a group may have no rows."""
+
+    def __init__(self, types: Sequence[Type], function: int, may_write: bool, is_moving: bool) -> None:
+        self._types, self._function, self._may_write, self._is_moving = types[2:], function, may_write, is_moving
+        self._state: object = None
+        self._waiting: list[tuple[Any, ...]] = []
+
+    def add(self, *values: Any) -> None:
+        self._waiting.append(values[3:])
+        if len(self._waiting) >= FOLDED_ROWS:
+            self._run("add")
+
+    def remove(self, *values: Any) -> bool:
+        """Takes the oldest row out of the state. False: the aggregate cannot, and the state is of no further use."""
+        if self._waiting:
+            self._run("add")
+        self._waiting.append(values[3:])
+        return bool(self._run("remove"))
+
+    def result(self) -> Any:
+        return self._run("finish")
+
+    def _run(self, action: str) -> Any:
+        arguments, self._waiting = (self._state, self._waiting, action, self._is_moving), []
+        self._state, value = _routines().call(self._function, arguments, self._may_write, None, self._types)
+        return value
 
 
 _ARGUMENTS = BIGINT, BOOL, Like.ANY, Like.ANY
@@ -41,7 +81,8 @@ register(
         FunctionKind.SCALAR,
         _ARGUMENTS,
         lambda types: types[2],
-        _call,
+        _caller,
+        is_made_for_types=True,
         is_variadic=True,
         is_strict=False,
         volatility=Volatility.VOLATILE,
@@ -64,6 +105,23 @@ register(
         volatility=Volatility.STABLE,
         columns_of=lambda types: tuple([(f"column{number}", part) for number, part in enumerate(types[2].parts, 1)]),
         summary="the rows of a function that a user has defined",
+        operation=Operation.ROUTINE,
+        is_internal=True,
+    )
+)
+register(
+    Overload(
+        "call aggregate",
+        FunctionKind.AGGREGATE,
+        _ARGUMENTS,
+        lambda types: types[2],
+        _Fold,
+        is_variadic=True,
+        is_strict=False,
+        takes_types=True,
+        keeps_nulls=True,
+        can_continue=True,
+        summary="the value of an aggregate that a user has defined",
         operation=Operation.ROUTINE,
         is_internal=True,
     )

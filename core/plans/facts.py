@@ -268,7 +268,9 @@ def _of_parts(part: Any) -> Facts:
     """The facts of any other part: what its parts read, except columns that it or its inputs create."""
     columns: set[int] = set()
     created: set[int] = set()
-    traits = _TRAITS.get(part.__class__, 0) | (_of_routine(part) if getattr(part, "name", "") == "routine rows" else 0)
+    traits = _TRAITS.get(part.__class__, 0)
+    if getattr(part, "name", "") in ("routine rows", "call aggregate"):
+        traits |= _of_routine(part)
     if plan.calls_python(part):
         traits |= _of_python(part)
     elif part.__class__ is plan.AggregateCall and writes_in_zone(part.type, [item.type for item in part.arguments]):

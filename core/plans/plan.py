@@ -662,8 +662,8 @@ ROUTINE_CALLS = ("call routine", "routine rows")  # the names of Operation.ROUTI
 
 
 def called_routine(part: object) -> int | None:
-    """The id of the function that a Call or TableFunction calls; None: it is no call of a user's function."""
-    if isinstance(part, Call | TableFunction) and part.operation is Operation.ROUTINE:
+    """The id of the function that a call means; None: it is no call of a user's function."""
+    if isinstance(part, Call | TableFunction | AggregateCall) and part.operation is Operation.ROUTINE:
         function = part.arguments[0]
         return function.value if isinstance(function, Literal) and isinstance(function.value, int) else None
     return None

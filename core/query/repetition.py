@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable
 from types import TracebackType
-from typing import TYPE_CHECKING, Protocol, Self
+from typing import TYPE_CHECKING, Any, Protocol, Self
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.locks.holder import HeldLock
@@ -24,6 +24,7 @@ class Repeating(Protocol):
 
     depth: int
     repetition: Repetition | None
+    cursors: dict[str, Any]
 
 
 class Repetition:
@@ -31,6 +32,7 @@ class Repetition:
     whose end releases its rows."""
 
     __slots__ = (
+        "_cursors",
         "_dropped",
         "_dropped_locks",
         "_locks",
@@ -52,6 +54,10 @@ class Repetition:
         self.count = 0  # of the dropped attempts
         self.is_stale = False  # this attempt has gone on with a row that may have changed
         self.has_new_locks = False  # this attempt has locked a row that no earlier one had
+        # as the statement has found them; its routines may open, move and close some
+        self._cursors = (
+            [(name, cursor, cursor.position) for name, cursor in session.cursors.items()] if session.cursors else ()
+        )
         self._locks: list[HeldLock] = []
         self._dropped_locks: dict[HeldLock, None] = {}
         self._taken: list[Callable[[], object]] = []  # each gives back one hold of an advisory lock
@@ -78,6 +84,9 @@ class Repetition:
     def drop(self) -> None:
         """Called between two attempts."""
         self.count += 1
+        self._session.cursors = {name: cursor for name, cursor, _ in self._cursors}
+        for _, cursor, position in self._cursors:
+            cursor.position = position
         self.is_stale = self.has_new_locks = False
         self._dropped_locks.update(dict.fromkeys(self._locks))
         self._dropped += self._taken

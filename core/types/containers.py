@@ -197,6 +197,8 @@ class Record(DataType):
         return lambda text: casts.record_of(casts.fields_of(text, composite), composite, styles)
 
     def send(self, value: str, encoding: str) -> bytes:
+        if self.type.composite is None:
+            raise self._unknown_fields("sent in binary")
         types = self.composite.types
         fields = [
             _UINT32.pack(shown_oid(type_)) + _sized(None if field is None else type_.data_type.send(field, encoding))
@@ -214,17 +216,31 @@ class Record(DataType):
         ]
         return casts.record_of(values, self.composite)
 
+    def to_json(self, value: str) -> object:
+        if self.type.composite is None:
+            raise self._unknown_fields("converted to JSON")
+        return value
+
+    @staticmethod
+    def _unknown_fields(action: str) -> FeatureNotSupported:
+        return FeatureNotSupported(
+            f"a record whose fields are not known cannot be {action}; call its function in FROM, with a list of "
+            "column definitions"
+        )
+
     @property
     def has_key(self) -> bool:
-        return self.type.composite is not None
+        return self.type.kind is not Kind.ROW
 
     @cached_property
     def is_comparable(self) -> bool:  # type: ignore[override]
-        return not self.has_key or all(field.data_type.is_comparable for field in self.composite.types)
+        return self.type.composite is None or all(field.data_type.is_comparable for field in self.composite.types)
 
     @cached_property
     def is_canonical(self) -> bool:  # type: ignore[override]
-        return not self.has_key or all(map(_has_one_text, self.composite.types))
+        if self.type.composite is None:
+            return not self.has_key
+        return all(map(_has_one_text, self.composite.types))
 
     @property
     def key_version(self) -> str:  # type: ignore[override]
@@ -235,6 +251,8 @@ class Record(DataType):
         return list(map(part_key, self.composite.types))
 
     def key(self, value: str) -> bytes:
+        if self.type.composite is None:
+            raise self._unknown_fields("compared")
         return joined(casts.fields_of(value, self.composite), self._keys)
 
     def find_cast(self, source: Type) -> Cast | None:

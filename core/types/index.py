@@ -9,6 +9,9 @@ MODULES = {
     "json": "json jsonb",
     "jsonpath": "jsonpath",
     "money": "money",
+    "refcursor": "refcursor",
+    "polymorphic": """anyelement anynonarray anyenum anyarray anyrange anymultirange anycompatible anycompatiblenonarray
+        anycompatiblearray anycompatiblerange anycompatiblemultirange""",
     "containers": "record int2vector oidvector",
     "object_names": "regproc regprocedure regclass regtype regnamespace regrole",
     "bits": "bit varbit",

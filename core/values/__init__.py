@@ -174,6 +174,7 @@ VECTORS = ("int2vector", "oidvector")  # arrays whose text is "1 2 3"
 OID = Type(Kind.INT, 64, name="oid")
 NAME = Type(Kind.TEXT, name="name")
 VOID = Type(Kind.TEXT, name="void")  # of a function that returns nothing: ""
+RECORD = Type(Kind.TEXT, name="record")  # a row whose fields are not known
 ANY = Type(Kind.ANY)
 
 # The type that a scalar has by its class alone. An int may need a wider one, and a datetime with a zone is TIMESTAMPTZ.

@@ -37,12 +37,15 @@ from phantomdb.core.catalog.objects import (
     Table,
     Trigger,
     View,
+    Aggregate,
     Extension,
     SchemaObject,
+    Support,
+    Transition,
     SYSTEM_SCHEMA_ID,
 )
 from phantomdb.core.catalog.kinds import KINDS, TYPE_CLASSES
-from phantomdb.core.catalog.signatures import Signature, current_type, leading_arguments, signature_of
+from phantomdb.core.catalog.signatures import Signature, current_type, instance_of, leading_arguments, signature_of
 from phantomdb.core.catalog.references import Relation as Reference, all_relations, is_unique
 from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, parts as parts_of, tables_of
 from phantomdb.core.catalog.views import ShownRows, is_updatable, shown_rows, view_below
@@ -83,6 +86,7 @@ __all__ = [
     "TYPE_CLASSES",
     "VALUE_ID",
     "Action",
+    "Aggregate",
     "Bound",
     "Catalog",
     "CatalogObject",
@@ -112,7 +116,9 @@ __all__ = [
     "ShownRows",
     "Signature",
     "StoredExpression",
+    "Support",
     "Table",
+    "Transition",
     "Trigger",
     "View",
     "all_relations",
@@ -128,6 +134,7 @@ __all__ = [
     "descendants",
     "index_column_names",
     "index_columns_of",
+    "instance_of",
     "is_unique",
     "is_updatable",
     "leading_arguments",

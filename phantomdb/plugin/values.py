@@ -8,7 +8,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.values": """
         ANY, BIGINT, BIT, BOOL, BYTES, CIDR, DATE, DOUBLE, INET, INT, INTERVAL, JSON, JSON_NULL, MACADDR,
         JSON_AS_JSONB, JSON_TEXT, documents_reader, with_documents,
-        MAX_DECIMAL_PRECISION, MAX_TEXT_LENGTH, NAME, NULL, NUMERIC, OBJECT_NAMES, OID, REAL,
+        MAX_DECIMAL_PRECISION, MAX_TEXT_LENGTH, NAME, NULL, NUMERIC, OBJECT_NAMES, OID, REAL, RECORD,
         REGCLASS, REGTYPE, SMALLINT, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, TYPES_BY_CLASS, UUID_TYPE, VARBIT,
         VARCHAR, VECTORS, VOID, Composite, Enumeration, Interval, Kind, Type, Value, array, char, composed, decimal,
         enumerated, record, row, uuid_class, varchar""",
@@ -16,6 +16,10 @@ __all__, __getattr__ = publish(
         "phantomdb.core.functions.registry": "scalar as scalar_function",
         "phantomdb.core.types.index": "RESERVED as RESERVED_TYPES",
         "phantomdb.core.types.collators": "collation_key, is_known_locale, with_sort_keys",
+        "phantomdb.core.types.polymorphic": """
+        FAMILIES as POLYMORPHIC_FAMILIES, can_deduce, converted_to, deduced, is_polymorphic, polymorphic,
+        variadic_element""",
+        "phantomdb.core.types.refcursor": "REFCURSOR",
         "phantomdb.core.types.keys": "part_key",
         "phantomdb.core.types.registry": """
         named as data_type_named, names as data_type_names, register as register_type""",

@@ -28,6 +28,7 @@ from phantomdb.core.values import (
     OBJECT_NAMES,
     OID,
     REAL,
+    RECORD,
     REGCLASS,
     REGTYPE,
     SMALLINT,
@@ -62,6 +63,16 @@ from phantomdb.core.types import Cast, Collation, DataType, UserRange
 from phantomdb.core.functions.registry import scalar as scalar_function
 from phantomdb.core.types.index import RESERVED as RESERVED_TYPES
 from phantomdb.core.types.collators import collation_key, is_known_locale, with_sort_keys
+from phantomdb.core.types.polymorphic import (
+    FAMILIES as POLYMORPHIC_FAMILIES,
+    can_deduce,
+    converted_to,
+    deduced,
+    is_polymorphic,
+    polymorphic,
+    variadic_element,
+)
+from phantomdb.core.types.refcursor import REFCURSOR
 from phantomdb.core.types.keys import part_key
 from phantomdb.core.types.registry import named as data_type_named, names as data_type_names, register as register_type
 from phantomdb.core.values.styles import Styles, read_date_style
@@ -109,7 +120,10 @@ __all__ = [
     "NUMERIC",
     "OBJECT_NAMES",
     "OID",
+    "POLYMORPHIC_FAMILIES",
     "REAL",
+    "RECORD",
+    "REFCURSOR",
     "REGCLASS",
     "REGTYPE",
     "RESERVED_TYPES",
@@ -140,6 +154,7 @@ __all__ = [
     "array",
     "bound_value",
     "can_cast",
+    "can_deduce",
     "canonical_zone",
     "caster",
     "category",
@@ -147,14 +162,17 @@ __all__ = [
     "collation_key",
     "common_type",
     "composed",
+    "converted_to",
     "data_type_named",
     "data_type_names",
     "decimal",
+    "deduced",
     "documents_reader",
     "enumerated",
     "fields_of",
     "interval_key",
     "is_known_locale",
+    "is_polymorphic",
     "is_preferred",
     "is_wide",
     "json_of_document",
@@ -163,6 +181,7 @@ __all__ = [
     "own_value",
     "own_values",
     "part_key",
+    "polymorphic",
     "read_date_style",
     "read_interval",
     "read_numeric",
@@ -177,6 +196,7 @@ __all__ = [
     "type_of",
     "uuid_class",
     "varchar",
+    "variadic_element",
     "with_documents",
     "with_sort_keys",
     "without_parameters",

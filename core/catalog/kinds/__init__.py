@@ -74,7 +74,7 @@ KINDS: Mapping[type[Any], ObjectKind] = {
     Sequence: _relation("sequence", "SEQUENCE"),
     Function: ObjectKind(
         "function",
-        ("FUNCTION", "PROCEDURE", "ROUTINE"),
+        ("FUNCTION", "PROCEDURE", "ROUTINE", "AGGREGATE"),
         "pg_proc",
         missing=UndefinedFunction,
         duplicate=DuplicateFunction,

@@ -132,8 +132,10 @@ def used_by(catalog: Catalog, database: int, definition: object, search_path: Se
             used.update(part.depends_on)
         elif isinstance(part, plan.Scan):
             used.add(part.table)
-        elif isinstance(part, FunctionParameter):
+        elif isinstance(part, FunctionParameter | objects.Transition):
             used.add(part.domain)
+        elif isinstance(part, objects.Support):
+            used.add(part.function)
         elif isinstance(part, plan.AnyCall):
             used.add(plan.called_object(part))
             if (text := relation_text(part)) is not None:

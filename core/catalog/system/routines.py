@@ -20,6 +20,7 @@ from phantomdb.core.catalog.system.types import (
     conversion_function,
     type_oid,
 )
+from phantomdb.core.errors.statements import WrongObjectType
 from phantomdb.core.functions.registry import Overload, all_overloads
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.values import Type
@@ -107,7 +108,9 @@ def result_text(catalog: Catalog, function: Function) -> str | None:
 
 
 def definition(catalog: Catalog, function: Function) -> str:
-    """CREATE OR REPLACE FUNCTION ..."""
+    """CREATE OR REPLACE FUNCTION ... Raises WrongObjectType for an aggregate."""
+    if function.aggregate is not None:
+        raise WrongObjectType(f'"{function.name}" is an aggregate function')
     word, body = "procedure" if function.is_procedure else "function", function.block or function.text
     name = lookup.with_schema(catalog, function.schema, function.name)
     lines = [f"CREATE OR REPLACE {word.upper()} {name}({arguments_text(catalog, function)})"]

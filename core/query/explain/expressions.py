@@ -94,7 +94,7 @@ def _internal(overload: Overload, arguments: list[str]) -> str:
     return overload.shown_as.format(*arguments, all=", ".join(arguments), rest=", ".join(arguments[1:]))
 
 
-def function_name(call: plan.Call | plan.TableFunction) -> str:
+def function_name(call: plan.Call | plan.TableFunction | plan.AggregateCall) -> str:
     """The name by which the user knows the function; for a sequence that is read as a table, that of the sequence."""
     catalog, number = context.current().catalog, plan.called_object(call)
     called = catalog.get(number) if number is not None and isinstance(catalog, Catalog) else None
@@ -107,12 +107,17 @@ def table_call(call: plan.TableFunction) -> str:
 
 
 def _aggregate(expression: plan.AggregateCall) -> str:
-    arguments = ", ".join(map(printed, expression.arguments)) or (
+    is_users = expression.operation is Operation.ROUTINE
+    arguments = ", ".join(map(printed, expression.arguments[3 * is_users :])) or (
         "*" if expression.operation is Operation.COUNT else ""
     )
     order = " ORDER BY " + ", ".join(map(printed, expression.order_by)) if expression.order_by else ""
-    text = f"{plan.shown_name(expression)}({'DISTINCT ' if expression.is_distinct else ''}{arguments}{order})"
-    text = _internal(expression.overload, [arguments + order]) if expression.overload.is_internal else text
+    text = f"{function_name(expression)}({'DISTINCT ' if expression.is_distinct else ''}{arguments}{order})"
+    text = (
+        _internal(expression.overload, [arguments + order])
+        if expression.overload.is_internal and not is_users
+        else text
+    )
     return text if expression.condition is None else f"{text} FILTER (WHERE {printed(expression.condition)})"
 
 

@@ -19,12 +19,13 @@ from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.sessions.routines import function_called
 from phantomdb.core.values.time_zones import zone_named
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Function, Table, Trigger
+    from phantomdb.core.catalog.objects import Table, Trigger
     from phantomdb.core.context import Configuration
     from phantomdb.core.indexes.keys import Row
     from phantomdb.core.query.sessions.routines import CallingSession
@@ -126,13 +127,18 @@ class QueryAttempt(Attempt):
         self._depth = 0
 
     def call(
-        self, function: int, arguments: Sequence[Any], _may_write: bool, columns: Sequence[Type] | None = None
+        self,
+        function: int,
+        arguments: Sequence[Any],
+        _may_write: bool,
+        columns: Sequence[Type] | None = None,
+        types: Sequence[Type] = (),
     ) -> Any:
         """See context.Routines."""
         if self._depth >= MAX_DEPTH:
             raise NeedsSession
         self._depth += 1
-        called = cast("Function", self.catalog.objects[function])
+        called = function_called(self.catalog, function, types)
         value = cast("CallingSession", self.caller).interpreter().call(called, arguments, columns, self)
         self._depth -= 1
         return value

@@ -184,6 +184,8 @@ def follows_clock(tree: object, catalog: Catalog, tables: Iterable[int]) -> bool
         if not isinstance(called, Function) or function in seen:
             return False
         seen.add(function)
+        if called.aggregate is not None:
+            return any(names_time(support.function, seen) for support in called.aggregate.supports)
         words = set(re.findall(r"\w+", f"{called.text} {called.block}".lower()))
         return any(map(_tells_time, words)) or any(
             isinstance(item, Function) and item.name.lower() in words and names_time(item.id, seen)

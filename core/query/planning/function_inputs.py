@@ -24,6 +24,7 @@ def named_by_functions(catalog: Catalog, tree: object) -> tuple[list[Function | 
         item = found[number] = catalog.get(number)
         if isinstance(item, Function):
             waiting += _named_in(f"{item.text} {item.block}".lower(), catalog)
+            waiting += [support.function for support in item.aggregate.supports] if item.aggregate else ()
         elif isinstance(item, View):
             waiting += (*item.depends_on, *_called(item.query))
         elif isinstance(item, Table):  # a function without SECURITY DEFINER reads it under its policies

@@ -28,7 +28,7 @@ from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, Detail, NotForRows, PhysicalNode, Preparer
-from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate
+from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate, state_maker
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import equated_by, is_plain
 
@@ -97,15 +97,16 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
     except QueryError:
         raise NotForRows from None
     sorts_out_repeats = call.is_distinct and distinct is None
+    make = state_maker(overload, call)
     if call.order_by or sorts_out_repeats:
-        return call, CALL, distinct, sorted_aggregate(overload.python, call, is_distinct=sorts_out_repeats)
+        return call, CALL, distinct, sorted_aggregate(make, call, is_distinct=sorts_out_repeats)
     if call.operation in _EXTREMES and is_plain(types[0]):
         return call, LEAST if call.operation is Operation.MINIMUM else GREATEST, None, None
     if call.operation in _TOTALS and types[0].kind is Kind.INT:
         return call, ADD, distinct, _finish_sum(overload.python)
     if call.operation in _TOTALS and types[0].kind is Kind.FLOAT:
         return call, GATHER, distinct, _finish_floats(overload.python)
-    return call, CALL, distinct, overload.python
+    return call, CALL, distinct, make
 
 
 def _is_distinct_by_first_argument(call: plan.AggregateCall) -> bool:

@@ -7,6 +7,7 @@ from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple
 
+from phantomdb.core.functions.registry import Overload
 from phantomdb.core.plans import plan
 from phantomdb.core.values.ordering import Key, sort_key
 
@@ -54,6 +55,13 @@ def _sorted(rows: list[Row], orders: Sequence[_Order]) -> list[Row]:
         others.sort(key=order.of, reverse=order.is_descending)
         rows = nulls + others if order.nulls_first else others + nulls
     return rows
+
+
+def state_maker(overload: Overload, call: plan.AggregateCall, *, is_moving: bool = False) -> Callable[..., Any]:
+    """What makes the state of an aggregate. `is_moving`: rows will be removed from the state of a user's aggregate."""
+    if (function := plan.called_routine(call)) is None:
+        return overload.python
+    return partial(overload.python, function, call.arguments[1] == plan.TRUE, is_moving)
 
 
 def sorted_aggregate(make: Callable[[], Any], call: plan.AggregateCall, *, is_distinct: bool) -> Callable[[], Any]:

@@ -17,9 +17,10 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.frames import Shift, require_offset, shift_of
 from phantomdb.core.functions.registry import FunctionKind, resolve
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.plan import BoundKind, FrameUnit
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, NotForRows, PhysicalNode, Preparer
-from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate
+from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate, state_maker
 from phantomdb.core.values.ordering import Key, sort_key
 
 MOVED_COST = 0.05  # for each row of a frame that does not only grow, at each row
@@ -84,7 +85,16 @@ class _Call:
             overload = resolve(call.name, [argument.type for argument in call.arguments]).overload
         except QueryError:
             raise NotForRows from None
-        self.python, self.is_pure = overload.python, overload.kind is FunctionKind.WINDOW
+        self.removes = (
+            plan.called_routine(call) is not None
+            and frame is not None
+            and frame.start is not BoundKind.UNBOUNDED_PRECEDING
+            and not any(
+                facts(part).traits & (VOLATILE | SUBQUERY) for part in (*call.arguments, call.condition) if part
+            )
+        )
+        self.python = state_maker(overload, call, is_moving=self.removes)
+        self.is_pure = overload.kind is FunctionKind.WINDOW
         self.can_continue = overload.can_continue
         if call.is_distinct or call.order_by:
             self.python, self.can_continue = sorted_aggregate(self.python, call, is_distinct=call.is_distinct), False
@@ -154,7 +164,7 @@ class _Call:
         else:
             is_included = [not self.has_condition or rows[number][self.count] is True for number in order]
             values = (
-                _folded(self.python, arguments, is_included, frames)
+                _folded(self.python, arguments, is_included, frames, self.removes)
                 if self.can_continue and not self.exclude
                 else _each_folded(self.python, arguments, is_included, frames)
             )
@@ -270,14 +280,21 @@ def _each_folded(
     return results
 
 
-def _folded(make: Callable[[], Any], arguments: Rows, is_included: Sequence[bool], frames: Sequence[Any]) -> list[Any]:
-    """An aggregate over the frame of each row. It continues as long as the frame only grows."""
+def _folded(
+    make: Callable[[], Any], arguments: Rows, is_included: Sequence[bool], frames: Sequence[Any], removes: bool
+) -> list[Any]:
+    """An aggregate over the frame of each row. It continues as long as the frame only grows. `removes`: the state may
+    be able to give up the rows that leave the frame."""
     results: list[Any] = []
     state, done, value = make(), range(0), None
     for number, frame in enumerate(_checked(frames)):
         if number and frame == done:
             results.append(value)
             continue
+        if removes and done.start < frame.start < done.stop <= frame.stop:
+            leaving = filter(is_included.__getitem__, range(done.start, frame.start))
+            if all(state.remove(*arguments[position]) for position in leaving):
+                done = range(frame.start, done.stop)
         if frame.start != done.start or frame.stop < done.stop:
             state, done = make(), range(frame.start, frame.start)
         for position in range(done.stop, frame.stop):

@@ -15,6 +15,7 @@ from weakref import ref
 
 from phantomdb.core import context
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
+from phantomdb.core.catalog.signatures import instance_of
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
 
 if TYPE_CHECKING:
@@ -89,11 +90,16 @@ class SessionRoutines:
         return returned
 
     def call(
-        self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+        self,
+        function: int,
+        arguments: Sequence[Any],
+        may_write: bool,
+        columns: Sequence[Type] | None = None,
+        types: Sequence[Type] = (),
     ) -> Any:
         """See context.Routines. FeatureNotSupported: it changes rows, though it may not."""
         session, rows = self._running()
-        called, was_read_only = _function(rows.catalog, function), session.is_read_only
+        called, was_read_only = function_called(rows.catalog, function, types), session.is_read_only
         session.is_read_only = was_read_only or not may_write
         try:
             return session.nested(
@@ -121,7 +127,12 @@ class DetachedRoutines:
         self._threads = local()
 
     def call(
-        self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+        self,
+        function: int,
+        arguments: Sequence[Any],
+        may_write: bool,
+        columns: Sequence[Type] | None = None,
+        types: Sequence[Type] = (),
     ) -> Any:
         """See context.Routines."""
         sessions: dict[int, CallingSession] = vars(self._threads).setdefault("sessions", {})
@@ -134,7 +145,7 @@ class DetachedRoutines:
             session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
         session = sessions[function]
         return session.run(
-            lambda rows: SessionRoutines(ref(session), rows.unguarded).call(function, arguments, False, columns),
+            lambda rows: SessionRoutines(ref(session), rows.unguarded).call(function, arguments, False, columns, types),
             writes=False,
         )
 
@@ -168,6 +179,12 @@ class SettingsOnDemand:
 
     def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
         return self._kept().resolved(owner, expression)
+
+
+def function_called(catalog: Catalog, number: int, types: Sequence[Type]) -> Function:
+    """The function with the types of a call. Raises UndefinedFunction if it has been dropped."""
+    function = _function(catalog, number)
+    return instance_of(function, types) if function.is_generic else function
 
 
 def _function(catalog: Catalog, number: int) -> Function:

@@ -66,6 +66,8 @@ class OpenDatabase(Protocol):
 class Cursor(Protocol):
     """Rows of a query that a frontend returns in batches."""
 
+    position: int
+
     def outlives(self, is_committed: bool) -> bool:
         """Whether the cursor survives the end of the transaction."""
 

@@ -59,7 +59,7 @@ class Routine(Struct, eq=False):
 
 
 def functions_of(catalog: Catalog, database: str) -> list[Function]:
-    """The functions that can be called for a result, the oldest first."""
+    """The functions that can be called for a result of a known type, the oldest first."""
     found = catalog.database(database)
     schemas = [] if found is None else catalog.schemas(found.id)
     return sorted(
@@ -67,7 +67,7 @@ def functions_of(catalog: Catalog, database: str) -> list[Function]:
             function
             for schema in schemas
             for function in catalog.functions(schema.id)
-            if not (function.is_trigger or function.is_procedure)
+            if not (function.is_trigger or function.is_procedure or function.is_generic or function.aggregate)
         ],
         key=lambda function: function.id,
     )

@@ -22,7 +22,8 @@ from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.binding.subscripts import rectangular
 from phantomdb.frontends.sql.binding.windows import bind_over
-from phantomdb.frontends.sql.routines.calls import bind_function, python_function
+from phantomdb.frontends.sql.routines.calls import arguments_of, bind_function, function_of, python_function
+from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
@@ -68,8 +69,10 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         return _spelled(binder, name, arguments, position)
     if (python := python_function(binder, body)) is not None:
         return _python(binder, python, body)
-    if (value := bind_function(binder, body)) is not None:
-        return value
+    if (invocation := function_of(binder, body)) is not None:
+        if invocation.function.aggregate is None:
+            return bind_function(binder, body, invocation)
+        return _of_user(binder, invocation, body)
     kind, names = binder.builder.kind_of(name, len(arguments)), binder.queries.names
     may_construct = (kind is None or len(path) > 1) and names.has_schema(path)
     if may_construct and (type_ := names.range_type(path, position)) is not None:
@@ -104,7 +107,9 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         if name in _OF_AN_ORDER and not body.get("agg_within_group"):
             raise WrongObjectType(f"WITHIN GROUP is required for ordered-set aggregate {name}", position=position)
         listed = name if name not in _JSON_LISTS or "agg_distinct" not in body else "array_agg"
-        value = _of_its_level(binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position)
+        value: plan.Expression = _of_its_level(
+            binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position
+        )
         value = rectangular(binder.builder, value) if name == "array_agg" else value
         value = value if listed == name else _distinct_as_json(binder, name, value)
         return catalog_types.of_call(binder.builder, name, [], value)
@@ -135,15 +140,25 @@ def _distinct_as_json(binder: BaseExpressionBinder, name: str, items: plan.Expre
 
 def _python(binder: BaseExpressionBinder, function: PythonFunction, body: Node) -> plan.Expression:
     """A call of a function that the program has registered."""
-    from phantomdb.frontends.sql.routines.python_calls import arguments_of, value_of
+    from phantomdb.frontends.sql.routines import python_calls
 
     declaration, position = function.declaration, body.get("location")
     if declaration.kind is not FunctionKind.AGGREGATE:
-        return value_of(binder, function, body)
-    values = arguments_of(binder.within(c.WINDOW_ARGUMENT if "over" in body else c.ARGUMENT), function, body)
+        return python_calls.value_of(binder, function, body)
+    values = python_calls.arguments_of(
+        binder.within(c.WINDOW_ARGUMENT if "over" in body else c.ARGUMENT), function, body
+    )
     if "over" in body:
         return _over(binder, declaration.call_name, values, body)
     return _of_its_level(binder, _aggregate(binder, declaration.call_name, values, body, c.ARGUMENT), position)
+
+
+def _of_user(binder: BaseExpressionBinder, invocation: Invocation, body: Node) -> plan.Expression:
+    """A call of an aggregate of CREATE AGGREGATE."""
+    values = arguments_of(invocation)
+    if "over" in body:
+        return _over(binder, "call aggregate", values, body)
+    return _of_its_level(binder, _aggregate(binder, "call aggregate", values, body, c.ARGUMENT), body.get("location"))
 
 
 def _spelled(binder: BaseExpressionBinder, name: str, arguments: list[Node], position: int | None) -> plan.Expression:

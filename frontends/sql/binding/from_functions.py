@@ -11,15 +11,16 @@ from phantomdb.frontends.sql.binding import catalog_types, json_calls, record_se
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import require_function
 from phantomdb.frontends.sql.binding.call_options import require_plain
+from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation
 from phantomdb.frontends.sql.routines.calls import bind_rows, python_function
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
-from phantomdb.plugin.errors import FeatureNotSupported, UndefinedFunction
+from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, UndefinedFunction
 from phantomdb.plugin.plans import Builder, FunctionKind, plan, resolve
 from phantomdb.plugin.postgres import extensions_with_function
-from phantomdb.plugin.values import BIGINT, Kind
+from phantomdb.plugin.values import BIGINT, Kind, Type
 
 # Functions whose column has a name of its own.
 _WITH_VALUE = {"jsonb_array_elements", "jsonb_array_elements_text", "json_array_elements", "json_array_elements_text"}
@@ -33,15 +34,20 @@ def bind_functions(binder: BaseExpressionBinder, body: Node) -> tuple[plan.Node,
     calls = [function["List"]["items"] for function in body["functions"]]
     alias = body.get("alias", {}).get("aliasname", "") or _name(calls[0][0])
     if len(calls) > 1:
-        if body.get("ordinality") or "coldeflist" in body:
-            raise FeatureNotSupported("WITH ORDINALITY or column definitions behind several functions of ROWS FROM")
+        if "coldeflist" in body:
+            raise SyntaxFailure("ROWS FROM() with multiple functions cannot have a column definition list")
         parts = [_rows(binder, call, _definitions(own), _name(call)) for call, own in calls]
         functions = [rows for rows, _, _ in parts if isinstance(rows, plan.TableFunction)]
         if len(functions) < len(parts):
             raise FeatureNotSupported("ROWS FROM with several functions, unless all return sets of a known type")
-        return plan.ProjectSet(_ONE_ROW, tuple(functions), is_in_from=True), Relation(
-            alias, [one for _, named, _ in parts for one in named]
-        )
+        tree: plan.Node = plan.ProjectSet(_ONE_ROW, tuple(functions), is_in_from=True)
+        columns = [one for _, named, _ in parts for one in named]
+        if body.get("ordinality"):
+            number = binder.builder.column(BIGINT, "ordinality")
+            counting = plan.WindowCall(BIGINT, binder.builder.aggregate("row_number", []))
+            tree = plan.Window(tree, (plan.Item(number, counting),))
+            columns.append(("ordinality", number))
+        return tree, Relation(alias, columns)
     call, own = calls[0]
     if "FuncCall" in call and _reads_file(binder, call["FuncCall"]):
         from phantomdb.frontends.sql.binding.frames import read_file
@@ -74,6 +80,11 @@ def _definitions(node: Node) -> list[Node]:
     return items
 
 
+def _columns(binder: BaseExpressionBinder, definitions: list[Node]) -> list[tuple[str, Type]]:
+    names, columns = binder.queries.names, [definition["ColumnDef"] for definition in definitions]
+    return [(column["colname"], names.collated(type_of(column["typeName"], names), column)) for column in columns]
+
+
 def _numbered(rows: Rows, number: plan.Column) -> Rows:
     if isinstance(rows, plan.TableFunction):
         return replace(rows, ordinality=number)
@@ -91,8 +102,15 @@ def _rows(
     arguments: list[Node] = [] if call is None else call.get("args", [])
     if call is not None:
         is_populating = name in record_sets.POPULATING and len(arguments) == 2
-        if not is_populating and not definitions and (defined := bind_rows(binder, call, alias)) is not None:
-            return *defined, len(defined[1]) == 1
+        listed = (
+            _columns(binder, definitions) if functions_named(binder.queries.names, names_of(call["funcname"])) else []
+        )
+        if (
+            not is_populating
+            and len(listed) == len(definitions)
+            and (defined := bind_rows(binder, call, alias, listed)) is not None
+        ):
+            return *defined, len(defined[1]) == 1 and not listed
         if is_populating:
             require_plain(call)
             base, document = binder.bind_all(arguments)

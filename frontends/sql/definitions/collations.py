@@ -15,7 +15,12 @@ _OPTIONS = {"provider", "locale", "lc_collate", "lc_ctype", "deterministic", "ve
 
 
 def bind_define(work: Work, node: Node) -> None:
-    """DefineStmt, which also stands for CREATE AGGREGATE, OPERATOR and others that are refused."""
+    """DefineStmt, which also stands for CREATE AGGREGATE, and for CREATE OPERATOR and others that are refused."""
+    if node["kind"] == "OBJECT_AGGREGATE":
+        from phantomdb.frontends.sql.routines.aggregates.definitions import bind_create_aggregate
+
+        bind_create_aggregate(work, node)
+        return
     if node["kind"] != "OBJECT_COLLATION":
         raise FeatureNotSupported(f"{work.definition.tag} is not supported")
     only(work, node, "kind", "defnames", "definition", "if_not_exists")

@@ -137,6 +137,8 @@ def _drop_objects(work: Work, object_type: str, nodes: list[Node], if_exists: bo
             continue
         if isinstance(item, Relation) and not _is_meant(work, item, object_type):
             raise WrongObjectType(f'"{item.name}" is not a {word}', table=item.name)
+        if isinstance(item, Function) and item.aggregate is not None and object_type == "OBJECT_FUNCTION":
+            raise WrongObjectType(f'"{item.name}" is an aggregate function; use DROP AGGREGATE')
         if partition_of(catalog, item.id) is not None:
             drop_partition(work, item.id, cascade)
             continue

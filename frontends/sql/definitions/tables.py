@@ -58,7 +58,7 @@ from phantomdb.plugin.errors import (
 )
 from phantomdb.plugin.plans import Builder, plan, transform, walk
 from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import TEXT, Kind, Type, array, without_parameters
+from phantomdb.plugin.values import RECORD, TEXT, Kind, Type, array, without_parameters
 
 # The options of INCLUDING, in the order of the parser's bits. COMPRESSION, STATISTICS and STORAGE have nothing to copy.
 _LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATED", "IDENTITY", "INDEXES")
@@ -395,6 +395,8 @@ def bind_create_as(work: Work, node: Node) -> None:
 def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
     """The type of a column of CREATE TABLE AS. A computed numeric gets no precision: later values may have more
     digits. A row of a type that no column can have is stored as its text."""
+    if column.type.innermost == RECORD:
+        raise InvalidDefinition(f'column "{column.name}" has pseudo-type record', column=column.name)
     if (composite := composite_of(column.type)) is not None and obstacle_to_storing(catalog, composite):
         return TEXT if column.type.element is None else array(TEXT)
     if column.type.kind is not Kind.DECIMAL or _has_declared_digits(node, column):

@@ -3,6 +3,8 @@
 definitions.py, triggers.py     CREATE, ALTER and DROP; replacing.py: what follows when a function changes
 calls.py, overloads.py          a call in a statement; bodies.py: the stored text of a function
 inlining.py                     calls that a plan does better without
+cursors.py                      the cursors of PL/pgSQL
+aggregates/                     CREATE AGGREGATE, and the folding of rows
 run.py                          runs a routine: parse.py reads its body, statements.py makes closures of it
 embedded.py                     the SQL in a body, planned once; frame.py: its variables
 """

@@ -3,6 +3,7 @@ always runs the function's newest body (core/functions/routines.py)."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.frontends.sql.binding import clauses as c
@@ -13,10 +14,16 @@ from phantomdb.frontends.sql.binding.set_returning import columns_of_call
 from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin.catalog import Function, leading_arguments
-from phantomdb.plugin.errors import FeatureNotSupported, UndefinedFunction, WrongObjectType
+from phantomdb.plugin.errors import (
+    FeatureNotSupported,
+    GroupingError,
+    SyntaxFailure,
+    UndefinedFunction,
+    WrongObjectType,
+)
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import row
+from phantomdb.plugin.values import RECORD, Type, record, row
 
 if TYPE_CHECKING:
     from phantomdb.plugin.python import PythonFunction
@@ -31,28 +38,46 @@ def python_function(binder: BaseExpressionBinder, call: Node) -> PythonFunction 
     return function_of(binder, call)
 
 
-def bind_function(binder: BaseExpressionBinder, call: Node) -> plan.Expression | None:
-    """A FuncCall in an expression; None: it means no function of a user."""
-    invocation = _function(binder, call)
-    if invocation is None:
-        return None
-    function, signature, arguments, _ = invocation
+def arguments_of(invocation: Invocation) -> tuple[plan.Expression, ...]:
+    """Those of "call routine" and "call aggregate"."""
+    return *leading_arguments(invocation.function, invocation.signature.result), *invocation.arguments
+
+
+def bind_function(binder: BaseExpressionBinder, call: Node, invocation: Invocation) -> plan.Expression:
+    """A FuncCall in an expression that means a user's function other than an aggregate."""
+    function, signature, _, _ = invocation
     if not function.is_set:
-        return plan.Call(signature.result, "call routine", (*leading_arguments(function, signature.result), *arguments))
+        return plan.Call(signature.result, "call routine", arguments_of(invocation))
     rows = _rows(binder, invocation, function.name)
     columns = columns_of_call(binder, rows.name, rows.arguments, signature.columns(function.name), call.get("location"))
     return columns[0] if signature.result.composite is None else binder.builder.row(signature.result, columns)
 
 
-def bind_rows(binder: BaseExpressionBinder, call: Node, alias: str) -> tuple[plan.TableFunction, NamedColumns] | None:
-    """A FuncCall in FROM, and its columns; None as above."""
-    if (python := python_function(binder, call)) is not None:
+def bind_rows(
+    binder: BaseExpressionBinder, call: Node, alias: str, defined: Sequence[tuple[str, Type]] = ()
+) -> tuple[plan.TableFunction, NamedColumns] | None:
+    """A FuncCall in FROM, and its columns; None: it means no function of a user. `defined`: the columns that are
+    listed behind it, which a function needs if it returns `record`."""
+    if not defined and (python := python_function(binder, call)) is not None:
         from phantomdb.frontends.sql.routines.python_calls import table_of
 
         return table_of(binder, python, call, alias)
-    invocation = _function(binder, call)
+    invocation, position = function_of(binder, call), call.get("location")
     if invocation is None:
         return None
+    function, signature, _, _ = invocation
+    if function.aggregate is not None:
+        raise GroupingError("aggregate functions are not allowed in functions in FROM", position=position)
+    is_open = signature.result == RECORD and not function.columns
+    if is_open and not defined:
+        raise SyntaxFailure('a column definition list is required for functions returning "record"', position=position)
+    if defined and not is_open:
+        raise SyntaxFailure(
+            'a column definition list is only allowed for functions returning "record" without OUT parameters',
+            position=position,
+        )
+    if defined:
+        invocation = invocation._replace(signature=signature._replace(result=record(*zip(*defined, strict=True))))
     rows = _rows(binder, invocation, alias)
     return rows, [(column.name, column) for column in rows.columns]
 
@@ -73,7 +98,8 @@ def bind_procedure(binder: BaseExpressionBinder, call: Node) -> tuple[Invocation
     )
 
 
-def _function(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
+def function_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
+    """The user's function or aggregate that a FuncCall means, if any."""
     invocation, position = invocation_of(binder, call), call.get("location")
     if invocation is None:
         return None
@@ -82,10 +108,28 @@ def _function(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
         raise WrongObjectType(f"{name} is a procedure; to call a procedure, use CALL", position=position)
     if invocation.function.is_trigger:
         raise FeatureNotSupported("trigger functions can only be called as triggers", position=position)
-    require_plain(call)
+    if invocation.function.aggregate is None:
+        require_plain(call)
+    else:
+        _require_aggregate_call(invocation.function, call)
     _require_execute(binder, invocation.function)
     binder.queries.calls_routines = True
     return invocation
+
+
+def _require_aggregate_call(function: Function, call: Node) -> None:
+    name, position, aggregate = function.name, call.get("location"), function.aggregate
+    assert aggregate is not None
+    if "agg_within_group" in call:
+        raise WrongObjectType(f"{name} is not an ordered-set aggregate, so it cannot have WITHIN GROUP")
+    if not function.parameters and "agg_star" not in call:
+        raise WrongObjectType(f"{name}(*) must be used to call a parameterless aggregate function", position=position)
+    if any("NamedArgExpr" in argument for argument in call.get("args", ())):
+        raise FeatureNotSupported("aggregates cannot use named arguments", position=position)
+    if "over" in call and ("agg_distinct" in call or "agg_order" in call):
+        raise FeatureNotSupported("DISTINCT and ORDER BY are not implemented for window functions", position=position)
+    if "over" in call and aggregate.plain.final_modifies != "r":
+        raise FeatureNotSupported(f"aggregate function {name} does not support use as a window function")
 
 
 def _require_execute(binder: BaseExpressionBinder, function: Function) -> None:

@@ -22,11 +22,13 @@ from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, names_of, split
+from phantomdb.plugin import values as v
 from phantomdb.plugin.catalog import (
     Catalog,
     Function,
     FunctionParameter,
     Signature,
+    StoredExpression,
     checked_name,
     current_type,
     signature_of,
@@ -34,6 +36,7 @@ from phantomdb.plugin.catalog import (
 from phantomdb.plugin.ddl import Change
 from phantomdb.plugin.errors import (
     AmbiguousFunction,
+    DatatypeMismatch,
     DuplicateFunction,
     FeatureNotSupported,
     InvalidFunctionDefinition,
@@ -46,10 +49,13 @@ from phantomdb.plugin.errors import (
 )
 from phantomdb.plugin.plans import Builder, plan
 from phantomdb.plugin.values import (
+    ANY,
     BIGINT,
     JSON,
     JSON_AS_JSONB,
     JSON_TEXT,
+    NULL,
+    RECORD,
     REGCLASS,
     TEXT,
     VOID,
@@ -57,27 +63,15 @@ from phantomdb.plugin.values import (
     with_documents,
 )
 
-KINDS = {"OBJECT_FUNCTION": "function", "OBJECT_PROCEDURE": "procedure", "OBJECT_ROUTINE": ""}
+KINDS = {
+    "OBJECT_FUNCTION": "function",
+    "OBJECT_PROCEDURE": "procedure",
+    "OBJECT_AGGREGATE": "aggregate",
+    "OBJECT_ROUTINE": "",
+}
 _NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "support"}
 _MODES = {"DEFAULT": "i", "IN": "i", "OUT": "o", "TABLE": "o", "INOUT": "b", "VARIADIC": "v"}
-_PSEUDO_TYPES = {
-    "any",
-    "anyelement",
-    "anyarray",
-    "anynonarray",
-    "anyenum",
-    "anyrange",
-    "anymultirange",
-    "anycompatiblerange",
-    "anycompatiblemultirange",
-    "anycompatible",
-    "anycompatiblearray",
-    "anycompatiblenonarray",
-    "record",
-    "refcursor",
-    "event_trigger",
-    "internal",
-}
+_PSEUDO_TYPES = {"any", "event_trigger", "internal"}
 
 
 def bind_create_function(work: Work, node: Node) -> None:
@@ -107,17 +101,23 @@ def bind_create_function(work: Work, node: Node) -> None:
         is_procedure="is_procedure" in node,
         language=language,
     )
-    function = _with_result(work.names, _with_parameters(work, function, node), node.get("returnType"))
+    function = with_parameters(work, function, node.get("parameters", ()))
+    function = with_generic_types(_with_result(work.names, function, node.get("returnType")))
+    if function.is_generic and "sql_body" in node and function.result != RECORD:
+        raise InvalidFunctionDefinition("SQL function with unquoted function body cannot have polymorphic arguments")
     function = _with_options(work, function, [item for item in options if item["defname"] not in ("as", "language")])
-    work.add(partial(_create, work=work, function=function, may_replace="replace" in node))
+    work.add(partial(create_function, work=work, function=function, may_replace="replace" in node))
 
 
 def _body(work: Work, node: Node, options: dict[str, Node]) -> str:
     """The text of AS, or the expression of RETURN as a query."""
     if "as" in options:
         if "sql_body" in node:
-            raise SyntaxFailure("conflicting or redundant options")
-        return "".join(names_of(options["as"]["arg"]["List"]["items"]))
+            raise InvalidFunctionDefinition("duplicate function body specified")
+        text, *others = names_of(options["as"]["arg"]["List"]["items"])
+        if others:
+            raise InvalidFunctionDefinition("only one AS item is needed")
+        return text
     if "sql_body" not in node:
         raise InvalidFunctionDefinition("no function body specified")
     if "ReturnStmt" not in node["sql_body"]:
@@ -126,27 +126,36 @@ def _body(work: Work, node: Node, options: dict[str, Node]) -> str:
     return f"SELECT {work.statement.between(start)}"
 
 
-def _type(names: Names, type_name: Node) -> tuple[Type, int | None]:
+def declared_type(names: Names, type_name: Node, *, is_of_aggregate: bool = False) -> tuple[Type, int | None]:
     """The type of a parameter or result, and its domain."""
+    name = name_of_type(type_name)
+    if name in v.POLYMORPHIC_FAMILIES and "arrayBounds" not in type_name:
+        return v.polymorphic(name), None
+    if name == "record" and "arrayBounds" not in type_name:
+        return RECORD, None
+    if name == "any" and is_of_aggregate:
+        return ANY, None
     if type_name.get("pct_type"):
         return column_type(names, names_of(type_name["names"]))
-    if name_of_type(type_name) in _PSEUDO_TYPES:
+    if name in _PSEUDO_TYPES or name == "record":
         raise FeatureNotSupported(
-            f"functions that take or return {name_of_type(type_name)} are not supported",
+            f"functions that take or return {name}{'[]' * ('arrayBounds' in type_name)} are not supported",
             position=type_name.get("location"),
         )
     return variable_type({name: value for name, value in type_name.items() if name != "setof"}, names)
 
 
-def _with_parameters(work: Work, function: Function, node: Node) -> Function:
+def with_parameters(work: Work, function: Function, nodes: Sequence[Node]) -> Function:
     passed: list[FunctionParameter] = []
     outputs: list[tuple[str, Type, int | None]] = []
     modes = ""
-    for item in node.get("parameters", ()):
+    for item in nodes:
         body = item["FunctionParameter"]
         mode, name = _MODES[body["mode"].removeprefix("FUNC_PARAM_")], body.get("name", "")
         mode = "b" if mode == "o" and function.is_procedure else mode  # CALL passes these, too
-        type_, domain = _type(work.names, body["argType"])
+        type_, domain = declared_type(work.names, body["argType"], is_of_aggregate=function.language == "internal")
+        if type_ == RECORD and mode != "o" and function.language == "sql":
+            raise InvalidFunctionDefinition("SQL functions cannot have arguments of type record")
         if name and (
             (mode != "o" and any(other.name == name for other in passed))
             or (mode in "ob" and any(other[0] == name for other in outputs))
@@ -155,13 +164,11 @@ def _with_parameters(work: Work, function: Function, node: Node) -> Function:
         if mode in "ob":
             outputs.append((name or f"column{len(outputs) + 1}", type_, domain))
         if mode != "o":
-            if "v" in modes or (mode == "v" and type_.element is None):
+            if "v" in modes or (mode == "v" and v.variadic_element(type_) is None):
                 raise InvalidFunctionDefinition("VARIADIC parameter must be an array, and the last input parameter")
             default = None
             if "defexpr" in body:
-                default = x.default(
-                    work.queries, Written.behind_word(work.statement, body["defexpr"]), type_, name, x.Columns("", ())
-                )
+                default = _default(work, Written.behind_word(work.statement, body["defexpr"]), type_, name)
             elif passed and passed[-1].default is not None:
                 raise InvalidFunctionDefinition(
                     "input parameters after one with a default value must also have defaults"
@@ -178,6 +185,33 @@ def _with_parameters(work: Work, function: Function, node: Node) -> Function:
     )
 
 
+def _default(work: Work, written: Written, type_: Type, name: str) -> StoredExpression:
+    """The default of a polymorphic parameter keeps its own type."""
+    if not v.is_polymorphic(type_) and type_ != RECORD:
+        return x.default(work.queries, written, type_, name, x.Columns("", ()))
+    cast = written.node.get("TypeCast")
+    is_unknown = cast is not None and name_of_type(cast["typeName"]) == "unknown"  # as pg_dump writes it
+    if "isnull" in (cast["arg"] if cast and is_unknown else written.node).get("A_Const", ()):
+        return StoredExpression("NULL", plan.Literal(NULL, None))
+    own = x.converted(work.queries, written, x.Columns("", ()))
+    if v.deduced([type_], [own.bound.type]) is None:
+        raise DatatypeMismatch(f"argument of DEFAULT must be type {type_}, not type {own.bound.type}")
+    return own
+
+
+def with_generic_types(function: Function) -> Function:
+    """Marks a function whose calls decide some of its types. Raises InvalidFunctionDefinition if they could not."""
+    declared = [parameter.type for parameter in function.parameters]
+    results = [function.result, *[type_ for _, type_ in function.columns]]
+    for result in results:
+        if not v.can_deduce(result, declared):
+            raise InvalidFunctionDefinition(
+                "cannot determine result data type",
+                detail=f"A result of type {result} requires an input that tells what type that is.",
+            )
+    return replace(function, is_generic=any(v.is_polymorphic(type_) or type_ == RECORD for type_ in declared + results))
+
+
 def _with_result(names: Names, function: Function, returned: Node | None) -> Function:
     if function.is_procedure:
         return function
@@ -187,7 +221,7 @@ def _with_result(names: Names, function: Function, returned: Node | None) -> Fun
             name != "record"
             if len(function.columns) > 1
             else name == "void"
-            or current_type(_type(names, returned)[0], names.catalog)
+            or current_type(declared_type(names, returned)[0], names.catalog)
             != current_type(function.columns[0][1], names.catalog)
         ):
             wanted = "record" if len(function.columns) > 1 else function.columns[0][1]
@@ -199,7 +233,7 @@ def _with_result(names: Names, function: Function, returned: Node | None) -> Fun
         if function.language == "sql" or function.parameters:
             raise InvalidFunctionDefinition("a trigger function is in LANGUAGE plpgsql, and declares no arguments")
         return replace(function, result=TEXT, is_trigger=True)
-    result, domain = (VOID, None) if name == "void" else _type(names, returned)
+    result, domain = (VOID, None) if name == "void" else declared_type(names, returned)
     return replace(function, result=result, is_set=is_set, domains=() if domain is None else (domain,))
 
 
@@ -227,7 +261,7 @@ def _with_options(work: Work, function: Function, options: Sequence[Node]) -> Fu
     return function
 
 
-def _create(catalog: Catalog, work: Work, function: Function, may_replace: bool) -> Change:
+def create_function(catalog: Catalog, work: Work, function: Function, may_replace: bool) -> Change:
     signature = signature_of(function, catalog)
     old = _with_types(catalog, catalog.functions(function.schema, function.name), signature.arguments)
     if old is None:
@@ -243,7 +277,8 @@ def _create(catalog: Catalog, work: Work, function: Function, may_replace: bool)
     else:
         raise DuplicateFunction(f'function "{function.name}" already exists with same argument types')
     try:
-        _check_body(work, change.catalog, function, signature)
+        if function.aggregate is None:
+            _check_body(work, change.catalog, function, signature)
     except QueryError as error:
         unplaced(error)
         raise
@@ -285,12 +320,14 @@ def _with_documents_for_json(function: Function) -> Function:
     )
 
 
+def _kind(function: Function) -> str:
+    return "procedure" if function.is_procedure else "function" if function.aggregate is None else "aggregate"
+
+
 def _require_same_use(old: Function, new: Function, catalog: Catalog) -> None:
     """Calls that are stored must still fit. May raise WrongObjectType or InvalidFunctionDefinition."""
-    if old.is_procedure is not new.is_procedure:
-        raise WrongObjectType(
-            f'cannot change routine kind: "{new.name}" is a {"procedure" if old.is_procedure else "function"}'
-        )
+    if _kind(old) != _kind(new):
+        raise WrongObjectType("cannot change routine kind", detail=f'The {_kind(old)} "{new.name}" exists.')
 
     def returned(function: Function) -> object:
         signature = signature_of(function, catalog)
@@ -308,7 +345,8 @@ def _check_body(work: Work, catalog: Catalog, function: Function, signature: Sig
     if work.queries.configuration is not None and work.queries.configuration.show("check_function_bodies") == "off":
         return
     path = dict(function.settings).get("search_path")
-    if path is not None:  # names are those of the call
+    has_open_types = any(v.is_polymorphic(type_) or type_ == RECORD for type_ in signature.arguments)
+    if path is not None or has_open_types:  # names and types are those of the call
         return
     names = work.names_in(catalog)
     for find_type in program.types:
@@ -349,9 +387,10 @@ def _types_of(queries: QueryBinder, node: Node) -> list[Type | None]:
 
 def bind_alter_function(work: Work, node: Node) -> None:
     """AlterFunctionStmt."""
-    function = _with_options(
-        work, existing_function(work, node["func"], node["objtype"]), [item["DefElem"] for item in node["actions"]]
-    )
+    function = existing_function(work, node["func"], node["objtype"])
+    if function.aggregate is not None:
+        raise WrongObjectType(f'"{function.name}" is an aggregate function')
+    function = _with_options(work, function, [item["DefElem"] for item in node["actions"]])
     work.add(lambda catalog: with_replaced(work, catalog, function))
 
 
@@ -366,7 +405,8 @@ def existing_function(work: Work, body: Node, kind: str) -> Function:
             raise AmbiguousFunction(f'function name "{shown}" is not unique; add the types of its arguments')
         function = next(iter(functions), None)
     else:
-        types = [current_type(_type(work.names, item["TypeName"])[0], catalog) for item in body.get("objargs", ())]
+        named = [declared_type(work.names, item["TypeName"], is_of_aggregate=True) for item in body.get("objargs", ())]
+        types = [current_type(type_, catalog) for type_, _ in named]
         swapped = [
             (JSON if type_.data_type.name == "json" else JSON_TEXT) if type_.is_json else type_ for type_ in types
         ]
@@ -374,6 +414,6 @@ def existing_function(work: Work, body: Node, kind: str) -> Function:
         shown = f"{shown}({', '.join(map(str, types))})"
     if function is None:
         raise UndefinedFunction(f"{word or 'function'} {shown} does not exist")
-    if word and function.is_procedure is not (word == "procedure"):
-        raise WrongObjectType(f"{shown} is not a {word}")
+    if word not in ("", _kind(function)) and (word, _kind(function)) != ("function", "aggregate"):
+        raise WrongObjectType(f"{shown} is not {'an' if word == 'aggregate' else 'a'} {word}")
     return function

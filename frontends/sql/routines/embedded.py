@@ -140,13 +140,15 @@ class EmbeddedStatement:
     """A statement of a body. `most_rows`: those of a query that are wanted. May raise SyntaxFailure or
     FeatureNotSupported."""
 
-    def __init__(self, text: str, namespace: Namespace, most_rows: int | None = None) -> None:
-        self.statement, self.namespace, self._most_rows = Statement(text), namespace, most_rows
+    def __init__(self, text: str | Statement, namespace: Namespace, most_rows: int | None = None) -> None:
+        self.statement = Statement(text) if isinstance(text, str) else text
+        self.namespace, self._most_rows = namespace, most_rows
         kind, node = self.statement.kind, self.statement.node
         if kind == "TransactionStmt":
             raise FeatureNotSupported(f"{self.statement.word} in a function, procedure or DO block is not supported")
-        if "tg_argv" in text.lower() and namespace.find(["tg_argv"]) is not None:
-            self.statement = self.statement.inner(_counted_from_zero(node))
+        if "tg_argv" in self.statement.text.lower() and namespace.find(["tg_argv"]) is not None:
+            written, self.statement = self.statement, self.statement.inner(_counted_from_zero(node))
+            self.statement.asks_system_columns = written.asks_system_columns
         self._is_planned = (kind == "SelectStmt" and not self.statement.is_select_into) or (
             kind in CHANGES and "CurrentOfExpr" not in node[kind].get("whereClause", ())
         )
@@ -164,6 +166,10 @@ class EmbeddedStatement:
         else:
             result = frame.sql.run(self.statement)
         return result, record(result.names, result.types)
+
+    def prepare(self, frame: Frame) -> None:
+        """Raises the errors of planning a query, without running it."""
+        self._plan(frame)
 
     def _run(self, frame: Frame, planned: Plan) -> tuple[Result, Plan]:
         if frame.attempt is not None:

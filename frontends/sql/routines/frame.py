@@ -14,6 +14,7 @@ from phantomdb.plugin.catalog import VALUE_ID, Domain
 from phantomdb.plugin.errors import (
     CheckViolation,
     DatatypeMismatch,
+    FeatureNotSupported,
     NotInThatState,
     NotNullViolation,
     NullValueNotAllowed,
@@ -25,6 +26,7 @@ from phantomdb.plugin.plans import EvaluationContext, Evaluator, compile_express
 from phantomdb.plugin.rows import RowTransaction
 from phantomdb.plugin.values import (
     BOOL,
+    RECORD,
     TEXT,
     VOID,
     CastContext,
@@ -174,6 +176,11 @@ class Frame:
                 value = converted(value, source, type_)
         elif source.composite is not None:
             self.types[slot] = source
+        elif source == RECORD and value is not None:
+            raise FeatureNotSupported(
+                "the result of a function that returns record cannot be assigned to a record variable; select it "
+                "INTO the variable FROM the function, with a list of column definitions"
+            )
         elif value is not None:
             raise DatatypeMismatch("cannot assign non-composite value to a record variable")
         if value is None and variable.is_required:

@@ -21,7 +21,7 @@ from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.syntax.parse import Statement, split
-from phantomdb.plugin.catalog import Function, Signature, leading_arguments, signature_of
+from phantomdb.plugin.catalog import Function, Signature, instance_of, leading_arguments, signature_of
 from phantomdb.plugin.errors import InvalidFunctionDefinition, QueryError, UndefinedParameter
 from phantomdb.plugin.plans import (
     CONTEXT,
@@ -32,7 +32,7 @@ from phantomdb.plugin.plans import (
     transform,
     walk,
 )
-from phantomdb.plugin.values import BOOL, VOID, CastContext, Type, can_cast
+from phantomdb.plugin.values import BOOL, RECORD, TEXT, VOID, CastContext, Type, can_cast
 
 T = TypeVar("T")
 MAX_NESTING = 16  # of inlined functions in each other
@@ -102,15 +102,20 @@ def result_types(function: Function, signature: Signature, types: Sequence[Type 
     """What the columns of a function's last statement become: the fields of its result, or the result itself. `types`:
     theirs; None for a constant without one. InvalidFunctionDefinition: they do not fit."""
     result = signature.result
+    if result == RECORD and types:  # any row will do
+        is_row = len(types) == 1 and types[0] is not None and types[0].name == RECORD.name
+        return (result,) if is_row else [type_ or TEXT for type_ in types]
     is_whole = result.composite is None or (
         len(types) == 1
         and types[0] is not None
         and not function.is_procedure
-        and can_cast(types[0], result, CastContext.IMPLICIT)
+        and (types[0] == RECORD or can_cast(types[0], result, CastContext.IMPLICIT))
     )
     wanted = (result,) if is_whole or result.composite is None else result.composite.types
     if len(types) != len(wanted) or not all(
-        type_ is None or can_cast(type_, target, CastContext.ASSIGNMENT)
+        type_ is None
+        or (is_whole and type_ == RECORD and result.composite is not None)
+        or can_cast(type_, target, CastContext.ASSIGNMENT)
         for type_, target in zip(types, wanted, strict=True)
     ):
         raise InvalidFunctionDefinition(
@@ -165,13 +170,15 @@ def versioned(tree: T) -> T:
 def _body(
     queries: BaseQueryBinder, function: Function, call: plan.Call | plan.TableFunction, around: tuple[int, ...]
 ) -> plan.Part | None:
+    if function.is_generic:
+        function = instance_of(function, [argument.type for argument in call.arguments[2:]])
     language, text = body_of(function)
     arguments, signature = call.arguments[3:], signature_of(function, queries.names.catalog)
     if function.is_definer or function.settings:
         return None
     if (
         language != "sql"
-        or signature.result == VOID
+        or signature.result in (VOID, RECORD)
         or signature.result_domain
         or any(parameter.domain for parameter in signature.parameters)
         or any(facts(argument).traits & (VOLATILE | SUBQUERY) for argument in arguments)

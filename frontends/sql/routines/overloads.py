@@ -7,21 +7,36 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
+from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Function, Signature, signature_of
+from phantomdb.plugin import values as v
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Function, Signature, instance_of, signature_of
 from phantomdb.plugin.errors import (
     AmbiguousFunction,
     DatatypeMismatch,
+    QueryError,
     SyntaxFailure,
     UndefinedFunction,
     UndefinedObject,
 )
 from phantomdb.plugin.plans import is_untyped, plan, resolve
 from phantomdb.plugin.postgres import ALWAYS_THERE
-from phantomdb.plugin.values import REGCLASS, CastContext, Kind, Type, can_cast, category, is_preferred, same_shape
+from phantomdb.plugin.values import (
+    RECORD,
+    REGCLASS,
+    CastContext,
+    Kind,
+    Type,
+    array,
+    can_cast,
+    category,
+    is_preferred,
+    same_shape,
+    without_parameters,
+)
 
 
 class Invocation(NamedTuple):
@@ -65,20 +80,15 @@ def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None
     if not functions:
         return None
     is_built_in = is_reached(binder.queries.names, path) and binder.builder.kind_of(path[-1], len(nodes)) is not None
-    if is_built_in and any(option.startswith("agg_") or option == "over" for option in call):
+    has_aggregates = any(function.aggregate for function in functions)
+    if is_built_in and not has_aggregates and any(option.startswith("agg_") or option == "over" for option in call):
         return None
     labels = labels_of(nodes)
-    values = [binder.bind(node["NamedArgExpr"]["arg"] if "NamedArgExpr" in node else node) for node in nodes]
-    candidates = []
-    for function in functions:
-        with suppress(UndefinedObject):  # its table is gone
-            candidate = _candidate(
-                function, signature_of(function, binder.queries.names.catalog), labels, "func_variadic" in call
-            )
-            if candidate is not None and all(map(partial(fits, binder), values, candidate.types)):
-                candidates.append(candidate)
-    best = _best(_visible(candidates), values)
-    if is_built_in and (not best or (len(path) == 1 and not any(labels) and _built_in_wins(path[0], values, best[0]))):
+    inner = binder.within(c.WINDOW_ARGUMENT if "over" in call else c.ARGUMENT) if has_aggregates else binder
+    values = [inner.bind(node["NamedArgExpr"]["arg"] if "NamedArgExpr" in node else node) for node in nodes]
+    best = _fitting(binder, functions, values, labels, "func_variadic" in call)
+    is_plain = len(path) == 1 and not any(labels) and "func_variadic" not in call
+    if is_built_in and (not best or (is_plain and _built_in_wins(path[0], values, best[0]))):
         return None
     if len(best) != 1:
         shown = ", ".join("unknown" if is_untyped(value) else str(value.type) for value in values)
@@ -89,6 +99,41 @@ def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None
             else UndefinedFunction(f"{name} does not exist", position=position)
         )
     return _with_arguments(binder, best[0], values, position)
+
+
+def invocation_among(
+    binder: BaseExpressionBinder, functions: Sequence[Function], values: list[plan.Expression]
+) -> Invocation | None:
+    """The one function that takes exactly these arguments, a VARIADIC one as an array."""
+    whole = [function for function in functions if len(function.parameters) == len(values)]
+    best = _fitting(binder, whole, values, [""] * len(values), True)
+    return _with_arguments(binder, best[0], values, None) if len(best) == 1 else None
+
+
+def _fitting(
+    binder: BaseExpressionBinder,
+    functions: Sequence[Function],
+    values: list[plan.Expression],
+    labels: list[str],
+    has_array: bool,
+) -> list[_Candidate]:
+    """The functions that fit the arguments best."""
+    candidates = []
+    for function in functions:
+        with suppress(UndefinedObject):  # its table is gone
+            candidate = _candidate(function, signature_of(function, binder.queries.names.catalog), labels, has_array)
+            if (
+                candidate is not None
+                and all(map(partial(fits, binder), values, candidate.types))
+                and not (function.is_generic and v.deduced(candidate.types, _known_types(values)) is None)
+            ):
+                candidates.append(candidate)
+    return _best(_visible(candidates), values)
+
+
+def _known_types(values: Sequence[plan.Expression]) -> list[Type | None]:
+    """None for a constant without a type, and for a list without items."""
+    return [None if is_untyped(value) or value.type.innermost.kind is Kind.NULL else value.type for value in values]
 
 
 def labels_of(nodes: Sequence[Node]) -> list[str]:
@@ -107,7 +152,7 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
     types, known = signature.arguments, [parameter.name for parameter in function.parameters]
     last = len(types) - 1
     if function.is_variadic and not has_array and len(labels) > last:
-        element = types[last].element
+        element = v.variadic_element(types[last])
         if any(labels) or element is None:
             return None
         places = [min(index, last) for index in range(len(labels))]
@@ -123,6 +168,10 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
 
 
 def fits(binder: BaseExpressionBinder, value: plan.Expression, type_: Type) -> bool:
+    if v.is_polymorphic(type_):  # all such arguments decide together
+        return True
+    if type_ == RECORD:
+        return value.type.name == RECORD.name or value.type.kind is Kind.NULL
     if is_list(value) and binder.queries.variables is None and (type_.kind is Kind.ARRAY or type_.is_json):
         return True
     if type_ == REGCLASS and value.type.kind in (Kind.INT, Kind.TEXT):
@@ -203,13 +252,19 @@ def _built_in_wins(name: str, values: list[plan.Expression], candidate: _Candida
         is_declared and _exact([value], [type_])
         for is_declared, value, type_ in zip(declared, values, resolved.arguments, strict=True)
     )
-    return exact >= _exact(values, candidate.types)
+    takes_text = any(
+        is_untyped(value) and type_.is_text and not is_declared
+        for is_declared, value, type_ in zip(declared, values, candidate.types, strict=True)
+    )  # a quoted literal is rather a text than a value of any type
+    return exact >= _exact(values, candidate.types) + takes_text
 
 
 def _with_arguments(
     binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression], position: int | None
 ) -> Invocation:
     function, signature, places, types, is_spread = candidate
+    if function.is_generic:
+        return _instantiated(binder, candidate, values, position)
     values = [
         binder.builder.cast(value, type_, is_explicit=is_list(value) or type_ == REGCLASS, position=position)
         for value, type_ in zip(values, types, strict=True)
@@ -225,3 +280,55 @@ def _with_arguments(
         for index, parameter in enumerate(function.parameters)
     ]
     return Invocation(function, signature, arguments, places)
+
+
+def _instantiated(
+    binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression], position: int | None
+) -> Invocation:
+    """The call of a generic function, whose defaults take part in deciding its types. Raises DatatypeMismatch if the
+    arguments do not decide them."""
+    function, signature, places, declared, is_spread = candidate
+    defaults = {
+        at: parameter.default.bound
+        for at, parameter in enumerate(function.parameters)
+        if at not in places and parameter.default is not None
+    }
+    declared, values = [*declared, *[signature.arguments[at] for at in defaults]], [*values, *defaults.values()]
+    known = _known_types(values)
+    found = v.deduced(declared, known)
+    if found is not None and any(v.is_polymorphic(type_) and type_.name not in found for type_ in declared):
+        # a text that a program passes is one, unless another argument says otherwise
+        known = [value.type if _is_passed_text(value) else type_ for value, type_ in zip(values, known, strict=True)]
+        found = v.deduced(declared, known) or found
+    if found is None:
+        raise DatatypeMismatch(f"the arguments of function {function.name} are not all alike", position=position)
+    arguments = []
+    for value, type_, given in zip(values, declared, known, strict=True):
+        wanted = given if type_ == RECORD and given is not None else v.converted_to(type_, given, found)
+        if wanted is None:
+            raise _undecided(type_, found.get(v.POLYMORPHIC_FAMILIES[type_.name].elements[0]), position)
+        is_explicit = is_list(value) or wanted == REGCLASS
+        arguments.append(binder.builder.cast(value, wanted, is_explicit=is_explicit, position=position))
+    by_place = dict(zip([*places, *defaults], arguments, strict=True))
+    if is_spread:
+        items = arguments[places[-1] :]
+        if v.is_polymorphic(declared[-1]) and items[0].type.element is not None:
+            raise _undecided(signature.arguments[-1], items[0].type, position)
+        element = items[0].type if v.is_polymorphic(declared[-1]) else declared[-1]
+        by_place[places[-1]] = plan.Call(array(without_parameters(element)), "array", tuple(items))
+    arguments = [by_place[at] for at in range(len(function.parameters))]
+    instance = instance_of(function, [RECORD, *[argument.type for argument in arguments]])
+    return Invocation(instance, signature_of(instance, binder.queries.names.catalog), arguments, places)
+
+
+def _is_passed_text(value: plan.Expression) -> bool:
+    return isinstance(value, plan.Parameter) and value.type.is_text
+
+
+def _undecided(declared: Type, element: Type | None, position: int | None) -> QueryError:
+    if element is not None and element.element is not None and declared.name.endswith("array"):
+        return UndefinedObject(f"could not find array type for data type {element}", position=position)
+    return DatatypeMismatch(
+        f"could not determine polymorphic type {declared} because input has type unknown; convert it with CAST",
+        position=position,
+    )

@@ -11,13 +11,13 @@ The nodes of the tree are described in PostgreSQL's plpgsql.h. Fields that are z
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_moment
 from phantomdb.frontends.sql.syntax.parse import Node, parsed
-from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
+from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.plugin.text import sql_text
 
 NO_VALUE = "(DEFAULT)"  # stands for the missing expression of RETURN NEXT;
@@ -25,11 +25,17 @@ _BEFORE_STATEMENT = {"", ";", ">>", "begin", "then", "else", "loop"}
 _AFTER_TYPE = {"collate", "not", ":", "=", "default", ";"}
 _SCALARS = {"int", "integer", "bigint", "smallint", "boolean", "real", "decimal", "character", "char"}
 _CONFLICTS = {"error": "error", "use_column": "column", "use_variable": "variable"}
-_CURSORS = "cursors in PL/pgSQL are not supported; loop over the query with FOR"
+_ERRORS = {  # of the parser, other than those of syntax, by words of their messages
+    "unrecognized exception": UndefinedObject,
+    "must be of type cursor": DatatypeMismatch,
+    "cannot return multiple rows": FeatureNotSupported,
+}
+_REFCURSOR = ("refcursor", "pg_catalog.refcursor")
 
 
 class Declaration(NamedTuple):
-    """`alias`: the names of the variable that it is another name for. `default`: an expression, or ""."""
+    """`alias`: the names of the variable that it is another name for. `default`: an expression, or "". A bound cursor
+    has a `query`, and may have `arguments`."""
 
     name: str
     type: str = ""
@@ -37,6 +43,9 @@ class Declaration(NamedTuple):
     is_constant: bool = False
     is_required: bool = False
     alias: tuple[str, ...] = ()
+    query: str = ""
+    arguments: tuple[Declaration, ...] = ()
+    is_scrollable: bool = True
 
 
 class Body(NamedTuple):
@@ -49,22 +58,27 @@ class Body(NamedTuple):
     conflict: str
 
 
-def parse_body(text: str, label: str, variables: Mapping[str, bool]) -> Body:
+def parse_body(text: str, label: str, variables: Mapping[str, bool], cursors: Collection[str] = ()) -> Body:
     """`variables`: those that the body has from the start, and whether each is a row; `label` qualifies them.
-    SyntaxFailure, UndefinedObject, FeatureNotSupported, StatementTooComplex."""
+    `cursors`: those of type refcursor. SyntaxFailure, UndefinedObject, FeatureNotSupported, StatementTooComplex."""
     import pgparse
 
-    editor = _Editor(text)
+    editor = _Editor(text, cursors)
     body = editor.edited()
     known = {**dict.fromkeys(editor.loop_variables, True), **variables}
-    own = "".join([_declared(name, is_row and (name in editor.dotted)) for name, is_row in known.items()])
+    own = "".join(
+        [
+            _declared(name, "refcursor" if name in cursors else "record" if is_row and name in editor.dotted else "int")
+            for name, is_row in known.items()
+        ]
+    )
     whole = f"<<{_quoted(label)}>> DECLARE {own} BEGIN".replace("\n", " ") + f"\n{body}\n; END"
     source = whole.replace("'", "''")
     try:
         (tree,) = parsed(pgparse.parse_pgsql, f"CREATE FUNCTION f() RETURNS SETOF int LANGUAGE plpgsql AS '{source}'")
     except pgparse.PGQueryError as error:
         message = str(error.message)
-        raise (UndefinedObject if message.startswith("unrecognized exception") else SyntaxFailure)(message) from None
+        raise next((kind for words, kind in _ERRORS.items() if words in message), SyntaxFailure)(message) from None
     function = tree["PLpgSQL_function"]
     statements = function["action"]["PLpgSQL_stmt_block"]["body"]
     statements = [node for node in statements if node != {"PLpgSQL_stmt_return": {}}]  # the parser adds this one
@@ -98,14 +112,15 @@ def _quoted(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'
 
 
-def _declared(name: str, is_row: bool) -> str:
-    return f"{_quoted(name)} {'record' if is_row else 'int'}; "
+def _declared(name: str, type_: str) -> str:
+    return f"{_quoted(name)} {type_}; "
 
 
 class _Editor:
     """Writes the text that the parser is to see."""
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, cursors: Collection[str]) -> None:
+        self._cursors = set(cursors)  # the names of the variables of type refcursor so far
         self.data, self.tokens = text.encode(), sql_text.tokens(text)
         # as PostgreSQL folds them: only the letters of ASCII
         self.words = [
@@ -173,12 +188,6 @@ class _Editor:
                 stop += 2
             if self.words[stop : stop + 1] in ([":"], ["="], ["["]):
                 return self._stand_in(index, stop, f'found["{MARK}{len(self.stand_ins)}"]')
-        if (
-            word in ("open", "fetch", "move", "close")
-            and following[:1] not in ([":"], ["="], ["."], ["["])
-            and (self.words[index - 1] not in ("then", "else"))
-        ):
-            raise FeatureNotSupported(_CURSORS)
         return index + 1
 
     def _stand_in(self, first: int, stop: int, stand_in: str) -> int:
@@ -197,20 +206,49 @@ class _Editor:
             stop = self._until(index, {";"})
             declarations.append(self._declaration(index, stop))
             index = stop + 1
-        simple = "".join(
-            [_declared(item.name, item.name in self.dotted and not _is_scalar(item.type)) for item in declarations]
-        )
+        simple = "".join([_declared(item.name, self._simple_type(item)) for item in declarations])
         self._replace(first, index + 1, f"DECLARE {simple}\nBEGIN\n")
         self.declarations[self._line - 1] = declarations
         return index + 1
+
+    def _simple_type(self, item: Declaration) -> str:
+        """What the parser needs to know of the type of a variable."""
+        like = item.alias[-1] if item.alias else item.type.lower().removesuffix("%type").strip()
+        is_cursor = like in _REFCURSOR or (like in self._cursors and like != item.type.lower())
+        (self._cursors.add if is_cursor else self._cursors.discard)(item.name)
+        if item.query:
+            listed = ", ".join(f"{_quoted(argument.name)} int" for argument in item.arguments)
+            return f"CURSOR {listed and f'({listed})'} FOR SELECT"
+        return (
+            "refcursor" if is_cursor else "record" if item.name in self.dotted and not _is_scalar(item.type) else "int"
+        )
+
+    def _bound_cursor(self, first: int, stop: int) -> Declaration:
+        """name [[NO] SCROLL] CURSOR [(argument type, ...)] FOR query"""
+        name, words = self._name(first), self.words
+        index = self._until(first + 1, {"cursor", ";"}) + 1
+        arguments, depth, start = list[Declaration](), 0, index + 1
+        while index < stop and (depth or words[index] == "("):
+            depth += (words[index] == "(") - (words[index] == ")")
+            if not depth or (depth == 1 and words[index] == ","):
+                arguments.append(Declaration(self._name(start), self._text(start + 1, index)))
+                start = index + 1
+            index += 1
+        if index + 1 >= stop or words[index] not in ("for", "is") or not all(item.type for item in arguments):
+            raise SyntaxFailure(f'syntax error in the declaration of cursor "{name}"')
+        query, is_scrollable = self._text(index + 1, stop), words[first + 1] != "no"
+        default = "'" + name.replace("'", "''") + "'"
+        return Declaration(
+            name, _REFCURSOR[0], default, query=query, arguments=tuple(arguments), is_scrollable=is_scrollable
+        )
 
     def _declaration(self, first: int, stop: int) -> Declaration:
         """name ALIAS FOR other, or name [CONSTANT] type [COLLATE name] [NOT NULL] [:= value]"""
         name, words = self._name(first), self.words
         if words[first + 1 : first + 3] == ["alias", "for"]:
             return Declaration(name, alias=tuple([self._name(index) for index in range(first + 3, stop, 2)]))
-        if {"cursor", "refcursor"} & set(words[first + 1 : first + 2]) or words[first + 1] in ("scroll", "no"):
-            raise FeatureNotSupported(_CURSORS)
+        if words[first + 1] in ("cursor", "scroll", "no"):
+            return self._bound_cursor(first, stop)
         is_constant = words[first + 1] == "constant"
         start = first + 1 + is_constant
         index = type_stop = self._until(start, _AFTER_TYPE)

@@ -5,7 +5,7 @@ The session is already inside the statement that calls it (core/query/sessions/r
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from contextlib import nullcontext
 from typing import Any, NamedTuple
 
@@ -25,6 +25,7 @@ from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, Returns, Run, outputs_of
 from phantomdb.frontends.sql.settings import overridden
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, split
+from phantomdb.plugin import values as v
 from phantomdb.plugin.catalog import Catalog, Function, Relation, Signature, Table, Trigger, signature_of
 from phantomdb.plugin.errors import (
     DatatypeMismatch,
@@ -38,7 +39,7 @@ from phantomdb.plugin.fast import Attempt
 from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.postgres import oid
 from phantomdb.plugin.sessions import Result
-from phantomdb.plugin.values import BOOL, INT, OID, TEXT, VOID, Type, array, composed
+from phantomdb.plugin.values import BOOL, INT, OID, RECORD, TEXT, VOID, Type, array, composed
 
 CACHED_PROGRAMS = 1000
 _OF_TRIGGERS = {
@@ -72,14 +73,16 @@ class _Entry(NamedTuple):
     program: Program
 
 
-class Programs(Bounded[tuple[int, int], _Entry]):
-    """By function, and for a trigger by its table, too: the plans in it are for the rows of one table."""
+class Programs(Bounded[Hashable, _Entry]):
+    """By function, and by what else the plans in a program are made for: a trigger's table, or the types of a generic
+    function's call."""
 
     def __init__(self) -> None:
         super().__init__(CACHED_PROGRAMS)
 
     def of(self, function: Function, catalog: Catalog, table: int = 0) -> _Entry:
-        entry = self.get((function.id, table))
+        key = id(function) if function.is_generic else (function.id, table)  # the entry keeps the instance alive
+        entry = self.get(key)
         if entry is not None and entry.version == catalog.version:
             return entry
         signature = signature_of(function, catalog)
@@ -87,7 +90,7 @@ class Programs(Bounded[tuple[int, int], _Entry]):
             signature = signature._replace(result=composed(row))
         is_same = entry is not None and (entry.function, entry.signature) == (function, signature)
         program = entry.program if entry is not None and is_same else compiled(function, signature)
-        return self.put((function.id, table), _Entry(function, catalog.version, signature, program))
+        return self.put(key, _Entry(function, catalog.version, signature, program))
 
 
 def compiled(function: Function, signature: Signature) -> Program:
@@ -107,20 +110,29 @@ def _of_plpgsql(function: Function, signature: Signature, text: str) -> Program:
     given = (
         [("new", True), ("old", True), *[(name, False) for name in _OF_TRIGGERS]]
         if function.is_trigger
-        else [(parameter.name, parameter.type.composite is not None) for parameter in signature.parameters]
+        else [(parameter.name, _may_be_row(parameter.type)) for parameter in signature.parameters]
     )
     for slot, (name, is_row) in enumerate(given, 1):
         own = [name] if function.is_trigger else [*filter(None, [name]), f"${slot}"]
         variables |= dict.fromkeys(own, Variable(own[0], slot))
         rows.update(own if is_row else ())
+    if function.is_generic:  # a variable with the type of the result
+        variables["$0"] = Variable("$0", 1 + len(given))
+        given.append(("$0", False))
     outputs = tuple(
         [variables[f"${slot}"] for slot, parameter in enumerate(signature.parameters, 1) if parameter.is_output]
     )
     nothing = "a procedure" if function.is_procedure else "function returning void" if signature.result == VOID else ""
-    body = parse_body(text, function.name, {name: name in rows for name in variables})
+    slots = {slot for slot, parameter in enumerate(signature.parameters, 1) if parameter.type.name == "refcursor"}
+    cursors = [name for name, variable in variables.items() if variable.slot in slots]
+    body = parse_body(text, function.name, {name: name in rows for name in variables}, cursors)
     compiler = Compiler(body, 1 + len(given), Returns(function.is_set, outputs, nothing))
     run = compiler.statements(body.statements, Namespace(function.name, variables, None, body.conflict))
     return Program(run, compiler.width, outputs, compiler.types)
+
+
+def _may_be_row(type_: Type) -> bool:
+    return type_.name == RECORD.name or v.is_polymorphic(type_)
 
 
 def _of_sql(function: Function, signature: Signature, text: str) -> Program:
@@ -147,7 +159,7 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
             raise InvalidFunctionDefinition(f"return type mismatch in function declared to return {signature.result}")
         if (known := fitting)[0] is not row:
             types = [None if type_ == TEXT else type_ for type_ in result.types]
-            known = fitting = row, result_types(function, signature, types) == (signature.result,)
+            known = fitting = row, tuple(result_types(function, signature, types)) == (signature.result,)
         rows, first = result.fetchall() if function.is_set else result.fetchmany(1), result.types[0]
         frame.returned = [
             converted(held_value(values[0], first), first, signature.result)
@@ -159,7 +171,7 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
             frame.returned.append(None)
         return RETURN
 
-    return Program(run, 1 + len(signature.parameters))
+    return Program(run, 1 + len(signature.parameters) + function.is_generic)
 
 
 def _run(function: Function, program: Program, frame: Frame) -> None:
@@ -187,6 +199,10 @@ def call(
 ) -> Any:
     """The value of a function; with `columns`, its rows. With an `attempt`, it does not see the session. NoReturn, and
     the errors of its statements."""
+    if function.aggregate is not None:
+        from phantomdb.frontends.sql.routines.aggregates.folding import fold
+
+        return fold(sql, function, arguments, attempt)
     rows = sql.session.all_rows if attempt is None else attempt
     assert rows is not None
     _, _, signature, program = sql.session.engine.shared(Programs).of(function, rows.catalog)
@@ -216,6 +232,8 @@ def _results(
     parameters = signature.parameters
     values = [None if item.passed is None else held_value(arguments[item.passed], item.type) for item in parameters]
     frame = Frame.of(sql, program.width, values, [item.type for item in parameters], signature.result, attempt)
+    if function.is_generic:
+        frame.types[1 + len(parameters)] = signature.result
     for slot, parameter in enumerate(parameters, 1):
         if parameter.domain is not None:
             frame.domains[slot] = parameter.domain

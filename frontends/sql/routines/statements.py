@@ -15,7 +15,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.routines import exceptions
+from phantomdb.frontends.sql.routines import cursors, exceptions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
 from phantomdb.frontends.sql.routines.embedded import (
     ChangedElement,
@@ -36,13 +36,16 @@ from phantomdb.frontends.sql.routines.frame import (
     held_value,
     sql_value,
 )
-from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, split_assignment
+from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, Declaration, split_assignment
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of, part, split
+from phantomdb.frontends.sql.utility.cursors import NO_SCROLL, Cursor
 from phantomdb.plugin.errors import (
+    ArraySubscriptError,
     CaseNotFound,
     ConstantAssigned,
     DatatypeMismatch,
     FeatureNotSupported,
+    InvalidCursorDefinition,
     InvalidParameterValue,
     NoDataFound,
     NullValueNotAllowed,
@@ -52,7 +55,7 @@ from phantomdb.plugin.errors import (
 )
 from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.sessions import Result
-from phantomdb.plugin.values import INT, TEXT, Type
+from phantomdb.plugin.values import INT, RECORD, TEXT, Type
 
 DYNAMIC_TEXTS = 16  # of one EXECUTE, whose plans are kept
 
@@ -90,6 +93,7 @@ class Compiler:
     def __init__(self, body: Body, width: int, returns: Returns) -> None:
         self.body, self.width, self.returns = body, width, returns
         self.types: list[Callable[[Names], Declared]] = []
+        self._cursors: dict[int, cursors.BoundCursor] = {}  # by the slots of their variables
 
     def statements(self, nodes: Sequence[Node], names: Namespace) -> Run:
         """Compiles them. Raises SyntaxFailure, FeatureNotSupported or DatatypeMismatch for one that cannot run."""
@@ -158,6 +162,8 @@ class Compiler:
                     is_required=declaration.is_required,
                 )
                 declarations.append(declaring(declaration, variable, names, self.types))
+                if declaration.query:
+                    declarations += self._bound_cursor(declaration, variable, names)
             names = names._replace(variables={**names.variables, declaration.name: variable})
         body = self.statements(node.get("body", ()), names)
         if "exceptions" in node:
@@ -235,6 +241,8 @@ class Compiler:
     def _execsql(self, node: Node, names: Namespace) -> Run:
         is_strict = "strict" in node
         statement = embedded(_text(node["sqlstmt"]), names, 1 + is_strict if "into" in node else None)
+        if "CurrentOfExpr" in part(statement.statement.node)[1].get("whereClause", ()):
+            statement = cursors.ChangeAtCursor(statement.statement, names, self._variable(cursors.CURRENT_ROW))
         targets = self._targets(node["target"], names) if "into" in node else None
         is_change = statement.statement.kind != "SelectStmt"
         sets_found = not is_change or statement.statement.kind in CHANGES
@@ -352,6 +360,8 @@ class Compiler:
             (result, row), wanted = query(frame), frame.result
             if not result.has_rows:
                 raise SyntaxFailure("RETURN QUERY needs a statement that returns rows")
+            if wanted == RECORD:
+                raise FeatureNotSupported("RETURN QUERY needs a call in FROM, with a list of column definitions")
             if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
                 raise DatatypeMismatch("structure of query does not match function result type")
             rows, first = result.fetchall(), result.types[0]
@@ -497,6 +507,11 @@ class Compiler:
                 raise NullValueNotAllowed("FOREACH expression must not be null")
             if type_.element is None:
                 raise DatatypeMismatch(f"FOREACH expression must yield an array, not type {type_}")
+            if kept > dimensions(type_):
+                raise ArraySubscriptError(f"slice dimension ({kept}) is out of the valid range 0..{dimensions(type_)}")
+            own = frame.types[targets[0].variable.slot]
+            if kept and targets[0].field is None and (own is None or own.element is None):
+                raise DatatypeMismatch("FOREACH ... SLICE loop variable must be of an array type")
             items = [items]
             for _ in range(dimensions(type_) - kept):
                 assert type_.element is not None
@@ -514,6 +529,95 @@ class Compiler:
         jump = Jump("exit" if "is_exit" in node else "continue", node.get("label", ""))
         holds = _expression(node["cond"], names).holds if "cond" in node else bool
         return lambda frame: jump if holds(frame) else None
+
+    # ---------------------------------------------------------------- cursors
+
+    def _bound_cursor(
+        self, declaration: Declaration, variable: Variable, names: Namespace
+    ) -> list[Callable[[Frame], None]]:
+        """Compiles its query. Returns what declares its arguments, which only the query sees."""
+        arguments = tuple([self._variable(item.name) for item in declaration.arguments])
+        query = cursors.Query(declaration.query, names.inner(declaration.name, *arguments))
+        self._cursors[variable.slot] = cursors.BoundCursor(query, arguments, declaration.is_scrollable)
+        return [declaring(*pair, names, self.types) for pair in zip(declaration.arguments, arguments, strict=True)]
+
+    def _cursor_variable(self, node: Node, names: Namespace) -> Variable:
+        (path,) = self._paths(self.body.datums[node["curvar"]])
+        if (target := names.find(path)) is None:
+            raise SyntaxFailure(f'"{path[0]}" is not a known variable')
+        return target.variable
+
+    def _opening(self, node: Node, names: Namespace) -> Callable[[Frame], Cursor]:
+        """What OPEN and FOR do to open a cursor."""
+        variable, is_scrollable = self._cursor_variable(node, names), not node.get("cursor_options", 0) & NO_SCROLL
+        if "query" in node:
+            query = cursors.Query(_text(node["query"]), names).run
+            return partial(cursors.open_cursor, variable=variable, query=query, is_scrollable=is_scrollable)
+        if "dynquery" in node:
+            dynamic = _dynamic_cursor(node, names)
+            return partial(cursors.open_cursor, variable=variable, query=dynamic, is_scrollable=is_scrollable)
+        bound = self._cursors[variable.slot]
+        arguments = EmbeddedStatement(f"SELECT {_text(node['argquery'])}", names) if "argquery" in node else None
+        opener = bound.opener(arguments)
+        return partial(cursors.open_cursor, variable=variable, query=opener, is_scrollable=bound.is_scrollable)
+
+    def _open(self, node: Node, names: Namespace) -> Run:
+        opening = self._opening(node, names)
+
+        def run(frame: Frame) -> None:
+            opening(frame)
+
+        return run
+
+    def _close(self, node: Node, names: Namespace) -> Run:
+        return partial(cursors.close_cursor, variable=self._cursor_variable(node, names))
+
+    def _fetch(self, node: Node, names: Namespace) -> Run:
+        """FETCH and MOVE."""
+        variable, direction = self._cursor_variable(node, names), cursors.DIRECTIONS[node.get("direction", 0)]
+        count = _expression(node["expr"], names) if "expr" in node else None
+        targets = None if "is_move" in node else self._targets(node["target"], names)
+
+        def run(frame: Frame) -> None:
+            cursor = cursors.cursor_in(frame, variable)
+            how_many = node.get("how_many", 0) if count is None else count.value_as(frame, INT)
+            if how_many is None:
+                raise NullValueNotAllowed("relative or absolute cursor position is null")
+            if targets is None:
+                frame.row_count = len(cursor.move(direction, how_many))
+            else:
+                row = cursors.next_row(cursor, direction, how_many)
+                frame.assign_row(targets, row, cursors.row_type(cursor))
+                frame.row_count = int(row is not None)
+            frame.values[FOUND] = frame.row_count > 0
+
+        return run
+
+    def _forc(self, node: Node, names: Namespace) -> Run:
+        """FOR row IN cursor. An error leaves the cursor to the rollback that follows."""
+        variable, opening = self._cursor_variable(node, names), self._opening(node, names)
+        row = self._variable(self._paths(node["var"])[0][0], is_record=True)
+
+        def turns(frame: Frame) -> Iterator[None]:
+            cursor = cursors.cursor_in(frame, variable)
+            type_ = cursors.row_type(cursor)
+            while (values := cursors.next_row(cursor)) is not None:
+                frame.assign_row([Target(row)], values, type_)
+                yield
+
+        loop = self._repeated(node, names.inner(node.get("label", ""), row), turns)
+
+        def run(frame: Frame) -> Jump | None:
+            before = frame.values[variable.slot]
+            opening(frame)
+            name = frame.values[variable.slot]
+            jump = loop(frame)
+            frame.session.cursors.pop(name, None)
+            if before is None:
+                frame.values[variable.slot] = None
+            return jump
+
+        return run
 
 
 _STATEMENTS: dict[str, Callable[[Compiler, Node, Namespace], Run]] = {
@@ -538,6 +642,10 @@ _STATEMENTS: dict[str, Callable[[Compiler, Node, Namespace], Run]] = {
     "dynfors": Compiler._dynfors,
     "foreach_a": Compiler._foreach_a,
     "exit": Compiler._exit,
+    "open": Compiler._open,
+    "close": Compiler._close,
+    "fetch": Compiler._fetch,
+    "forc": Compiler._forc,
 }
 
 
@@ -585,10 +693,10 @@ def _no_case(_frame: Frame) -> None:
 
 
 def _as_result(value: Any, source: Type, result: Type) -> Any:
-    if value is not None and result.composite is not None:
-        if source.composite is None:
+    if value is not None and result.name == RECORD.name:
+        if source.name != RECORD.name:
             raise DatatypeMismatch("cannot return non-composite value from function returning composite type")
-        if len(source.composite.types) != len(result.composite.types):
+        if source.composite and result.composite and len(source.composite.types) != len(result.composite.types):
             raise DatatypeMismatch("returned record type does not match expected record type")
     return converted(value, source, result)
 
@@ -609,22 +717,53 @@ def _into(
     frame.row_count = min(1, len(rows))
 
 
-def _dynamic(text: Node, node: Node, names: Namespace) -> _Rows:
+class _Dynamic:
     """EXECUTE text [USING value, ...]. Its statements know these values as $1, $2, ..., and no variable."""
-    query, using = _expression(text, names), [_expression(item, names) for item in node.get("params", ())]
-    namespace = Namespace("", {f"${number}": Variable(f"${number}", number) for number in range(1, len(using) + 1)})
+
+    def __init__(self, text: Node, node: Node, names: Namespace) -> None:
+        self._text, self._using = (
+            _expression(text, names),
+            [_expression(item, names) for item in node.get("params", ())],
+        )
+        numbers = range(1, len(self._using) + 1)
+        self.namespace = Namespace("", {f"${number}": Variable(f"${number}", number) for number in numbers})
+
+    def evaluated(self, frame: Frame) -> tuple[str, Frame]:
+        """The text, and the frame in which its statements run."""
+        if (written := self._text.value_as(frame, TEXT)) is None:
+            raise NullValueNotAllowed("query string argument of EXECUTE is null")
+        values = [value.value(frame) for value in self._using]
+        return written, frame.of(
+            frame.sql, len(values) + 1, [value for value, _ in values], [type_ for _, type_ in values]
+        )
+
+
+def _dynamic(text: Node, node: Node, names: Namespace) -> _Rows:
+    dynamic = _Dynamic(text, node, names)
     known: Bounded[str, list[EmbeddedStatement]] = Bounded(DYNAMIC_TEXTS)
 
     def run(frame: Frame) -> tuple[Result, Type]:
-        if (written := query.value_as(frame, TEXT)) is None:
-            raise NullValueNotAllowed("query string argument of EXECUTE is null")
-        values = [value.value(frame) for value in using]
-        inner = frame.of(frame.sql, len(values) + 1, [value for value, _ in values], [type_ for _, type_ in values])
-        outcome = Result(), TEXT
+        (written, inner), outcome = dynamic.evaluated(frame), (Result(), TEXT)
         for statement in known.get(written) or known.put(
-            written, [embedded(item.text, namespace) for item in split(written)]
+            written, [embedded(item.text, dynamic.namespace) for item in split(written)]
         ):
             outcome = statement.run(inner)
         return outcome
+
+    return run
+
+
+def _dynamic_cursor(node: Node, names: Namespace) -> Callable[[Frame], cursors.Opened]:
+    """OPEN ... FOR EXECUTE"""
+    dynamic = _Dynamic(node["dynquery"], node, names)
+    known: Bounded[str, cursors.Query] = Bounded(DYNAMIC_TEXTS)
+
+    def run(frame: Frame) -> cursors.Opened:
+        written, inner = dynamic.evaluated(frame)
+        if (query := known.get(written)) is None:
+            if len(statements := split(written)) != 1:
+                raise InvalidCursorDefinition("a cursor needs exactly one query")
+            query = known.put(written, cursors.Query(statements[0].text, dynamic.namespace))
+        return query.run(inner)
 
     return run

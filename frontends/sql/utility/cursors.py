@@ -27,7 +27,7 @@ from phantomdb.plugin.errors import (
 from phantomdb.plugin.sessions import Result, Row, RowStream, StoredRows, Workspace, result_of
 from phantomdb.plugin.values import Type
 
-_BINARY, _NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's parsenodes.h
+_BINARY, NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's parsenodes.h
 
 
 class Cursor:
@@ -42,7 +42,7 @@ class Cursor:
         self.names, self.types = stream.names, stream.types
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
-        self._at = 0  # current row; 0, count + 1: outside
+        self.position = 0  # current row; 0, count + 1: outside
         self._rows = StoredRows(stream, workspace)
         self.count = len(self._rows)
 
@@ -73,7 +73,7 @@ class Cursor:
 
     def move(self, direction: str, how_many: int) -> range:
         """Moves as FETCH does, and returns the numbers of the rows that FETCH gives. May raise CursorNotScrollable."""
-        at, behind = self._at, self.count + 1
+        at, behind = self.position, self.count + 1
         if direction == "FETCH_BACKWARD":
             direction, how_many = "FETCH_FORWARD", -how_many
         if direction == "FETCH_FORWARD" and how_many:
@@ -86,12 +86,12 @@ class Cursor:
             numbers = range(target, target + (0 < target < behind))
         if not self._is_scrollable and target <= at < behind:
             raise CursorNotScrollable("cursor can only scan forward; declare it with SCROLL")
-        self._at = target
+        self.position = target
         return numbers
 
     def row_key(self) -> bytes | None:
         """The key of the current row; None: the cursor is not on a row."""
-        return cast(bytes, self._rows[self._at - 1][-1]) if 0 < self._at <= self.count else None
+        return cast(bytes, self._rows[self.position - 1][-1]) if 0 < self.position <= self.count else None
 
 
 def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
@@ -121,7 +121,7 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
     cursor = sql.stream(
         query,
         lambda stream: Cursor(
-            stream, session.engine.workspace, is_held=is_held, is_scrollable=not options & _NO_SCROLL, table=table
+            stream, session.engine.workspace, is_held=is_held, is_scrollable=not options & NO_SCROLL, table=table
         ),
         parameters,
     )
@@ -135,46 +135,69 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
 _OTHER_ROWS = frozenset("distinctClause groupClause havingClause valuesLists withClause intoClause".split())
 
 
-def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) -> tuple[Statement, str]:
-    """The query with the `ctid` of each row, and the name of its table; "": its rows are not those of one table."""
+def with_row_keys(query: Statement) -> Statement | None:
+    """The query with the `ctid` of each row as its last column; None: its rows cannot be those of one table."""
     body: Node = query.node.get("SelectStmt", {})
     sources = body.get("fromClause", [])
     if len(sources) != 1 or "RangeVar" not in sources[0] or _OTHER_ROWS & body.keys() or "larg" in body:
-        return query, ""
+        return None
     key = {"ResTarget": {"val": {"ColumnRef": {"fields": [{"String": {"sval": "ctid"}}]}}}}
     keyed = query.inner({"SelectStmt": {**body, "targetList": [*body.get("targetList", []), key]}})
     keyed.asks_system_columns = True
-    relation = sources[0]["RangeVar"]
+    return keyed
+
+
+def table_read_by(sql: BaseSqlSession, query: Statement) -> str:
+    """The name of the relation of a query that with_row_keys() accepts. Raises a QueryError if that is no table."""
+    relation = query.node["SelectStmt"]["fromClause"][0]["RangeVar"]
+    return sql.names().table(relation["relname"], relation.get("schemaname", "")).name
+
+
+def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) -> tuple[Statement, str]:
+    """The query with the `ctid` of each row, and the name of its table; "": its rows are not those of one table."""
+    if (keyed := with_row_keys(query)) is None:
+        return query, ""
     try:
-        sql.names().table(relation["relname"], relation.get("schemaname", ""))
+        table = table_read_by(sql, query)
         sql.bind(keyed, parameters)
     except QueryError:  # a view, an aggregate, parameters
         return query, ""
-    return keyed, relation["relname"]
+    return keyed, table
 
 
-def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> tuple[Statement, Parameters]:
-    """UPDATE or DELETE ... WHERE CURRENT OF, by the key of the row. May raise UndefinedCursor or InvalidCursorState."""
-    kind, body = part(statement.node)
-    name, table = body["whereClause"]["CurrentOfExpr"]["cursor_name"], body["relation"]["relname"]
-    cursor = _find(sql, name)
+def current_key(sql: BaseSqlSession, name: str, table: str) -> bytes:
+    """The key of the row that a cursor over the table is on. May raise UndefinedCursor or InvalidCursorState."""
+    cursor = find(sql, name)
     if cursor.table != table:
         raise InvalidCursorState(f'cursor "{name}" is not a simply updatable scan of table "{table}"')
     key = cursor.row_key()
     if key is None:
         raise InvalidCursorState(f'cursor "{name}" is not positioned on a row')
-    number = len(statement.parameters) + 1
-    alias = body["relation"].get("alias", {}).get("aliasname", table)
+    return key
+
+
+def at_row(statement: Statement, key: Node) -> Statement:
+    """An UPDATE or DELETE of the row whose key is the value of an expression."""
+    kind, body = part(statement.node)
+    alias = body["relation"].get("alias", {}).get("aliasname", body["relation"]["relname"])
     same = {
         "A_Expr": {
             "kind": "AEXPR_OP",
             "name": [{"String": {"sval": "="}}],
             "lexpr": {"ColumnRef": {"fields": [{"String": {"sval": alias}}, {"String": {"sval": "ctid"}}]}},
-            "rexpr": {"ParamRef": {"number": number}},
+            "rexpr": key,
         }
     }
     keyed = statement.inner({kind: {**body, "whereClause": same}})
     keyed.asks_system_columns = True
+    return keyed
+
+
+def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> tuple[Statement, Parameters]:
+    """UPDATE or DELETE ... WHERE CURRENT OF, by the key of the row. Raises as current_key()."""
+    _, body = part(statement.node)
+    key = current_key(sql, body["whereClause"]["CurrentOfExpr"]["cursor_name"], body["relation"]["relname"])
+    keyed = at_row(statement, {"ParamRef": {"number": len(statement.parameters) + 1}})
     if isinstance(parameters, Mapping):
         keyed.parameters = (*statement.parameters, "")
         return keyed, {**parameters, "": key}
@@ -184,7 +207,7 @@ def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters
 
 def _fetch(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     """FETCH and MOVE. UndefinedCursor, CursorNotScrollable."""
-    cursor = _find(sql, node["portalname"])
+    cursor = find(sql, node["portalname"])
     numbers = cursor.move(node["direction"], node.get("howMany", 0))
     if "ismove" in node:
         return Result(tag="MOVE", row_count=len(numbers))
@@ -196,12 +219,12 @@ def _close(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: 
     if "portalname" not in node:
         sql.session.cursors.clear()
         return Result(tag="CLOSE CURSOR ALL")
-    _find(sql, node["portalname"])
+    find(sql, node["portalname"])
     del sql.session.cursors[node["portalname"]]
     return Result(tag="CLOSE CURSOR")
 
 
-def _find(sql: BaseSqlSession, name: str) -> Cursor:
+def find(sql: BaseSqlSession, name: str) -> Cursor:
     cursor = sql.session.cursors.get(name)
     if not isinstance(cursor, Cursor):
         raise UndefinedCursor(f'cursor "{name}" does not exist')

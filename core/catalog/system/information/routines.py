@@ -35,7 +35,7 @@ def _routines(context: VirtualContext) -> Iterator[Row]:
             _specific(context, item)
             | named(context, "routine", item)
             | {
-                "routine_type": "PROCEDURE" if item.is_procedure else "FUNCTION",
+                "routine_type": "PROCEDURE" if item.is_procedure else None if item.aggregate else "FUNCTION",
                 "external_language": language,
                 "routine_body": "SQL" if language == "SQL" else "EXTERNAL",
                 "routine_definition": item.block or item.text,

@@ -5,11 +5,6 @@ from __future__ import annotations
 from phantomdb.core.catalog.system.table import empty
 
 for _name, _definition in {
-    "pg_aggregate": """aggfnoid regproc, aggkind char, aggnumdirectargs smallint, aggtransfn regproc, aggfinalfn
-        regproc, aggcombinefn regproc, aggserialfn regproc, aggdeserialfn regproc, aggmtransfn regproc, aggminvtransfn
-        regproc, aggmfinalfn regproc, aggfinalextra bool, aggmfinalextra bool, aggfinalmodify char, aggmfinalmodify
-        char, aggsortop oid, aggtranstype oid, aggtransspace int, aggmtranstype oid, aggmtransspace int, agginitval
-        text, aggminitval text""",
     "pg_amop": """oid oid, amopfamily oid, amoplefttype oid, amoprighttype oid, amopstrategy smallint, amoppurpose char,
         amopopr oid, amopmethod oid, amopsortfamily oid""",
     "pg_amproc": """oid oid, amprocfamily oid, amproclefttype oid, amprocrighttype oid, amprocnum smallint, amproc

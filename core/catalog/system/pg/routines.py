@@ -1,4 +1,4 @@
-"""pg_catalog: functions and triggers."""
+"""pg_catalog: functions, aggregates and triggers."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from functools import cache, partial
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.extensions import ALWAYS_THERE
-from phantomdb.core.catalog.objects import Function
-from phantomdb.core.catalog.system import oids, routines
+from phantomdb.core.catalog.objects import Function, Support, Transition
+from phantomdb.core.catalog.system import lookup, oids, routines
 from phantomdb.core.catalog.system.definitions import trigger_condition
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import owned
@@ -16,6 +16,7 @@ from phantomdb.core.catalog.system.pg.database import stored_extensions
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.functions.registry import FunctionKind
+from phantomdb.core.types.polymorphic import variadic_element
 
 
 @table(
@@ -42,19 +43,19 @@ def _function(catalog: Catalog, function: Function) -> dict[str, object]:
     parameters = routines.parameters(function)
     modes, names = [item.mode for item in parameters], [item.name for item in parameters]
     are_inputs, defaults = set(modes) <= {"i"}, [item for item in parameters if item.default is not None]
-    variadic = function.parameters[-1].type.element if function.is_variadic else None
+    variadic = variadic_element(function.parameters[-1].type) if function.is_variadic else None
     return {
         "oid": oid(function.id),
         "proname": function.name,
         "pronamespace": oid(function.schema),
         "prolang": oids.LANGUAGES[routines.language_of(function)],
         "prosrc": function.block or function.text,
-        "prokind": "p" if function.is_procedure else "f",
+        "prokind": "p" if function.is_procedure else "a" if function.aggregate else "f",
         "proisstrict": function.is_strict,
         "proparallel": "u",
         "proretset": function.is_set,
-        "provolatile": function.volatility[0],
-        "procost": 100.0,
+        "provolatile": "i" if function.aggregate else function.volatility[0],
+        "procost": 1.0 if function.aggregate else 100.0,
         "prosecdef": function.is_definer,
         "prorows": 1000.0 * function.is_set,
         "prorettype": routines.result_oid(function),
@@ -95,6 +96,45 @@ def _built_in() -> list[tuple[str, Row]]:
         )
         for number, (overload, arguments, result) in routines.built_in().items()
     ]
+
+
+@table(
+    "pg_catalog.pg_aggregate",
+    """aggfnoid regproc, aggkind char=n, aggnumdirectargs smallint=0, aggtransfn regproc, aggfinalfn regproc,
+    aggcombinefn regproc, aggserialfn regproc=-, aggdeserialfn regproc=-, aggmtransfn regproc=-, aggminvtransfn
+    regproc=-, aggmfinalfn regproc=-, aggfinalextra bool, aggmfinalextra bool=f, aggfinalmodify char, aggmfinalmodify
+    char=r, aggsortop oid=0, aggtranstype oid, aggtransspace int, aggmtranstype oid=0, aggmtransspace int=0, agginitval
+    text, aggminitval text""",
+)
+def _aggregates(context: VirtualContext) -> Iterator[Row]:
+    catalog = context.catalog
+
+    def name(support: Support | None) -> str:
+        if support is None:
+            return "-"
+        return support.name or lookup.name_of(catalog, catalog.objects[support.function])
+
+    def columns(prefix: str, transition: Transition) -> dict[str, object]:
+        return {
+            f"{prefix}transfn": name(transition.step),
+            f"{prefix}finalfn": name(transition.final),
+            f"{prefix}finalextra": transition.final_takes_arguments,
+            f"{prefix}finalmodify": transition.final_modifies,
+            f"{prefix}transtype": lookup.declared_oid(transition.state, transition.domain),
+            f"{prefix}transspace": transition.space,
+            f"{prefix}initval": transition.initial,
+        }
+
+    for _, function in context.directory.all(Function):
+        if (aggregate := function.aggregate) is None:
+            continue
+        row = columns("agg", aggregate.plain)
+        if aggregate.moving is not None:
+            row |= columns("aggm", aggregate.moving) | {"aggminvtransfn": name(aggregate.moving.inverse)}
+        # a regproc is a name, or else a number, which alone tells the functions of one name apart
+        is_overloaded = len(catalog.functions(function.schema, function.name)) > 1
+        own = str(oid(function.id)) if is_overloaded else name(Support(function.id))
+        yield row | {"aggfnoid": own, "aggcombinefn": name(aggregate.combine)}
 
 
 @table(

@@ -528,6 +528,8 @@ class ExpressionPrinter(Struct):
     def aggregate(self, call: AggregateCall, volatile: Texts, over: str = "", ignore_nulls: bool = False) -> str:
         """`volatile` gets items that the caller adds to the input, since a form may name an argument several times.
         `over`: the text of OVER (...), where there is one."""
+        if call.operation is Operation.ROUTINE:
+            raise FeatureNotSupported("an aggregate of CREATE AGGREGATE in a query that needs the vector executor")
 
         def once(expression: Expression) -> str:
             if not self.is_volatile(expression) or (call.is_distinct and call.order_by):  # both need the same text

@@ -41,7 +41,9 @@ def loaded(both: Both, dump: str) -> tuple[list[str], object]:
     return statements(both.theirs.run("pg_dump", name)), views(both.theirs, name)
 
 
-@pytest.mark.parametrize("name", ["shop", "partitions", "changed", "rights", "composites", "extensions", "collations"])
+@pytest.mark.parametrize(
+    "name", ["shop", "partitions", "changed", "rights", "composites", "extensions", "collations", "routines"]
+)
 def test_dumps_load_into_the_other_server(both: Both, name: str) -> None:
     first, second = both.database(script(name)), both.database()
     theirs = both.theirs.run("pg_dump", first)

@@ -29,9 +29,8 @@ def test_notices_reach_the_program(sql: SqlSession) -> None:
     [
         "COMMIT",
         "ROLLBACK",
-        "OPEN i FOR SELECT 1",
     ],
 )
-def test_commit_rollback_and_cursors_in_a_do_block_are_refused(sql: SqlSession, statement: str) -> None:
+def test_commit_and_rollback_in_a_do_block_are_refused(sql: SqlSession, statement: str) -> None:
     with pytest.raises(FeatureNotSupported):
         sql.execute(f"DO $$ DECLARE i int; BEGIN {statement}; END $$")

@@ -132,9 +132,7 @@ def test_a_body_may_have_our_own_syntax(db: phantomdb.Database) -> None:
 @pytest.mark.parametrize(
     ("definition", "named"),
     [
-        ("(a anyelement) RETURNS int LANGUAGE sql AS 'SELECT 1'", "anyelement"),
-        ("() RETURNS record LANGUAGE sql AS 'SELECT 1'", "record"),
-        ("() RETURNS void LANGUAGE plpgsql AS 'DECLARE c CURSOR FOR SELECT 1; BEGIN END'", "cursors"),
+        ("() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'", "event_trigger"),
         ("() RETURNS void LANGUAGE plpgsql AS 'BEGIN IF false THEN COMMIT; END IF; END'", "COMMIT"),
         ("() RETURNS void LANGUAGE sql AS 'SAVEPOINT a'", "SAVEPOINT"),
         (
