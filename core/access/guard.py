@@ -239,7 +239,24 @@ class Guard:
 
     # ---------------------------------------------------------------- changes
 
+    def _instead(self, change: plan.Insert | plan.Update | plan.Delete, view: View) -> plan.Change:
+        """A change that the view's triggers make. Their statements are guarded when they run."""
+        self.rights.require_use(view)
+        self._used.add(view.id)
+        assigned = [] if isinstance(change, plan.Delete) else [item.target for item in change.assignments]
+        self._require_view(type(change).__name__.lower(), view, assigned)
+        unread = plan.extra_column(BYTES)  # the triggers see the whole row, but the role does not
+        named = references(change if isinstance(change, plan.Insert) else replace(change, key=unread, old=()))
+        returned = [
+            item.stored for item in (change.returning.stored if change.returning else ()) if item.column.id in named
+        ]
+        if returned:
+            self._require_view("select", view, returned)
+        return self._read(change, _Reading(named, is_written=True))
+
     def _change(self, change: plan.Change) -> plan.Change:
+        if isinstance(changed := self.catalog.get(change.table), View) and not isinstance(change, plan.Merge):
+            return self._instead(change, changed)
         table = self.catalog.table(change.table)
         view = None if isinstance(change, plan.Merge) or not change.view else self.catalog.view(change.view)
         checks = change.checks if isinstance(change, plan.Insert | plan.Update) else ()

@@ -139,14 +139,13 @@ def _reached(
     if isinstance(item, Table | View) and rights.may_any("select", item):
         reached.columns = [name for number, name in _columns(item) if rights.may("select", item, number)]
         reached.refusal = _refusal(catalog, rights, item)
-    if isinstance(item, Table):
-        if rights.has_policies(item):
-            applied = {policy.name: policy for command in _COMMANDS for policy in rights.policies(item, command)}
-            reached.policies = [_applied(policy) for _, policy in sorted(applied.items())]
-        if any(privilege.name != "select" for privilege in privileges):
-            functions = [catalog.get(trigger.function) for trigger in item.triggers if trigger.is_enabled]
-            definers = {_name(catalog, one) for one in functions if isinstance(one, Function) and one.is_definer}
-            reached.definers = sorted(definers)
+    if isinstance(item, Table) and rights.has_policies(item):
+        applied = {policy.name: policy for command in _COMMANDS for policy in rights.policies(item, command)}
+        reached.policies = [_applied(policy) for _, policy in sorted(applied.items())]
+    if isinstance(item, Table | View) and any(privilege.name != "select" for privilege in privileges):
+        functions = [catalog.get(trigger.function) for trigger in item.triggers if trigger.is_enabled]
+        definers = {_name(catalog, one) for one in functions if isinstance(one, Function) and one.is_definer}
+        reached.definers = sorted(definers)
     return reached
 
 

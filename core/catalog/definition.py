@@ -423,7 +423,7 @@ def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_re
     over: list[View] = []
     if old is not None:
         _check_replacement(old, view)
-        view = replace(view, comment=old.comment, column_comments=old.column_comments)
+        view = replace(view, comment=old.comment, column_comments=old.column_comments, triggers=old.triggers)
         over = views_over(catalog, old.id)
         if view.id in depends_on or any(item.id in depends_on and catalog.get(item.id) is item for item in over):
             raise InvalidDefinition(f'view "{view.name}" would depend on itself', table=view.name)

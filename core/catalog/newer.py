@@ -74,7 +74,13 @@ _FIELDS_5 = {
     "Function": frozenset({"is_generic", "aggregate"}),
     "IndexColumn": frozenset({"exclusion"}),
     "Index": frozenset({"structure", "key_formats", "collation"}),
-    "Table": frozenset({"key_formats"}),
+    "Table": frozenset({"key_formats", "skips_foreign_keys"}),
+    "Trigger": frozenset(
+        "role is_instead old_table new_table is_constraint is_deferrable is_deferred built_in".split()
+    ),
+    "View": frozenset({"triggers"}),
+    "plan.Update": frozenset({"old"}),
+    "plan.Delete": frozenset({"old"}),
 }
 _RELEASED_FORMS = RESERVED - {"money", "jsonpath", "json"} | {
     "",
@@ -135,6 +141,8 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
             waiting += item[1:]
             if item[0] == "Type" and (part := _newer_type(item[1])) is not None:
                 return FORMAT_OF_TYPES, part
+            if item[0] == "Trigger" and _is_before_statement(item[1]):
+                return FORMAT_OF_TYPES, "a trigger BEFORE a statement"
             has_newer_field = item[0] in _NEWER_FIELDS and not _NEWER_FIELDS[item[0]].isdisjoint(item[1])
             if not has_newer_field and item[0] not in _NEWER_CLASSES:
                 continue
@@ -143,6 +151,12 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
             if found is None and (part := _part_among(item, _CLASSES, _FIELDS)) is not None:
                 found = FORMAT_OF_ROLES, part
     return found
+
+
+def _is_before_statement(stored: dict[str, Any]) -> bool:
+    """Older releases would fire such a trigger after the statement."""
+    is_for_rows = stored["on_insert"] or stored["on_update"] or stored.get("on_delete")
+    return bool(is_for_rows and stored.get("for_statement") and not stored.get("is_after"))
 
 
 def _newer_type(stored: dict[str, Any]) -> str | None:

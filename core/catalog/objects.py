@@ -274,6 +274,18 @@ class Trigger(PublicStruct, frozen=True):
     is_enabled: bool = True
     comment: str = ""
     partition: int | None = None
+    role: str = "origin"  # the session_replication_role under which it fires: "origin", "replica", or "always"
+    is_instead: bool = False  # INSTEAD OF, on a view
+    old_table: str = ""  # the names of REFERENCING
+    new_table: str = ""
+    is_constraint: bool = False
+    is_deferrable: bool = False
+    is_deferred: bool = False  # initially
+    built_in: str = ""  # the name of its function if `function` is 0
+
+    def is_on(self, event: str) -> bool:
+        """`event`: "INSERT", "UPDATE" or "DELETE"."""
+        return self.on_insert if event == "INSERT" else self.on_update if event == "UPDATE" else self.on_delete
 
 
 class Partitioning(PublicStruct, frozen=True):
@@ -333,6 +345,8 @@ class Table(PublicStruct, frozen=True):
     spread_by: tuple[int, ...] = ()  # column ids of PARTITION BY HASH: spreading.py
     partitioning: Partitioning | None = None
     key_formats: tuple[str, ...] = ()  # of the columns of the primary key: core/indexes/formats.py
+    # DISABLE TRIGGER ALL: changes of its rows neither check foreign keys nor start their actions
+    skips_foreign_keys: bool = False
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)
@@ -384,6 +398,10 @@ class View(PublicStruct, frozen=True):
     comment: str = ""
     column_comments: tuple[tuple[int, str], ...] = ()  # (position from 1, text)
     partition: Partition | None = None
+    triggers: tuple[Trigger, ...] = ()
+
+    def has_trigger_instead(self, event: str) -> bool:
+        return any(trigger.is_instead and trigger.is_on(event) for trigger in self.triggers)
 
 
 class Sequence(PublicStruct, frozen=True):

@@ -7,23 +7,25 @@ from msgspec.structs import replace
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.objects import OLD, Table, Trigger
+from phantomdb.core.catalog.objects import OLD, ROW_ID, Column, Table, Trigger, View
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import DuplicateObject, UndefinedObject
 
 
 def create_trigger(catalog: Catalog, table: int, trigger: Trigger, may_replace: bool) -> Change:
     """Raises DuplicateObject if the name is taken and `may_replace` is false."""
-    of, name = catalog.table(table), names.checked(trigger.name)
+    of, name = _owner(catalog, table), names.checked(trigger.name)
     if not may_replace and any(other.name == name for other in of.triggers):
         raise DuplicateObject(f'trigger "{name}" for relation "{of.name}" already exists', table=of.name)
+    if any(other.name == name and other.is_constraint for other in of.triggers):
+        raise DuplicateObject(f'trigger "{name}" for relation "{of.name}" is a constraint trigger', table=of.name)
     others = tuple([other for other in of.triggers if other.name != name])
     return Change(catalog.with_object(replace(of, triggers=(*others, trigger))))
 
 
 def drop_trigger(catalog: Catalog, table: int, name: str) -> Change:
     """Raises UndefinedObject if the table has no such trigger."""
-    of = catalog.table(table)
+    of = _owner(catalog, table)
     dropped = _named(of, name)
     return Change(
         catalog.with_object(replace(of, triggers=tuple([trigger for trigger in of.triggers if trigger is not dropped])))
@@ -39,32 +41,42 @@ def uses_column(trigger: Trigger, column: int) -> bool:
 
 def rename_trigger(catalog: Catalog, table: int, name: str, new_name: str) -> Change:
     """Raises UndefinedObject if it is missing, and DuplicateObject if the new name is taken."""
-    trigger = _named(catalog.table(table), name)
+    trigger = _named(_owner(catalog, table), name)
     return create_trigger(
         drop_trigger(catalog, table, name).catalog, table, replace(trigger, name=names.checked(new_name)), False
     )
 
 
-def enable_triggers(catalog: Catalog, table: int, name: str | None, is_enabled: bool) -> Change:
-    """`name` None: all of the table. May raise UndefinedObject."""
+def enable_triggers(catalog: Catalog, table: int, name: str | None, is_enabled: bool, role: str = "origin") -> Change:
+    """`name` None: all that users have created on the table. `role`: as Trigger has it. May raise UndefinedObject."""
     of = catalog.table(table)
     meant = of.triggers if name is None else (_named(of, name),)
-    return Change(
-        catalog.with_object(
-            replace(
-                of,
-                triggers=tuple(
-                    [
-                        replace(trigger, is_enabled=is_enabled) if trigger in meant else trigger
-                        for trigger in of.triggers
-                    ]
-                ),
-            )
-        )
-    )
+    triggers = [replace(item, is_enabled=is_enabled, role=role) if item in meant else item for item in of.triggers]
+    return Change(catalog.with_object(replace(of, triggers=tuple(triggers))))
 
 
-def _named(table: Table, name: str) -> Trigger:
+def enable_all_triggers(catalog: Catalog, table: int, is_enabled: bool) -> Change:
+    """ENABLE or DISABLE TRIGGER ALL. In PostgreSQL these include the triggers that enforce foreign keys."""
+    catalog = enable_triggers(catalog, table, None, is_enabled).catalog
+    of = catalog.table(table)
+    has_keys = bool(of.foreign_keys or catalog.referencing(table))
+    return Change(catalog.with_object(replace(of, skips_foreign_keys=has_keys and not is_enabled)))
+
+
+def table_for(view: View) -> Table:
+    """A view as its triggers see it. The ids of the columns are their positions from 1."""
+    named = zip(view.column_names, view.column_types, strict=True)
+    columns = tuple([Column(number, name, type_) for number, (name, type_) in enumerate(named, 1)])
+    ids = tuple([column.id for column in columns])
+    return Table(view.id, view.schema, view.name, columns, (ROW_ID,), ids, len(ids) + 1, triggers=view.triggers)
+
+
+def _owner(catalog: Catalog, number: int) -> Table | View:
+    relation = catalog.relation(number)
+    return relation if isinstance(relation, View) else catalog.table(number)
+
+
+def _named(table: Table | View, name: str) -> Trigger:
     trigger = next((trigger for trigger in table.triggers if trigger.name == name), None)
     if trigger is None:
         raise UndefinedObject(f'trigger "{name}" for table "{table.name}" does not exist', table=table.name)

@@ -348,6 +348,7 @@ NAMES: dict[str, set[str]] = {
         "call routine",
         "pg_trigger_depth",
         "routine rows",
+        "transition rows",
     },
     "functions.statistics": {
         "corr",

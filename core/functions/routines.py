@@ -3,6 +3,7 @@
     call routine(function, may_write, NULL of its type, argument, ...)             a value
     routine rows(function, may_write, NULL of the type of a row, argument, ...)    rows
     call aggregate(function, may_write, NULL of its type, argument, ...)           the value of an aggregate
+    transition rows(whether the new ones, NULL of the type of a row)               the rows of REFERENCING
 
 Views and other definitions store these calls. A call that may not write is planned like one of a STABLE function
 (plans/facts.py).
@@ -40,6 +41,15 @@ def _caller(types: Sequence[Type]) -> Callable[..., Any]:
 
 def _rows(types: Sequence[Type], function: int, may_write: bool, _type: None, *arguments: Any) -> Any:
     return _routines().call(function, arguments, may_write, types[2].parts, types[2:])
+
+
+def _columns(row: Type) -> tuple[tuple[str, Type], ...]:
+    return tuple([(f"column{number}", part) for number, part in enumerate(row.parts, 1)])
+
+
+def _transition_rows(are_new: bool, _type: None) -> Any:
+    routines: Any = _routines()  # those of a session, since only the body of a trigger names such a table
+    return routines.transition_rows(are_new)
 
 
 class _Fold:
@@ -103,7 +113,7 @@ register(
         is_strict=False,
         takes_types=True,
         volatility=Volatility.STABLE,
-        columns_of=lambda types: tuple([(f"column{number}", part) for number, part in enumerate(types[2].parts, 1)]),
+        columns_of=lambda types: _columns(types[2]),
         summary="the rows of a function that a user has defined",
         operation=Operation.ROUTINE,
         is_internal=True,
@@ -123,6 +133,20 @@ register(
         can_continue=True,
         summary="the value of an aggregate that a user has defined",
         operation=Operation.ROUTINE,
+        is_internal=True,
+    )
+)
+register(
+    Overload(
+        "transition rows",
+        FunctionKind.TABLE,
+        (BOOL, Like.ANY),
+        lambda types: types[1],
+        _transition_rows,
+        is_strict=False,
+        volatility=Volatility.STABLE,
+        columns_of=lambda types: _columns(types[1]),
+        summary="the rows of a transition table of the running trigger",
         is_internal=True,
     )
 )

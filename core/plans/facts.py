@@ -271,6 +271,8 @@ def _of_parts(part: Any) -> Facts:
     traits = _TRAITS.get(part.__class__, 0)
     if getattr(part, "name", "") in ("routine rows", "call aggregate"):
         traits |= _of_routine(part)
+    elif getattr(part, "name", "") == "transition rows":  # only the thread of the session can read them
+        traits |= CONTEXT | RECORD | ROUTINE
     if plan.calls_python(part):
         traits |= _of_python(part)
     elif part.__class__ is plan.AggregateCall and writes_in_zone(part.type, [item.type for item in part.arguments]):

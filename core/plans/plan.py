@@ -580,7 +580,10 @@ class Insert(PublicStruct, frozen=True):
 
 
 class Update(PublicStruct, frozen=True):
-    """`source` yields ROW_KEY of each row to change as `key`, and what the assignments name."""
+    """`source` yields ROW_KEY of each row to change as `key`, and what the assignments name.
+
+    In an Insert, Update or Delete, `table` may be a view that has a trigger INSTEAD OF it. Its columns are then
+    numbered from 1, `old` are the columns of `source` with the view's row, and `key` is any of these."""
 
     table: int
     source: Node
@@ -590,6 +593,7 @@ class Update(PublicStruct, frozen=True):
     checks: tuple[ViewCheck, ...] = ()
     view: int = 0
     policies: tuple[PolicyCheck, ...] = ()
+    old: tuple[Column, ...] = ()
 
 
 class Delete(PublicStruct, frozen=True):
@@ -598,6 +602,7 @@ class Delete(PublicStruct, frozen=True):
     key: Column
     returning: Returning | None = None
     view: int = 0
+    old: tuple[Column, ...] = ()
 
 
 class MergeAction(StrEnum):

@@ -1,25 +1,39 @@
 """The triggers of a table, as the writer of its rows calls them.
 
 BlockTrigger       its function runs in the session that writes
+RedundancyTrigger  suppress_redundant_updates_trigger()
 CompiledTrigger    as release 799e944 stored a function that only sets columns: expressions, and jumps between them
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Literal, Protocol
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
+from phantomdb.core.values.casts import output_text
 
 Row = tuple[Any, ...]
+Changes = Sequence[tuple[Row | None, Row | None]]  # (new, old) of each row that a statement has changed
 Event = Literal["INSERT", "UPDATE", "DELETE"]
 _NO_CONTEXT = EvaluationContext()  # expressions in a definition have no parameters or subqueries
 
 
 class Routines(Protocol):
     """Runs the blocks of triggers."""
+
+    @property
+    def is_replica(self) -> bool:
+        """Whether session_replication_role is `replica`."""
+
+    def defer(self, trigger: BlockTrigger, new: Row | None, old: Row | None) -> bool:
+        """Leaves a constraint trigger to the commit if it is deferred at present, and returns whether it has."""
+
+    def with_transition(self, changes: Changes) -> AbstractContextManager[None]:
+        """A context in which the transition tables of a trigger have these rows."""
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
         """The row that the function returns; None: NULL."""
@@ -30,6 +44,8 @@ class BlockTrigger:
 
     def __init__(self, table: Table, trigger: Trigger, inputs: Mapping[int, int]) -> None:
         self.table, self.trigger = table, trigger
+        self.is_before = not trigger.is_after
+        self.keeps_rows = bool(trigger.old_table or trigger.new_table)
         self._condition = None if trigger.condition is None else _compiled(_when(trigger, trigger.condition), inputs)
         self._columns = frozenset([inputs[column] for column in trigger.columns])
         # these are computed after the triggers that may change the row, which see NULL
@@ -37,16 +53,40 @@ class BlockTrigger:
 
     def is_for(self, event: Event, assigned: Collection[int]) -> bool:
         """Whether the trigger is for this kind of change, and for the columns that an update assigns."""
-        if event != "UPDATE":
-            return self.trigger.on_insert if event == "INSERT" else self.trigger.on_delete
-        return self.trigger.on_update and not (self._columns and self._columns.isdisjoint(assigned))
+        is_for_others = event == "UPDATE" and self._columns and self._columns.isdisjoint(assigned)
+        return self.trigger.is_on(event) and not is_for_others
+
+    def _is_active(self, routines: Routines) -> bool:
+        role = self.trigger.role
+        return role == "always" or routines.is_replica is (role == "replica")
+
+    def _is_due(self, routines: Routines, new: Sequence[Any] | None, old: Sequence[Any] | None) -> bool:
+        return self._is_active(routines) and (
+            self._condition is None or self._condition(_side_by_side(new, old)) is True
+        )
 
     def fire(
         self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
     ) -> Sequence[Any] | None:
         """The row that the trigger returns; the unchanged row unless WHEN holds."""
-        if routines is None or (self._condition is not None and self._condition(_side_by_side(new, old)) is not True):
+        if routines is None or not self._is_due(routines, new, old):
             return old if new is None else new
+        return self.call(routines, new, old)
+
+    def fire_after(
+        self, routines: Routines | None, new: Row | None, old: Row | None, transitions: Mapping[BlockTrigger, Changes]
+    ) -> None:
+        """At the end of a statement, for one of its rows. `transitions`: the rows of the triggers that keep them."""
+        if routines is None or self.trigger.for_statement or not self._is_due(routines, new, old):
+            return
+        if self.keeps_rows:
+            with routines.with_transition(transitions[self]):
+                self.call(routines, new, old)
+        elif not (self.trigger.is_deferrable and routines.defer(self, new, old)):
+            self.call(routines, new, old)
+
+    def call(self, routines: Routines, new: Sequence[Any] | None, old: Sequence[Any] | None) -> Sequence[Any] | None:
+        """Runs the function for a row, whatever WHEN says."""
         if new is None or old is None:
             return (
                 routines.fire(self.table, self.trigger, "DELETE", None, tuple(old or ()))
@@ -57,12 +97,26 @@ class BlockTrigger:
             new = [None if at in self._generated else value for at, value in enumerate(new)]
         return routines.fire(self.table, self.trigger, "UPDATE", tuple(new), tuple(old))
 
-    def fire_once(self, routines: Routines | None, operation: str) -> None:
-        """FOR EACH STATEMENT."""
-        if routines is not None and (
-            self._condition is None or self._condition([*[None] * (2 * len(self.table.columns)), operation]) is True
-        ):
-            routines.fire(self.table, self.trigger, operation, None, None)
+    def fire_once(self, routines: Routines | None, operation: str, changes: Changes = ()) -> None:
+        """FOR EACH STATEMENT. `changes`: the rows of its transition tables."""
+        if routines is None or not self._is_active(routines):
+            return
+        if self._condition is None or self._condition([*[None] * (2 * len(self.table.columns)), operation]) is True:
+            with routines.with_transition(changes) if self.keeps_rows else nullcontext():
+                routines.fire(self.table, self.trigger, operation, None, None)
+
+
+class RedundancyTrigger(BlockTrigger):
+    """Skips an update that would store the row as it is. Equal values may differ, as 1.0 and 1.00 do."""
+
+    def call(self, routines: Routines, new: Sequence[Any] | None, old: Sequence[Any] | None) -> Sequence[Any] | None:
+        assert new is not None and old is not None
+        for column, one, other in zip(self.table.columns, new, old, strict=True):
+            if one is other or column.generated:
+                continue
+            if one is None or other is None or output_text(one, column.type) != output_text(other, column.type):
+                return new
+        return None
 
 
 class CompiledTrigger(BlockTrigger):
@@ -79,6 +133,8 @@ class CompiledTrigger(BlockTrigger):
     def fire(
         self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
     ) -> Sequence[Any] | None:
+        if routines is not None and not self._is_active(routines):
+            return new
         whole = _side_by_side(new, old)
         at = 0 if self._condition is None or self._condition(whole) is True else len(self._steps)
         while at < len(self._steps):
@@ -104,7 +160,9 @@ def triggers_of(table: Table, positions: Mapping[int, int]) -> tuple[BlockTrigge
     }
     return tuple(
         [
-            (BlockTrigger if trigger.is_block else CompiledTrigger)(table, trigger, inputs)
+            (RedundancyTrigger if trigger.built_in else BlockTrigger if trigger.is_block else CompiledTrigger)(
+                table, trigger, inputs
+            )
             for trigger in sorted(table.triggers, key=lambda trigger: trigger.name)
             if trigger.is_enabled
         ]

@@ -13,6 +13,8 @@ from collections.abc import Callable, Collection, Container, Iterable, Iterator,
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
+from msgspec import Struct
+
 from phantomdb.core import context
 from phantomdb.core._ext.rows.session_fields import RowsFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -20,6 +22,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.keys import ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key
+from phantomdb.core.errors.statements import ObjectInUse, StatementTooComplex
 from phantomdb.core.storage.locks import Mode, RowMode
 from phantomdb.core.storage.locks.holder import LockAwaited, RowLock
 from phantomdb.core.storage.transactions import FIRST_PAUSE_S
@@ -29,12 +32,14 @@ from phantomdb.core.tables.layout_cache import LayoutCache
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import ForeignKey, Index, Table
+    from phantomdb.core.catalog.objects import ForeignKey, Index, Table, Trigger
     from phantomdb.core.indexes.keys import Row
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.core.tables.layout import TableLayout
+    from phantomdb.core.tables.row_triggers import BlockTrigger
 
+MAX_ROUNDS = 1024  # of deferred triggers that defer others
 _ROWS = bytes([ROWS_PREFIX])
 
 
@@ -52,11 +57,21 @@ DEFAULT: Final = _Mark("DEFAULT")  # among the values of an insert or update: th
 HIDDEN: Final = _Mark("HIDDEN")  # in a row, for the value of a column that the session's role may not read
 
 
+class DeferredTrigger(Struct, frozen=True, eq=False):
+    """A call of a constraint trigger that waits for the commit. `mark`: in the transaction's writes, behind the row."""
+
+    trigger: BlockTrigger
+    new: Row | None
+    old: Row | None
+    mark: int
+
+
 class ConstraintModes(NamedTuple):
     """Which constraints SET CONSTRAINTS has deferred (true) or made immediate."""
 
     of_all: bool | None = None
     of_named: Mapping[tuple[int, str], bool] = MappingProxyType({})  # by (table, name)
+    fired: frozenset[DeferredTrigger] = frozenset()  # since they have become immediate; a rollback makes them due again
 
 
 _AS_DECLARED = ConstraintModes()
@@ -149,9 +164,31 @@ class RowTransaction(RowsFields):
         return self._pending
 
     def check_deferred(self) -> None:
-        """Called before the commit: verifies every deferred constraint. May raise IntegrityViolation."""
+        """Called before the commit: runs the deferred triggers, and verifies every deferred constraint. May raise
+        IntegrityViolation, and the errors of triggers."""
         if self._pending is not None:
+            self._pending.fire_triggers()
             self._pending.check_now()
+
+    @property
+    def has_deferred_triggers(self) -> bool:
+        return self._pending is not None and bool(self._pending.waiting_triggers())
+
+    def undo(self, mark: int) -> None:
+        """Discards the writes since a mark of the transaction, and the triggers that these have deferred."""
+        self.transaction.core.rollback_to(mark)
+        if self._pending is not None:
+            self._pending.forget_triggers_since(mark)
+
+    def require_no_deferred_triggers(self, is_concerned: Callable[[int], bool]) -> None:
+        """Raises ObjectInUse if a deferred trigger waits with a row of a table whose id `is_concerned`."""
+        for waiting in () if self._pending is None else self._pending.waiting_triggers():
+            if is_concerned((table := waiting.trigger.table).id):
+                raise ObjectInUse(
+                    f'cannot alter, truncate or drop "{table.name}" because it has pending trigger events; '
+                    "run SET CONSTRAINTS ALL IMMEDIATE first",
+                    table=table.name,
+                )
 
     def layout(self, table: int) -> TableLayout:
         """Raises UndefinedTable if there is no such table."""
@@ -328,6 +365,7 @@ class RowTransaction(RowsFields):
 
     def clear(self, layout: TableLayout) -> None:
         """Removes all rows and index entries (TRUNCATE). The caller handles foreign keys that reference the table."""
+        self.require_no_deferred_triggers(layout.table.id.__eq__)
         self.fence(layout.table.id)
         self.delete_ranges([layout.range(), *((index.keys.start, index.keys.stop) for index in layout.indexes)])
 
@@ -353,34 +391,73 @@ class PendingChecks:
     state before it has to be checked again.
     """
 
-    __slots__ = ("_checks", "_rows")
+    __slots__ = ("_checks", "_rows", "_triggers")
 
     def __init__(self, rows: RowTransaction) -> None:
         self._rows = rows
         self._checks: dict[DeferrableCheck, None] = {}
+        self._triggers: list[DeferredTrigger] = []
 
     def set_mode(self, names: Collection[tuple[int, str]] | None, is_deferred: bool) -> None:
         """SET CONSTRAINTS for the given (table, constraint name) pairs, or for all deferrable constraints. Constraints
         that become immediate are checked at once. May raise IntegrityViolation."""
-        of_all, of_named = self._rows.constraint_modes or _AS_DECLARED
+        of_all, of_named, fired = self._rows.constraint_modes or _AS_DECLARED
         self._rows.constraint_modes = (
-            ConstraintModes(is_deferred)
+            ConstraintModes(is_deferred, fired=fired)
             if names is None
-            else ConstraintModes(of_all, {**of_named, **dict.fromkeys(names, is_deferred)})
+            else ConstraintModes(of_all, {**of_named, **dict.fromkeys(names, is_deferred)}, fired)
         )
         if not is_deferred:
+            self.fire_triggers(names)
             self.check_now(names)
 
     def defer(self, check: DeferrableCheck) -> bool:
         """Defers the check if its constraint is deferred, under the current modes."""
         if (constraint := check.constraint(self._rows)) is None or not constraint[1].is_deferrable:
             return False
-        table, definition = constraint
-        of_all, of_named = self._rows.constraint_modes or _AS_DECLARED
-        if not of_named.get((table.id, definition.name), definition.is_deferred if of_all is None else of_all):
+        if not self._is_deferred(*constraint):
             return False
         self._checks[check] = None
         return True
+
+    def _is_deferred(self, table: Table, definition: ForeignKey | Index | Trigger) -> bool:
+        of_all, of_named, _ = self._rows.constraint_modes or _AS_DECLARED
+        return of_named.get((table.id, definition.name), definition.is_deferred if of_all is None else of_all)
+
+    def defer_trigger(self, trigger: BlockTrigger, new: Row | None, old: Row | None) -> bool:
+        """Defers the call of a deferrable trigger for a row if the trigger is deferred, under the current modes."""
+        if not self._is_deferred(trigger.table, trigger.trigger):
+            return False
+        self._triggers.append(DeferredTrigger(trigger, new, old, self._rows.transaction.core.mark()))
+        return True
+
+    def forget_triggers_since(self, mark: int) -> None:
+        while self._triggers and self._triggers[-1].mark > mark:
+            self._triggers.pop()
+
+    def waiting_triggers(self) -> list[DeferredTrigger]:
+        fired = (self._rows.constraint_modes or _AS_DECLARED).fired
+        return [item for item in self._triggers if item not in fired]
+
+    def fire_triggers(self, names: Collection[tuple[int, str]] | None = None) -> None:
+        """Runs the deferred triggers in the order of their rows, and then those that they defer: all, or those with
+        the given (table, name) pairs. One that has been dropped in the meantime does not run."""
+        rows = self._rows
+        for _ in range(MAX_ROUNDS):
+            due = [
+                item
+                for item in self.waiting_triggers()
+                if names is None or (item.trigger.table.id, item.trigger.trigger.name) in names
+            ]
+            if not due:
+                return
+            modes = rows.constraint_modes or _AS_DECLARED
+            rows.constraint_modes = modes._replace(fired=modes.fired.union(due))
+            for item in due:
+                present = rows.catalog.table(item.trigger.table.id).triggers
+                if rows.routines is not None and any(other.name == item.trigger.trigger.name for other in present):
+                    item.trigger.call(rows.routines, item.new, item.old)
+        raise StatementTooComplex(f"deferred triggers have deferred further ones {MAX_ROUNDS} times over")
 
     def check_now(self, names: Collection[tuple[int, str]] | None = None) -> None:
         """Runs the deferred checks: all, or those of the given (table, constraint name) pairs. May raise

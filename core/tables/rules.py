@@ -24,7 +24,7 @@ from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.actions import plan_actions
 from phantomdb.core.tables.constraints import Reference, SharedKey
-from phantomdb.core.tables.row_triggers import Event
+from phantomdb.core.tables.row_triggers import BlockTrigger, Event
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.tables.unique_keys import holder
 from phantomdb.core.values import Kind, Type, Value, class_of
@@ -129,7 +129,7 @@ class TableRules(RowRules):
         """`is_of_move`: the delete or the insert by which a row moves to another partition."""
         layout, table = self.layout, self.table
         assigned = self._assigned(positions)
-        triggers = [trigger for trigger in layout.triggers if self._fires_triggers and trigger.is_for(event, assigned)]
+        triggers = self._triggers(event, assigned)
         for_rows = [trigger for trigger in triggers if not trigger.trigger.for_statement]
         before = [trigger for trigger in for_rows if not trigger.trigger.is_after]
         move = self._move if event == "UPDATE" else None
@@ -155,6 +155,11 @@ class TableRules(RowRules):
         moves = changing(layout.key_positions)
         parents = [key for key in self.parents if changing(key.child_positions) or (moves and key.is_deferrable)]
         has_children = event == "UPDATE" or (event == "INSERT") is is_of_move  # in a move, the insert sees to them
+        if table.skips_foreign_keys:
+            parents, has_children = [], False
+        # those for each statement that have transition tables get each row; a move is an update for them
+        of_statement = self._triggers("UPDATE", assigned) if is_of_move else triggers
+        collecting = [trigger for trigger in of_statement if trigger.trigger.for_statement and trigger.keeps_rows]
         return Operation(
             self,
             event,
@@ -168,10 +173,13 @@ class TableRules(RowRules):
             exclusions=[exclusion for exclusion in self.exclusions if moves or changing(exclusion.inputs)],
             parents=[] if event == "DELETE" else parents,
             children=[key for key in self.children if changing(key.parent_positions)] if has_children else [],
-            after_row=[trigger for trigger in for_rows if trigger.trigger.is_after],
+            after_row=[trigger for trigger in for_rows if trigger.trigger.is_after] + collecting,
             for_statement=[(item, event) for item in triggers if item.trigger.for_statement and not is_of_move],
             move=move,
         )
+
+    def _triggers(self, event: Event, assigned: set[int]) -> list[BlockTrigger]:
+        return [trigger for trigger in self.layout.triggers if self._fires_triggers and trigger.is_for(event, assigned)]
 
     @cached_property
     def _move(self) -> PartitionMove | None:
@@ -189,7 +197,10 @@ class TableRules(RowRules):
         """The columns that an update assigns, for UPDATE OF. As in PostgreSQL, these include the generated columns that
         depend on them, and all generated columns if a trigger BEFORE the update may change the row."""
         assigned = set(positions)
-        may_change = any(item.trigger.on_update and not item.trigger.is_after for item in self.layout.triggers)
+        may_change = any(
+            item.trigger.on_update and item.is_before and not item.trigger.for_statement
+            for item in self.layout.triggers
+        )
         return assigned | {
             position
             for position, column in enumerate(self.table.columns)

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_writer import Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
+from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.errors.statements import WrongObjectType
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.tables.writer import TableWriter
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
     from phantomdb.core.tables.rows import RowTransaction
 
 
@@ -49,7 +49,8 @@ class RowStatement:
 
     def unfinished_for(self, table: int) -> Unfinished:
         """Lets a change of the table that has a writer of its own leave its checks and triggers to finish()."""
-        self.writer(table)
+        if not isinstance(self.rows.catalog.get(table), View):  # whose triggers are statements of their own
+            self.writer(table)
         return self._unfinished
 
     def finish(self) -> None:

@@ -19,7 +19,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.catalog.views": "ShownRows, is_updatable, shown_rows, view_below",
         "phantomdb.core.catalog.composites": "columns_with, composite_of, obstacle_to_storing",
         "phantomdb.core.catalog.functions": "calls as calls_function, user_of_temporary",
-        "phantomdb.core.catalog.triggers": "uses_column",
+        "phantomdb.core.catalog.triggers": "table_for, uses_column",
         "phantomdb.core.catalog.policies": "conditions_of",
         "phantomdb.core.catalog.partitions.tree": "descendants, partition_of, partitioning_of, root_of",
         "phantomdb.core.catalog.partitions.bounds": """

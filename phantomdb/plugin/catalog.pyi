@@ -51,7 +51,7 @@ from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, pa
 from phantomdb.core.catalog.views import ShownRows, is_updatable, shown_rows, view_below
 from phantomdb.core.catalog.composites import columns_with, composite_of, obstacle_to_storing
 from phantomdb.core.catalog.functions import calls as calls_function, user_of_temporary
-from phantomdb.core.catalog.triggers import uses_column
+from phantomdb.core.catalog.triggers import table_for, uses_column
 from phantomdb.core.catalog.policies import conditions_of
 from phantomdb.core.catalog.partitions.tree import descendants, partition_of, partitioning_of, root_of
 from phantomdb.core.catalog.partitions.bounds import (
@@ -148,6 +148,7 @@ __all__ = [
     "root_of",
     "shown_rows",
     "signature_of",
+    "table_for",
     "tables_of",
     "user_of_temporary",
     "uses_column",

@@ -37,7 +37,8 @@ __all__, __getattr__ = publish(
         "phantomdb.core.plans.collations": "declared_with",
         "phantomdb.core.catalog.enumerations": "add_label, create_enumeration, rename_label",
         "phantomdb.core.catalog.composites": "convert_column",
-        "phantomdb.core.catalog.triggers": "create_trigger, drop_trigger, enable_triggers, rename_trigger",
+        "phantomdb.core.catalog.triggers": """
+        create_trigger, drop_trigger, enable_all_triggers, enable_triggers, rename_trigger""",
         "phantomdb.core.catalog.policies": "with_conditions, without_policies",
         "phantomdb.core.catalog.partitions.definition": """
         altered, attach, declarations_of, detach, drop as drop_partition, emptied, in_step, inherited_triggers,

@@ -108,7 +108,13 @@ from phantomdb.core.catalog.collations import built_in_collation, create_collati
 from phantomdb.core.plans.collations import declared_with
 from phantomdb.core.catalog.enumerations import add_label, create_enumeration, rename_label
 from phantomdb.core.catalog.composites import convert_column
-from phantomdb.core.catalog.triggers import create_trigger, drop_trigger, enable_triggers, rename_trigger
+from phantomdb.core.catalog.triggers import (
+    create_trigger,
+    drop_trigger,
+    enable_all_triggers,
+    enable_triggers,
+    rename_trigger,
+)
 from phantomdb.core.catalog.policies import with_conditions, without_policies
 from phantomdb.core.catalog.partitions.definition import (
     altered,
@@ -200,6 +206,7 @@ __all__ = [
     "drop_trigger",
     "drop_with_rows",
     "emptied",
+    "enable_all_triggers",
     "enable_triggers",
     "identity_column",
     "in_step",

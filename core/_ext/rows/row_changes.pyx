@@ -80,7 +80,7 @@ cdef class RowChange:
     cdef int prepare(self, tuple operations, object numbers, tuple returning, tuple returned) except -1:
         cdef Operation operation
         self.operation, self.numbers = operations[len(operations) - 1], numbers
-        self.operations = tuple([operation for operation in operations if operation.for_statement])
+        self.operations = tuple([operation for operation in reversed(operations) if operation.for_statement])
         self.returning, self.returned = returning, returned
         self.takes_numbers = any(self.operation.rules.sequences)
         return 0
@@ -114,10 +114,10 @@ cdef class RowChange:
         cdef bint is_whole_statement = writer.unfinished is None
         cdef size_t count
         cdef Work work
-        for operation in self.operations:
-            writer.announce(operation)
         try:
             writer.begin(&work, type(source) is not list or len(<list> source) > 1)
+            if self.operations:      # after begin(), so that what their triggers write is noticed
+                writer.announce_all(self.operations)
             if writer.core.engine.has_rules:
                 source = with_keys_ahead(writer, self.operation, source)
             count = self.write(writer, source, tail, is_raw, results, &work)

@@ -34,6 +34,8 @@ class RowWriter:
     def rules(self) -> TableRules: ...
     @property
     def core(self) -> TransactionCore: ...
+    def announce_all(self, operations: list[Operation] | tuple[Operation, ...]) -> None:
+        """announce() for several kinds of change. The triggers after the statement run in the reverse order."""
     def announce(self, operation: Operation) -> int:
         """Says that the statement makes this kind of change, so that its triggers FOR EACH STATEMENT run even if no row
         changes."""

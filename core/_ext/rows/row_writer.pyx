@@ -139,10 +139,23 @@ cdef class RowWriter:
         return self.unfinished
 
     cpdef int announce(self, Operation operation) except -1:
-        """Says that the statement makes this kind of change. Its triggers FOR EACH STATEMENT run once, at its end."""
-        for item in operation.for_statement:
-            self.later().announced[item] = None
+        """Says that the statement makes this kind of change. Its triggers FOR EACH STATEMENT run once: now, or at its
+        end."""
+        if operation.for_statement:
+            self.announce_all((operation,))
         return 0
+
+    def announce_all(self, operations):
+        cdef dict announced = self.later().announced
+        cdef Operation operation
+        for operation in operations:
+            for trigger, event in operation.for_statement:
+                if trigger.is_before and (trigger, event) not in announced:
+                    announced[trigger, event] = None
+                    trigger.fire_once(self.routines, event)
+        for operation in reversed(operations):
+            for item in operation.for_statement:
+                announced[item] = None
 
     cdef bint is_disturbed(self, Work *work) except -1:
         """Whether a trigger or function has written since this was last asked. Then nothing is known any more."""

@@ -6,7 +6,8 @@
 
 All children of a round are found before the first is changed, because an update may exchange the keys of two parents.
 Then foreign keys and exclusion constraints are checked, since all rows of the statement exist by now; deferred ones
-wait for the commit. Last, the triggers AFTER the changes run.
+wait for the commit. Last, the triggers AFTER the changes run. Under session_replication_role = replica, foreign keys
+neither act nor are checked.
 """
 from .keys_ahead cimport is_spread
 from .row_writer cimport RowWriter, Unfinished, Work
@@ -32,6 +33,9 @@ cpdef int finish(RowWriter writer) except -1:
     if unfinished is None:
         return 0
     gone, defaulted = {}, []
+    if (unfinished.cascades or unfinished.departures or unfinished.orphans) and (
+            writer.routines is not None and writer.routines.is_replica):
+        del unfinished.cascades[:], unfinished.departures[:], unfinished.orphans[:]
     while unfinished.waiting or unfinished.cascades or unfinished.departures:
         for item in taken(unfinished.waiting):
             beside(writer, item[0]).write_waiting(*item[1:])
@@ -52,14 +56,26 @@ cpdef int finish(RowWriter writer) except -1:
         exclusion.check(writer.core, writer.rows, row_key)
     for reference, row_key in taken(unfinished.orphans):
         reference.check_orphan(writer.core, writer.rows, row_key)
-    for triggers, new, old in taken(unfinished.changes):
+    if unfinished.changes or unfinished.announced:
+        fire_triggers(writer.routines, unfinished)
+    return 0
+
+
+cdef int fire_triggers(object routines, Unfinished unfinished) except -1:
+    """Runs the triggers AFTER each row, and then those AFTER the statement."""
+    cdef list changes = taken(unfinished.changes), announced = list(unfinished.announced)
+    cdef dict transitions = {}       # trigger -> (new, old) of all rows, if it has transition tables
+    unfinished.announced.clear()
+    for triggers, new, old in changes:
         for trigger in triggers:
-            trigger.fire(writer.routines, new, old)
-    if unfinished.announced:
-        due = list(unfinished.announced)
-        unfinished.announced.clear()
-        for trigger, event in due:
-            trigger.fire_once(writer.routines, event)
+            if trigger.keeps_rows:
+                transitions.setdefault(trigger, []).append((new, old))
+    for triggers, new, old in changes:
+        for trigger in triggers:
+            trigger.fire_after(routines, new, old, transitions)
+    for trigger, event in announced:
+        if not trigger.is_before:
+            trigger.fire_once(routines, event, transitions.get(trigger, ()))
     return 0
 
 

@@ -268,7 +268,7 @@ cdef class ChangeRun(StatementRun):
         return self.applied(session, apply, parameters)
 
     cdef object applied(self, SessionFields session, apply, parameters):
-        if not session.may_write:
+        if not session.may_write or session.settings.get("session_replication_role") == "replica":
             return None
         if session.all_rows is not None:
             return self.applied_within(session, session.all_rows, apply, parameters)

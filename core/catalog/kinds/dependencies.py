@@ -15,7 +15,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from msgspec import Struct
-from msgspec.structs import astuple
+from msgspec.structs import astuple, replace
 
 from phantomdb.core.catalog import objects
 from phantomdb.core.catalog.catalog import Catalog, container_of, relation_named
@@ -113,6 +113,9 @@ def _parts(item: CatalogObject) -> Iterator[tuple[Part | None, object, Sequence[
         yield from ((check, check, ()) for check in item.own_checks)
         yield from ((key, None, (key.target,)) for key in item.foreign_keys)
         yield from ((index, index, ()) for index in item.indexes)
+    elif isinstance(item, View) and item.triggers:
+        yield None, replace(item, triggers=()), ()
+        yield from ((trigger, trigger.condition, (trigger.function,)) for trigger in item.triggers)
     elif isinstance(item, Domain):
         yield None, item.type, ()
         yield Default(), item.default, ()

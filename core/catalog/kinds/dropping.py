@@ -37,6 +37,7 @@ from phantomdb.core.catalog.objects import (
     Schema,
     Table,
     Trigger,
+    View,
 )
 from phantomdb.core.catalog.policies import describe_policy, policies_using, without_policies
 from phantomdb.core.catalog.row_types import views_reading
@@ -172,7 +173,7 @@ def _drop_part(catalog: Catalog, reason: Dependency) -> Change:
         case Table() as table, Index(name=name) as index if table.index(name):
             drop = constraints.drop_constraint if index.is_constraint else constraints.drop_index
             return drop(catalog, table.id, name, cascade=True)
-        case Table() as table, Trigger(name=name) as trigger if trigger in table.triggers:
+        case (Table() | View()) as table, Trigger(name=name) as trigger if trigger in table.triggers:
             return drop_trigger(catalog, table.id, name)
         case Table() as table, Policy() as policy:
             return Change(without_policies(catalog, [(table, policy)]))

@@ -196,13 +196,13 @@ def _declaring(catalog: Catalog, root: Table, own: Table) -> Table:
                 table=own.name,
             )
     if (
-        any(trigger.for_statement for trigger in own.triggers)
+        any(trigger.for_statement or trigger.old_table or trigger.new_table for trigger in own.triggers)
         or own.references
         or any(index.ttl_s is not None for index in own.indexes)
     ):
         raise FeatureNotSupported(
-            "a partition has no triggers FOR EACH STATEMENT, no foreign keys NOT ENFORCED and no "
-            "expiry of its own; declare them on the partitioned table",
+            "a partition has no triggers FOR EACH STATEMENT or with transition tables, no foreign keys NOT ENFORCED "
+            "and no expiry of its own; declare them on the partitioned table",
             table=own.name,
         )
     if own.policies or own.has_row_security:

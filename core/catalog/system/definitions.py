@@ -141,6 +141,8 @@ def constraint_definition(catalog: Catalog, constraint: Constraint, *, is_pretty
         return text + " NOT VALID" * (not item.is_valid)
     assert isinstance(owner, Table)
     timing = " DEFERRABLE" * item.is_deferrable + " INITIALLY DEFERRED" * item.is_deferred
+    if isinstance(item, Trigger):
+        return f"TRIGGER{timing}"
     if isinstance(item, Index) and item.is_exclusion:
         return _exclusion(catalog, owner, item, is_pretty) + timing
     columns = _names(owner, constraint.columns)
@@ -180,12 +182,25 @@ def trigger_definition(catalog: Catalog, table: Table, trigger: Trigger, *, is_p
         "TRUNCATE": trigger.on_truncate,
     }
     condition = trigger_condition(catalog, table, trigger, is_pretty=is_pretty)
+    clauses = ""
+    if trigger.is_constraint:
+        clauses = f"{'NOT ' * (not trigger.is_deferrable)}DEFERRABLE INITIALLY "
+        clauses += "DEFERRED " if trigger.is_deferred else "IMMEDIATE "
+    if trigger.old_table or trigger.new_table:
+        tables = (("OLD", trigger.old_table), ("NEW", trigger.new_table))
+        clauses = "REFERENCING " + "".join(f"{word} TABLE AS {quote_ident(name)} " for word, name in tables if name)
+    kind = "CONSTRAINT TRIGGER" if trigger.is_constraint else "TRIGGER"
+    level = "STATEMENT" if trigger.for_statement else "ROW"
     return (
-        f"CREATE TRIGGER {quote_ident(trigger.name)} {'AFTER' if trigger.is_after else 'BEFORE'} "
+        f"CREATE {kind} {quote_ident(trigger.name)} {trigger_timing(trigger)} "
         f"{' OR '.join(event for event, is_meant in events.items() if is_meant)} "
-        f"ON {_relation(catalog, table, is_pretty)} FOR EACH {'STATEMENT' if trigger.for_statement else 'ROW'} "
+        f"ON {_relation(catalog, table, is_pretty)} {clauses}FOR EACH {level} "
         f"{'' if condition is None else f'WHEN ({condition}) '}{trigger_action(catalog, trigger)}"
     )
+
+
+def trigger_timing(trigger: Trigger) -> str:
+    return "AFTER" if trigger.is_after else "INSTEAD OF" if trigger.is_instead else "BEFORE"
 
 
 def trigger_condition(catalog: Catalog, table: Table, trigger: Trigger, *, is_pretty: bool = False) -> str | None:
@@ -195,10 +210,8 @@ def trigger_condition(catalog: Catalog, table: Table, trigger: Trigger, *, is_pr
 
 
 def trigger_action(catalog: Catalog, trigger: Trigger) -> str:
-    return (
-        f"EXECUTE FUNCTION {lookup.name_of(catalog, catalog.objects[trigger.function])}"
-        f"({', '.join(map(string_text, trigger.arguments))})"
-    )
+    name = trigger.built_in or lookup.name_of(catalog, catalog.objects[trigger.function])
+    return f"EXECUTE FUNCTION {name}({', '.join(map(string_text, trigger.arguments))})"
 
 
 def view_definition(view: View) -> str:

@@ -31,6 +31,7 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.partitions import shown, tree
 from phantomdb.core.catalog.system.oids import OWNER, PRIMARY_INDEX, HashedOids, hashed_oid, id_of, oid
+from phantomdb.core.catalog.triggers import table_for
 from phantomdb.core.types import Collation, Composite, Type
 
 __all__ = [
@@ -69,7 +70,7 @@ class Constraint(Struct, frozen=True):
     owner: Table | Domain
     kind: str
     columns: tuple[int, ...]
-    definition: Index | Check | ForeignKey
+    definition: Index | Check | ForeignKey | Trigger
     index: int = 0
     parent: int = 0
 
@@ -216,6 +217,8 @@ class Directory:
                     found.append(
                         Constraint(number, table, "f", item.columns, item, behind.oid if behind else 0, parent)
                     )
+            for trigger in (trigger for trigger in table.triggers if trigger.is_constraint):
+                found.append(Constraint(hashed(table.id, trigger.name), table, "t", (), trigger))
         found += [
             Constraint(hashed(domain.id, check.name), domain, "c", (), check)
             for _, domain in self.all(Domain)
@@ -228,7 +231,8 @@ class Directory:
         entries: dict[int, TriggerEntry] = {}
         oids: dict[tuple[int, str], int] = {}
         hashed = HashedOids()
-        for table in self._from_the_top:
+        views = [table_for(view) for _, view in self.all(View) if view.triggers]
+        for table in (*self._from_the_top, *views):
             for trigger in table.triggers:
                 number = oids[table.id, trigger.name] = hashed(table.id, trigger.name)
                 entries[number] = TriggerEntry(

@@ -171,4 +171,5 @@ def named_by_system_tables() -> Iterator[str]:
         "spghandler",
         "brinhandler",
         "plpgsql_call_handler",
+        "suppress_redundant_updates_trigger",
     )

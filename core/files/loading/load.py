@@ -365,6 +365,9 @@ def _may_ingest(rows: RowTransaction, number: int) -> bool:
     keys = layout.table.foreign_keys
     if any(trigger.is_block and trigger.is_enabled for trigger in layout.table.triggers):
         return False
+    is_replica = rows.routines is not None and rows.routines.is_replica
+    if layout.table.skips_foreign_keys or (is_replica and (keys or layout.triggers)):
+        return False
     if any(other.first_interval is not None for other in (layout.keys, *(index.keys for index in layout.indexes))):
         return False  # equal intervals can have different keys
     if any(index.is_exclusion for index in layout.table.indexes):

@@ -7,18 +7,19 @@ rows are left for the moment when their row is written, so that they see the row
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.row_changes import OnConflict, RowChange, RowDelete, RowInsert, RowUpdate
+from phantomdb.core.catalog.objects import View
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import PARAMETER, RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
 from phantomdb.core.plans.rewrite import columns_of, outputs, references, substitute, transform, walk
 from phantomdb.core.query.changes.merges import Clause, RowMerge
 from phantomdb.core.query.changes.programs import ChangeProgram, RowSubquery, over_row
 from phantomdb.core.query.changes.stable_calls import with_early_calls
-from phantomdb.core.tables.reach import reach_of
+from phantomdb.core.tables.reach import Reach, reach_of
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.tables.statement import require_changeable
 from phantomdb.core.values import BOOL, BYTES, INT
@@ -27,7 +28,9 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_expressions import RowExpression
     from phantomdb.core._ext.rows.write_rules import Operation
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.changes.instead import ViewChange
     from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.tables.row_triggers import Event
 
 _NO_RECORD = plan.Literal(BYTES, None)
 
@@ -37,6 +40,8 @@ def compile_change(
 ) -> ChangeProgram:
     """`reads_records`: the query may return stored records, which only the row executor can. Raises WrongObjectType
     and FeatureNotSupported."""
+    if isinstance(view := catalog.get(statement.table), View) and not isinstance(statement, plan.Merge):
+        return _Compiler(statement, engine, catalog).of_view(statement, view)
     statement = with_early_calls(statement, catalog)
     compiler = _Compiler(statement, engine, catalog)
     match statement:
@@ -53,9 +58,12 @@ class _Compiler:
     def __init__(self, statement: plan.Change, engine: QueryEngine, catalog: Catalog) -> None:
         self.statement, self.numbers = statement, engine.tables.sequences
         self.catalog = catalog
-        self.rules = rules_of(engine.tables.layouts, catalog, statement.table)
-        require_changeable(self.rules.table)
-        self.positions = self.rules.layout.positions
+        if isinstance(view := catalog.get(statement.table), View):
+            self.positions = {number + 1: number for number in range(len(view.column_names))}
+        else:
+            self.rules = rules_of(engine.tables.layouts, catalog, statement.table)
+            require_changeable(self.rules.table)
+            self.positions = self.rules.layout.positions
         self.width = len(self.positions)
         self.source: plan.Node = statement.source
         self.items: list[plan.Item] = []  # what the query computes
@@ -126,13 +134,7 @@ class _Compiler:
         is_scan = _is_scan(self.source)
         record = self.record(statement.key) if is_scan and reads_records else _NO_RECORD
         assignments = statement.assignments if isinstance(statement, plan.Update) else ()
-        wanted = (
-            set()
-            if statement.returning is None
-            else references(tuple([item.expression for item in statement.returning.items]))
-            - columns_of(statement.returning.stored)
-        )
-        others = [column for column in outputs(self.source) if column.id in wanted]
+        others = self.returned_of_source(statement.returning)
         self.compute([*(item.expression for item in assignments), statement.key, record, *others])
         first = len(assignments) + 2
         returned = self.returned(
@@ -146,6 +148,33 @@ class _Compiler:
             change = RowDelete(self.rules.deleting(), self.numbers, *returned)
         key = [item.expression for item in self.items].index(statement.key)
         return self.program(change, key=key, may_repeat=not is_scan)
+
+    def returned_of_source(self, returning: plan.Returning | None) -> list[plan.Column]:
+        """The columns of the source that RETURNING reads."""
+        if returning is None:
+            return []
+        wanted = references(tuple([item.expression for item in returning.items])) - columns_of(returning.stored)
+        return [column for column in outputs(self.source) if column.id in wanted]
+
+    def of_view(self, statement: plan.Insert | plan.Update | plan.Delete, view: View) -> ChangeProgram:
+        """A change that triggers make instead."""
+        from phantomdb.core.query.changes.instead import ViewChange
+
+        assignments = () if isinstance(statement, plan.Delete) else statement.assignments
+        values = [
+            *[item.expression for item in assignments],
+            *(() if isinstance(statement, plan.Insert) else statement.old),
+        ]
+        others = self.returned_of_source(statement.returning)
+        values = values or [_NO_RECORD]  # a query needs a column
+        self.compute([*values, *others])
+        places = {column.id: at for at, column in enumerate(others, len(values))}
+        returning, _ = self.returned(statement.returning, places, len(values) + len(others))
+        event = cast("Event", type(statement).__name__.upper())
+        program = self.program(
+            ViewChange(view, event, [self.positions[item.target] for item in assignments], returning)
+        )
+        return replace(program, reach=Reach(frozenset({view.id}), True, False, ()))
 
     def merge(self, statement: plan.Merge) -> ChangeProgram:
         statement = _with_choice(statement)
@@ -189,7 +218,7 @@ class _Compiler:
 
     def program(
         self,
-        change: RowChange | RowMerge,
+        change: RowChange | RowMerge | ViewChange,
         *,
         key: int | None = None,
         may_repeat: bool = False,
@@ -230,7 +259,7 @@ class _Compiler:
             )
         )
         return ChangeProgram(
-            self.rules.number,
+            statement.table,
             type(statement).__name__.upper(),
             query,
             cells,

@@ -52,7 +52,7 @@ def run(session: SessionState, rows: RowTransaction, attempt: Callable[[], T], *
             except QueryError:
                 if not repetition.is_stale:
                     raise
-            transaction.core.rollback_to(mark)
+            rows.undo(mark)
             del session.notices[notice_count:]
             repetition.drop()
             _renew(session, rows)

@@ -43,9 +43,9 @@ class RowMerge:
         """Returns the number of changed rows. The arguments are those of RowChange.run()."""
         writer = RowWriter(self._rules, core, rows, rows.sequences, unfinished)
         set_checks(writer, checks)
-        for announced in filter(None, [clause.operation for clause in self._clauses]):
-            writer.announce(announced)
         touched, count, mark = set[bytes](), 0, core.mark()
+        operations = [clause.operation for clause in self._clauses if clause.operation is not None]
+        writer.announce_all(sorted(operations, key=lambda item: ("INSERT", "UPDATE", "DELETE").index(item.event)))
         for row in source:
             row_key, whole = row[0], (*row, *tail)
             clause = next(

@@ -35,6 +35,7 @@ from phantomdb.core.tables.rows import DEFAULT
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_changes import RowChange
     from phantomdb.core._ext.rows.row_writer import Unfinished
+    from phantomdb.core.query.changes.instead import ViewChange
     from phantomdb.core.query.changes.merges import RowMerge
     from phantomdb.core.query.changes.policies import RowChecks, RunQuery
     from phantomdb.core.tables.reach import Reach
@@ -81,7 +82,7 @@ class ChangeProgram(Struct, frozen=True):
     key_position: int | None  # ... in any case; None for an INSERT
     late: tuple[RowExpression, ...] | None  # turn a row of the query into a source row, when its turn has come
     is_late: bool  # the cells, too, wait for their turn
-    change: RowChange | RowMerge
+    change: RowChange | RowMerge | ViewChange
     view_checks: tuple[tuple[str, RowExpression], ...]
     subqueries: tuple[RowSubquery, ...]  # outside of `query`
     values: tuple[tuple[plan.Expression, ...], ...]  # `cells` as the plan has them

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.objects import Function, View
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, VOLATILE, WRITES, facts
 from phantomdb.core.plans.rewrite import walk
@@ -27,7 +27,9 @@ _Defaults = Mapping[int, plan.Expression]  # by the id of the column
 
 
 def stable_defaults(catalog: Catalog, table: int) -> _Defaults:
-    """The defaults that call a user's STABLE function."""
+    """The defaults that call a user's STABLE function. A view has none."""
+    if isinstance(catalog.get(table), View):
+        return {}
     return {
         column.id: column.default.bound
         for column in catalog.table(table).columns

@@ -224,7 +224,7 @@ class Tree:
                 locks = ", ".join(f"{self.catalog.table(row.table).name} {row.clause}" for row in node.rows)
                 return ExplainedNode("Lock Rows", {"Locks": locks}, [self.node(node.input)])
             case plan.Modify(change=change):
-                name = f"{type(change).__name__} on {self.catalog.table(change.table).name}"
+                name = f"{type(change).__name__} on {self.catalog.relation(change.table).name}"
                 return ExplainedNode(name, {}, [self.node(change.source)])
             case plan.CommonScan():
                 return ExplainedNode(f"Common Table Scan on w{node.table}")

@@ -62,6 +62,7 @@ class Attempt(AttemptFields):
 
     __slots__ = ()
     cancellation = statement_started = None
+    is_replica = False  # under that session_replication_role no fast change runs
 
     # ---------------------------------------------------------------- as a context
 

@@ -18,6 +18,8 @@ Route = list[tuple[int, int]]  # for each column of PARTITION BY HASH: the index
 
 def route_of(statement: plan.Statement, catalog: Catalog) -> Route | None:
     """None: no spread table has all its hashed columns given by parameters."""
+    if isinstance(statement, plan.Update | plan.Delete) and statement.old:  # triggers on a view: see is_routed()
+        return None
     for number, given in _given(statement):
         table = catalog.get(number)
         if isinstance(table, Table) and is_routed(table) and given.keys() >= {*table.spread_by}:

@@ -70,7 +70,7 @@ def modify(preparer: Preparer, node: plan.Modify) -> PhysicalNode:
 
     count = float(len(program.values)) if source is None else source.rows
     cost = (0.0 if source is None else source.cost) + count * (ROW_COST + sum(subplan.cost for subplan in subplans))
-    name = f"{type(change).__name__} on {preparer.catalog.table(change.table).name}"
+    name = f"{type(change).__name__} on {preparer.catalog.relation(change.table).name}"
     return PhysicalNode(name, make, columns, count, cost, [*([] if source is None else [source]), *subplans], details)
 
 

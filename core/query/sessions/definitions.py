@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.locks import Mode, Target
@@ -14,6 +16,18 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.work import Change
     from phantomdb.core.tables.rows import RowTransaction
+
+
+def _is_reshaped(before: Catalog, after: Catalog, number: int) -> bool:
+    """Whether a table is dropped or gets other columns, or one of its triggers another name."""
+    old, new = before.table(number), after.get(number)
+    if not isinstance(new, Table):
+        return True
+    old_names, new_names = ({trigger.name for trigger in table.triggers} for table in (old, new))
+    is_renamed = bool(old_names - new_names and new_names - old_names)
+    return is_renamed or [(item.id, item.type) for item in old.columns] != [
+        (item.id, item.type) for item in new.columns
+    ]
 
 
 class DefiningSession(SessionState):
@@ -32,6 +46,7 @@ class DefiningSession(SessionState):
         if isinstance(self.role, str):  # not even temporary ones
             self.require(Role.WRITER, "change definitions")
         change = with_key_formats(rows.catalog, apply(rows.catalog), self.engine.store.allowed_format())
+        rows.require_no_deferred_triggers(partial(_is_reshaped, rows.catalog, change.catalog))
         self._note_private(rows.catalog, change.catalog)
         database = change.catalog.database(self.name)
         if database is not None and database.default_grants:

@@ -8,7 +8,8 @@ again if the routine has taken a lock that another transaction may have held sin
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from threading import local
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import ref
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import CatalogObject, Trigger
     from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.indexes.keys import Row
+    from phantomdb.core.tables.row_triggers import BlockTrigger, Changes
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
 
@@ -37,6 +39,7 @@ class CallingSession(Protocol):
     is_read_only: bool
     settings: dict[str, str]
     trigger_depth: int
+    transition: Changes
 
     @property
     def search_path(self) -> tuple[str, ...]: ...
@@ -67,6 +70,27 @@ class SessionRoutines:
     def trigger_depth(self) -> int:
         return self._running()[0].trigger_depth
 
+    @property
+    def is_replica(self) -> bool:
+        return self._running()[0].settings.get("session_replication_role") == "replica"
+
+    def defer(self, trigger: BlockTrigger, new: Row | None, old: Row | None) -> bool:
+        return self._running()[1].pending.defer_trigger(trigger, new, old)
+
+    @contextmanager
+    def with_transition(self, changes: Changes) -> Iterator[None]:
+        session, _ = self._running()
+        before, session.transition = session.transition, changes
+        try:
+            yield
+        finally:
+            session.transition = before
+
+    def transition_rows(self, are_new: bool) -> list[Row]:
+        """Those of a transition table of the running trigger."""
+        rows = [new if are_new else old for new, old in self._running()[0].transition]
+        return [row for row in rows if row is not None]
+
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
         """The row that the trigger's function returns; None: NULL. ObjectInUse: it has changed the table's columns or
         indexes, by which its row is about to be written."""
@@ -79,7 +103,8 @@ class SessionRoutines:
             )
         finally:
             session.trigger_depth -= 1
-        if rows.catalog is not catalog and not (trigger.is_after or trigger.for_statement):
+        is_before_writing = not trigger.is_after and operation != "TRUNCATE"
+        if rows.catalog is not catalog and is_before_writing and isinstance(catalog.get(table.id), Table):
             now = rows.catalog.get(table.id)
             if not isinstance(now, Table) or (now.columns, now.indexes) != (table.columns, table.indexes):
                 raise ObjectInUse(

@@ -397,7 +397,7 @@ class Session(DefiningSession):
         earlier mark in the writes, from before this session joined."""
         transaction, rows = self._require()
         del self._savepoints[savepoint.depth :]
-        transaction.core.rollback_to(savepoint.mark if written is None else written)
+        rows.undo(savepoint.mark if written is None else written)
         transaction.release_since(savepoint.locks)
         rows.constraint_modes, self.is_read_only = savepoint.constraint_modes, savepoint.is_read_only
         self._set_catalog(rows, self._renewed(rows, savepoint.catalog))
@@ -490,12 +490,12 @@ class Session(DefiningSession):
             is_rebound = isinstance(error, (StalePlan, FieldMismatch))
             self.is_failed, is_query = self._owns_transaction and not is_rebound, is_query and not is_rebound
             if transaction.is_open:
-                transaction.core.rollback_to(mark)
+                rows.undo(mark)
                 self._set_catalog(rows, self._renewed(rows, catalog))
                 if self.is_failed and not self._savepoints:  # no savepoint to return to: release its locks now
                     transaction.rollback()
                 elif self.is_failed:  # others need not wait for ROLLBACK TO
-                    transaction.core.rollback_to(self._savepoints[-1].mark)
+                    rows.undo(self._savepoints[-1].mark)
                     transaction.release_since(self._savepoints[-1].locks)
                 transaction.leave_turn()
             raise
@@ -507,7 +507,7 @@ class Session(DefiningSession):
         """Runs a statement whose snapshot may move. After a wait for a table it starts again, as of that moment."""
         transaction = rows.transaction
         holder, mark, catalog = transaction.holder, transaction.core.mark(), rows.catalog
-        build_count, notice_count = len(self._later), len(self.notices)
+        build_count, notice_count, modes = len(self._later), len(self.notices), rows.constraint_modes
         before, holder.can_repeat = holder.can_repeat, True
         try:
             while True:
@@ -515,7 +515,8 @@ class Session(DefiningSession):
                     return function(rows)
                 if self.repetition is not None:
                     self.repetition.drop()
-                transaction.core.rollback_to(mark)
+                rows.undo(mark)
+                rows.constraint_modes = modes
                 del self._later[build_count:], self.notices[notice_count:]
                 transaction.term.catch_up()
                 transaction.core.renew()
@@ -539,7 +540,7 @@ class Session(DefiningSession):
         rows: RowTransaction,
         repetition: Repetition,
     ) -> T:
-        mark, catalog = transaction.core.mark(), rows.catalog
+        mark, catalog, modes = transaction.core.mark(), rows.catalog, rows.constraint_modes
         build_count, notice_count, repeats = len(self._later), len(self.notices), 0
         self._locks_inside.clear()
         while True:
@@ -554,7 +555,7 @@ class Session(DefiningSession):
                 repetition.is_stale = True
             except QueryError as error:
                 if isinstance(error, IntegrityViolation) and transaction.renews and repetition.count < MAX_REPEATS:
-                    transaction.core.rollback_to(mark)
+                    rows.undo(mark)
                     repetition.is_stale |= not transaction.settle()  # the row in its way may be on its way out
                 if not repetition.is_stale and (not self._is_behind_lock or repeats == MAX_REPEATS):
                     raise
@@ -565,7 +566,8 @@ class Session(DefiningSession):
             elif not repetition.is_stale and (not self.may_write or transaction.settle()):
                 return result  # a reader locks nothing
             repetition.drop()
-            transaction.core.rollback_to(mark)
+            rows.undo(mark)
+            rows.constraint_modes = modes
             self._set_catalog(rows, self._renewed(rows, catalog))
             del self._later[build_count:], self.notices[notice_count:]
             transaction.core.renew()
@@ -577,6 +579,8 @@ class Session(DefiningSession):
         """Raises IntegrityViolation if a deferred constraint does not hold."""
         if not self._temporary.are_used and rows.skips_last_statement():
             return
+        if rows.has_deferred_triggers:  # as a statement, which can be cancelled
+            self.run(lambda _rows: rows.pending.fire_triggers(), writes=False)
         if rows.transaction.settles:
             self.renew(rows)
             self._run_settled(self._run_deferred, rows.transaction, rows)

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.repetition import Repetition
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.core.tables.row_triggers import Changes
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values.styles import Styles
 
@@ -164,6 +165,7 @@ class SessionState(SessionFields):
         self._make_routines = None
         self.depth = 0  # how many are running, one inside another
         self.trigger_depth: int = 0
+        self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some
         self.is_enclosed = False  # the snapshot of a running statement must not move
         self.read_inside: set[int] | None = None  # collects the relations that they name
         self._locks_inside: set[Hashable] = set()  # taken by enclosed ones in the tries of a statement

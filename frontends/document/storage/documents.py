@@ -315,7 +315,7 @@ class RowDocuments(Documents):
         return self.rows.transaction.core.mark()
 
     def rollback_to(self, mark: int) -> None:
-        self.rows.transaction.core.rollback_to(mark)
+        self.rows.unguarded.undo(mark)
         self._statement, self._writer = RowStatement(self.rows), None
 
 

@@ -17,12 +17,12 @@ from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.binding.select_list import select_item
 from phantomdb.frontends.sql.binding.set_returning import SetCalls, has_set_call
 from phantomdb.frontends.sql.binding.subscripts import type_of_part, with_subscripts
-from phantomdb.frontends.sql.binding.updatable_views import UpdatableView, updatable
+from phantomdb.frontends.sql.binding.updatable_views import UpdatableView, require_no_trigger_below, updatable
 from phantomdb.frontends.sql.definitions.expressions import INDEX, Columns
 from phantomdb.frontends.sql.routines.inlining import inlined, versioned
 from phantomdb.frontends.sql.syntax.hints import meant
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, part
-from phantomdb.plugin.catalog import Column, Index, Table, View
+from phantomdb.plugin.catalog import Column, Index, Table, View, table_for
 from phantomdb.plugin.documents import DOCUMENT_COLUMN
 from phantomdb.plugin.errors import (
     DuplicateColumn,
@@ -35,7 +35,7 @@ from phantomdb.plugin.errors import (
     UndefinedObject,
     WrongObjectType,
 )
-from phantomdb.plugin.plans import conjuncts, plan
+from phantomdb.plugin.plans import conjuncts, plan, transform
 from phantomdb.plugin.values import BIGINT, BYTES, JSON, Type
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
@@ -51,6 +51,9 @@ class ChangeBinder:
         self._alias = ""  # of the table that is changed
         self._overriding = ""
         self._view: UpdatableView | None = None  # that the statement names instead of a table
+        self._event = ""  # INSERT, UPDATE, ...
+        self._triggered: View | None = None  # the view that it names, if a trigger makes the change instead
+        self._old: tuple[plan.Column, ...] = ()  # the columns of that view in the source
 
     def bind(self, node: Node) -> plan.Change:
         kind, body = part(node)
@@ -60,11 +63,16 @@ class ChangeBinder:
             "DeleteStmt": self._delete,
             "MergeStmt": self._merge,
         }
+        self._event = kind.removesuffix("Stmt").upper()
         tables, depth = self.queries.common_tables(body.get("withClause"), None)
         try:
             change = methods[kind](body)
         finally:
             del self.queries.common[depth:]
+        if self._triggered is not None:  # the columns of a view have no defaults
+            change = transform(
+                change, lambda part: plan.Literal(part.type, None) if isinstance(part, plan.Default) else part
+            )
         if self._view is not None and self.queries.names.keeps_views and not isinstance(change, plan.Merge):
             change = replace(change, view=self._view.view.id)
         if tables:
@@ -77,8 +85,16 @@ class ChangeBinder:
         self.queries.names.require_schema_of(body)
         if schema in ("information_schema", "pg_catalog"):
             raise WrongObjectType(f'"{name}" cannot be changed', position=position)
+        if not schema and self.queries.variables and self.queries.variables.table(name):
+            raise FeatureNotSupported(f'transition table "{name}" cannot be changed', position=position)
         relation = self.queries.names.find(name, schema, position)
+        if isinstance(relation, View) and self._event == "MERGE":
+            raise FeatureNotSupported("MERGE into a view", position=position)
+        if isinstance(relation, View) and relation.has_trigger_instead(self._event):
+            self._triggered, self._alias = relation, body["alias"]["aliasname"] if "alias" in body else name
+            return table_for(relation), self._alias
         if isinstance(relation, View):
+            require_no_trigger_below(self.queries.names.catalog, relation, self._event, position)
             self._view = updatable(self.queries.names.catalog, relation, position)
             self.queries.names.used.add(self._view.table.id)
             self._alias = body["alias"]["aliasname"] if "alias" in body else name
@@ -365,6 +381,13 @@ class ChangeBinder:
         assert isinstance(item.plan, plan.Scan)
         key = self.builder.column(BYTES, "row key")
         item.plan = scan = plan.Scan(table.id, (*item.plan.columns, plan.ScanColumn(key, plan.ROW_KEY)))
+        if self._triggered is not None:
+            shown = FromBinder(self.queries, None).view(self._triggered)
+            self._old = tuple(
+                [column for _, column in shown.scope.relations[0].columns if isinstance(column, plan.Column)]
+            )
+            item.scope = Scope([replace(shown.scope.relations[0], alias=alias, table=table.id)])
+            item.plan, key = shown.plan, next(iter(self._old), key)
         if self._view is not None and not self.queries.names.keeps_views:
             item.plan = self._view.restricted(item.plan, scan)
         if (
@@ -384,13 +407,19 @@ class ChangeBinder:
         item, key = self._source(table, alias, body.get("fromClause", ()), body)
         assignments = self._assignments(body["targetList"], table, ExpressionBinder(self.queries, item.scope, c.SET))
         return plan.Update(
-            table.id, item.plan, key, assignments, self._returning(body, table, alias, item.scope), self._view_checks()
+            table.id,
+            item.plan,
+            key,
+            assignments,
+            self._returning(body, table, alias, item.scope),
+            self._view_checks(),
+            old=self._old,
         )
 
     def _delete(self, body: Node) -> plan.Delete:
         table, alias = self._target(body["relation"])
         item, key = self._source(table, alias, body.get("usingClause", ()), body)
-        return plan.Delete(table.id, item.plan, key, self._returning(body, table, alias, item.scope))
+        return plan.Delete(table.id, item.plan, key, self._returning(body, table, alias, item.scope), old=self._old)
 
     def _assignments(
         self, targets: Sequence[Node], table: Table, binder: ExpressionBinder
@@ -468,13 +497,6 @@ class ChangeBinder:
 
     def _merge(self, body: Node) -> plan.Merge:
         table, alias = self._target(body["relation"])
-        if self._view is not None:
-            raise FeatureNotSupported(
-                "MERGE into a view",
-                position=body["relation"]["RangeVar"].get("location")
-                if "RangeVar" in body["relation"]
-                else body["relation"].get("location"),
-            )
         binder = FromBinder(self.queries, None, body)
         source = binder.item(body["sourceRelation"], Scope())
         target = binder.stored(table, alias)

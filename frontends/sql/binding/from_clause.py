@@ -30,7 +30,7 @@ from phantomdb.plugin.errors import (
 )
 from phantomdb.plugin.plans import ROUTINE, facts, outputs, plan, renumbered, transform
 from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import BIGINT, BYTES, DOUBLE, OID
+from phantomdb.plugin.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, row
 
 _JOINS = {
     "JOIN_INNER": plan.JoinKind.INNER,
@@ -220,6 +220,8 @@ class FromBinder:
         moment = bind_moment(self.queries, position)
         if not schema and (common := self.queries.common_table(name)) is not None:
             item = self._common(common, name)
+        elif not schema and self.queries.variables and (transition := self.queries.variables.table(name)):
+            item = self._transition(name, *transition)
         elif schema in SYSTEM_SCHEMAS or (
             not schema and self.queries.names.find(name) is None and name.startswith("pg_")
         ):
@@ -234,7 +236,7 @@ class FromBinder:
                 return self._rename(self._sequence(sequence, alias or name), body.get("alias"))
             relation_or_view = self.queries.names.relation(name, schema, position)
             if isinstance(relation_or_view, View):
-                item = self._view(relation_or_view)
+                item = self.view(relation_or_view)
                 if moment is not None:
                     item.plan, moment = read_as_of(item.plan, moment), None
             else:
@@ -243,6 +245,13 @@ class FromBinder:
         if moment is not None:
             raise FeatureNotSupported("AS OF SYSTEM TIME is only for tables and views", position=position)
         return self._rename(item, body.get("alias"))
+
+    def _transition(self, name: str, are_new: bool, fields: Composite) -> FromItem:
+        """A transition table of the trigger whose statement this is."""
+        columns = tuple(map(self.builder.column, fields.types, fields.names))
+        arguments = plan.Literal(BOOL, are_new), plan.Literal(row(fields.types), None)
+        relation = Relation(name, list(zip(fields.names, columns, strict=True)))
+        return FromItem(plan.TableFunction("transition rows", arguments, columns), Scope([relation], self.outer))
 
     def _registered(self, name: str) -> object:
         """The data frame of that name, which only the admin sees, and only if no relation has the name."""
@@ -303,7 +312,7 @@ class FromBinder:
         """The schema that may qualify the name; an alias takes none."""
         return self.queries.names.catalog.schema_by_id(relation.schema).name if alias == relation.name else ""
 
-    def _view(self, view: View) -> FromItem:
+    def view(self, view: View) -> FromItem:
         if self.queries.names.keeps_views:
             columns = tuple(map(self.builder.column, view.column_types, view.column_names))
             query = plan.Query(

@@ -22,6 +22,7 @@ from phantomdb.plugin.plans import plan, references
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.clauses import Clause
+    from phantomdb.plugin.values import Composite
 
 NamedColumns = list[tuple[str, plan.Expression]]
 
@@ -201,6 +202,10 @@ class Variables(ABC):
     @abstractmethod
     def numbered(self, number: int) -> plan.Expression:
         """$1, by the number that the parser has given it. May raise UndefinedParameter."""
+
+    def table(self, name: str) -> tuple[bool, Composite] | None:
+        """(whether it has the new rows, its columns) of the transition table of that name, if there is one."""
+        return None
 
     def values(self) -> Sequence[object]:
         """The values of the parameters that stand for variables in the plan."""

@@ -73,6 +73,18 @@ def updatable(catalog: Catalog, view: View, position: int | None = None) -> Upda
     return UpdatableView(view, catalog.table(shown.scan.table), *shown, catalog)
 
 
+def require_no_trigger_below(catalog: Catalog, view: View, event: str, position: int | None) -> None:
+    """FeatureNotSupported: the change would go past a trigger INSTEAD OF it, on a view that `view` shows."""
+    below = view_below(catalog, view)
+    while below is not None:
+        if below.has_trigger_instead(event):
+            raise FeatureNotSupported(
+                f'cannot change view "{view.name}" by the trigger of view "{below.name}"; give it a trigger of its own',
+                position=position,
+            )
+        below = view_below(catalog, below)
+
+
 def _checks(catalog: Catalog, view: View, is_asked: bool) -> tuple[plan.ViewCheck, ...]:
     """The checks of the view below come first. `is_asked`: a view above says CASCADED."""
     is_cascaded = is_asked or view.check_option == "cascaded"

@@ -280,21 +280,15 @@ def _options(work: Work, table: int, command: Node) -> list[_Ranked]:
     return [(_OTHER, lambda catalog: Change(ddl.set_validator(catalog, table, validator)))]
 
 
-def _enable_triggers(work: Work, table: int, command: Node) -> list[_Ranked]:
-    """ENABLE and DISABLE TRIGGER name, ALL or USER."""
-    if command["subtype"] == "AT_DisableTrigAll":
-        work.notice("foreign keys are still checked: they are no triggers here")
-    return [
-        (
-            _OTHER,
-            partial(
-                ddl.enable_triggers,
-                table=table,
-                name=command.get("name"),
-                is_enabled=command["subtype"].startswith("AT_Enable"),
-            ),
-        )
-    ]
+def _enable_triggers(_work: Work, table: int, command: Node) -> list[_Ranked]:
+    """ENABLE and DISABLE TRIGGER name, ALL or USER; ENABLE REPLICA or ALWAYS TRIGGER name."""
+    action = command["subtype"]
+    is_enabled = action.startswith("AT_Enable")
+    if action.endswith("All"):
+        return [(_OTHER, partial(ddl.enable_all_triggers, table=table, is_enabled=is_enabled))]
+    role = {"AT_EnableAlwaysTrig": "always", "AT_EnableReplicaTrig": "replica"}.get(action, "origin")
+    name = command.get("name")
+    return [(_OTHER, partial(ddl.enable_triggers, table=table, name=name, is_enabled=is_enabled, role=role))]
 
 
 def _row_security(_work: Work, table: int, command: Node) -> list[_Ranked]:
@@ -354,6 +348,7 @@ _ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
         (
             "AT_EnableTrig",
             "AT_EnableAlwaysTrig",
+            "AT_EnableReplicaTrig",
             "AT_EnableTrigAll",
             "AT_EnableTrigUser",
             "AT_DisableTrig",
@@ -397,11 +392,11 @@ def bind_rename_part(work: Work, node: Node) -> None:
     if isinstance(relation, View) and kind == "OBJECT_COLUMN":
         work.add(lambda catalog: Change(ddl.rename_view_column(catalog, relation.id, old, new)))
         return
-    if not isinstance(relation, Table):
-        raise _wrong_type(name, "table")
-    if kind == "OBJECT_TRIGGER":
+    if isinstance(relation, Table | View) and kind == "OBJECT_TRIGGER":
         work.add(partial(ddl.rename_trigger, table=relation.id, name=old, new_name=new))
         return
+    if not isinstance(relation, Table):
+        raise _wrong_type(name, "table")
     rename = _rename_column if kind == "OBJECT_COLUMN" else ddl.rename_constraint
     work.add(lambda catalog: Change(rename(catalog, relation.id, old, new)))
 

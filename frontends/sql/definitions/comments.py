@@ -87,6 +87,11 @@ def _on_column(work: Work, path: list[str], text: str) -> None:
 def _on_part(work: Work, kind: str, path: list[str], text: str) -> None:
     name = path[-1]
     owner = QualifiedName.joined(work.names, path if kind == "OBJECT_INDEX" else path[:-1])
+    view = work.names.find(owner.name, owner.schema) if kind == "OBJECT_TRIGGER" else None
+    if isinstance(view, View) and any(trigger.name == name for trigger in view.triggers):
+        triggers = tuple([replace(item, comment=text) if item.name == name else item for item in view.triggers])
+        _change(work, view, lambda now: replace(now, triggers=triggers))
+        return
     table = find_index(work, owner, False) if kind == "OBJECT_INDEX" else work.names.table(owner.name, owner.schema)
     assert table is not None
 

@@ -45,7 +45,6 @@ _IN_SQL = {
     "indexspace": "USING INDEX TABLESPACE",
     "inhRelations": "INHERITS",
     "is_no_inherit": "NO INHERIT",
-    "isconstraint": "CREATE CONSTRAINT TRIGGER",
     "ofTypename": "OF",
     "options": "WITH (...)",
     "partbound": "PARTITION OF",
@@ -55,7 +54,6 @@ _IN_SQL = {
     "tableSpace": "TABLESPACE",
     "tableSpaceName": "TABLESPACE",
     "tablespacename": "TABLESPACE",
-    "transitionRels": "REFERENCING",
     "withCheckOption": "WITH CHECK OPTION",
 }
 _STORAGE = {

@@ -159,8 +159,13 @@ def _statement(
         source, is_for_rows = tree.node(statement.source), True
     else:
         source, is_for_rows = _query(sql, sql.session.executor.source_of(statement), tree, profiles, is_stored=True)
-    shown = ExplainedNode(f"{type(statement).__name__} on {catalog.table(statement.table).name}", {}, [source])
-    if isinstance(statement, plan.Insert) and (groups := tree.groups_of(catalog.table(statement.table))) is not None:
+    changed = catalog.relation(statement.table)
+    shown = ExplainedNode(f"{type(statement).__name__} on {changed.name}", {}, [source])
+    if (
+        isinstance(statement, plan.Insert)
+        and isinstance(changed, Table)
+        and (groups := tree.groups_of(changed)) is not None
+    ):
         shown.details["Groups"] = f"that of each row, of {groups}"
     if isinstance(statement, plan.Insert) and statement.on_conflict is not None:
         shown.details["Conflict Resolution"] = "UPDATE" if statement.on_conflict.assignments else "NOTHING"

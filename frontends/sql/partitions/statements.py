@@ -210,6 +210,10 @@ def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
         return
     for item in node.get("cmds", ()):
         _require_own_triggers(work.names.catalog, number, item["AlterTableCmd"])
+        if item["AlterTableCmd"]["subtype"] == "AT_DisableTrigAll":
+            work.notice(
+                "the foreign keys of a partition are checked unless its partitioned table disables all triggers"
+            )
     work.names = work.queries.names = work.names_in(ddl.with_table_for(work.names.catalog, number))
     bind(work, node)
     work.definition.steps = [
@@ -222,7 +226,7 @@ def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
 
 def _require_own_triggers(catalog: Catalog, number: int, command: Node) -> None:
     """FeatureNotSupported: the command enables or disables a trigger that the partition has from a table above it."""
-    is_one = command["subtype"] in ("AT_EnableTrig", "AT_DisableTrig")
+    is_one = command["subtype"].endswith("Trig")
     for name in ddl.inherited_triggers(catalog, number):
         if command["name"] == name if is_one else command["subtype"] in ("AT_DisableTrigAll", "AT_DisableTrigUser"):
             raise FeatureNotSupported(

@@ -50,7 +50,7 @@ from phantomdb.plugin.plans import (
     substitute,
 )
 from phantomdb.plugin.sessions import Result, StalePlan, context
-from phantomdb.plugin.values import BIGINT, BOOL, TEXT, Type, record
+from phantomdb.plugin.values import BIGINT, BOOL, TEXT, Composite, Type, record
 
 KEPT_PLANS = 4  # of one statement: for other search paths, or records of other types
 _OF_STEP = FOUND, IS_NULL  # holds the place of a parameter whose value a step gives
@@ -78,6 +78,9 @@ class FrameVariables(Variables):
         if (target := self._namespace.find([name])) is None:
             raise UndefinedParameter(f"there is no parameter {name}")
         return self._value(target)
+
+    def table(self, name: str) -> tuple[bool, Composite] | None:
+        return self._frame.tables.get(name)
 
     def values(self) -> list[Any]:
         values: list[Any] = Arguments(self.inputs)(self._frame.values)
@@ -163,6 +166,8 @@ class EmbeddedStatement:
             result = frame.sql.define(
                 self.statement, partial(FrameVariables, frame=frame, namespace=self.namespace, statement=self.statement)
             )
+        elif self.statement.kind == "ExplainStmt" and frame.tables:
+            raise FeatureNotSupported("EXPLAIN in a trigger with transition tables is not supported")
         else:
             result = frame.sql.run(self.statement)
         return result, record(result.names, result.types)

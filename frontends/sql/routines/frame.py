@@ -5,7 +5,7 @@ A variable of a composite type holds a tuple. SQL has such a value as a text, wh
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
@@ -41,6 +41,7 @@ from phantomdb.plugin.values import (
 )
 
 FOUND = 0  # the slot of that variable
+_NO_TABLES: Mapping[str, tuple[bool, Composite]] = {}
 
 
 class Variable(NamedTuple):
@@ -97,6 +98,7 @@ class Frame:
         "rows",
         "session",
         "sql",
+        "tables",
         "types",
         "values",
     )
@@ -120,6 +122,7 @@ class Frame:
             self.sql = self.session = self.rows = stand_in
         self.domains: dict[int, int | None] = {}  # by slot
         self.returned: list[Any] = []
+        self.tables: Mapping[str, tuple[bool, Composite]] = _NO_TABLES  # of REFERENCING, as Variables.table() has them
         self.row_count = 0  # of the last statement
         self.errors: list[QueryError] = []  # those that are being handled
 

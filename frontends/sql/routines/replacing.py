@@ -49,7 +49,7 @@ def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
     )
     builds: list[RowWork] = []
     for item in list(catalog.objects.values()):
-        if not isinstance(item, Table | Domain | Function):
+        if not isinstance(item, Table | Domain | Function) and not (isinstance(item, View) and item.triggers):
             continue
         queries = _binder(work, catalog, item.schema)
         after = _with_expressions(item, partial(_inlined_anew, queries))

@@ -39,7 +39,7 @@ from phantomdb.plugin.fast import Attempt
 from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.postgres import oid
 from phantomdb.plugin.sessions import Result
-from phantomdb.plugin.values import BOOL, INT, OID, RECORD, TEXT, VOID, Type, array, composed
+from phantomdb.plugin.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array, composed
 
 CACHED_PROGRAMS = 1000
 _OF_TRIGGERS = {
@@ -74,14 +74,15 @@ class _Entry(NamedTuple):
 
 
 class Programs(Bounded[Hashable, _Entry]):
-    """By function, and by what else the plans in a program are made for: a trigger's table, or the types of a generic
-    function's call."""
+    """By function, and by what else the plans in a program are made for: a trigger's table and the names of its
+    transition tables, or the types of a generic function's call."""
 
     def __init__(self) -> None:
         super().__init__(CACHED_PROGRAMS)
 
-    def of(self, function: Function, catalog: Catalog, table: int = 0) -> _Entry:
-        key = id(function) if function.is_generic else (function.id, table)  # the entry keeps the instance alive
+    def of(self, function: Function, catalog: Catalog, table: int = 0, transition: tuple[str, ...] = ()) -> _Entry:
+        # the entry keeps the instance of a generic function alive
+        key = id(function) if function.is_generic else (function.id, table, transition)
         entry = self.get(key)
         if entry is not None and entry.version == catalog.version:
             return entry
@@ -299,6 +300,7 @@ class _Fired(NamedTuple):
     row: Type
     values: list[Any]
     types: list[Type | None]
+    tables: dict[str, tuple[bool, Composite]]
 
 
 class Triggers(Bounded[tuple[int, str, int | None], _Fired]):
@@ -313,8 +315,10 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
     function = catalog.get(trigger.function)
     if not isinstance(function, Function):
         raise UndefinedFunction(f"the function of trigger {trigger.name} does not exist")
-    _, _, signature, program = programs.of(function, catalog, table.id)
+    _, _, signature, program = programs.of(function, catalog, table.id, (trigger.old_table, trigger.new_table))
     row, declared = signature.result, [None] * (program.width - 3 - len(_OF_TRIGGERS))
+    fields, names = row.composite, ((trigger.old_table, False), (trigger.new_table, True))
+    assert fields is not None
     return _Fired(
         catalog.version,
         function,
@@ -322,7 +326,7 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
         row,
         [
             trigger.name,
-            "AFTER" if trigger.is_after else "BEFORE",
+            "AFTER" if trigger.is_after else "INSTEAD OF" if trigger.is_instead else "BEFORE",
             "STATEMENT" if trigger.for_statement else "ROW",
             oid(shown.id),
             shown.name,
@@ -333,6 +337,7 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
             *declared,
         ],
         [BOOL, row, row, *_OF_TRIGGERS.values(), *declared],
+        {name: (are_new, fields) for name, are_new in names if name},
     )
 
 
@@ -358,8 +363,9 @@ def fire(
     fired = triggers.get(key)
     if fired is None or fired.version != rows.catalog.version:
         fired = triggers.put(key, _fired(engine.shared(Programs), rows.catalog, table, trigger, shown))
-    _, function, program, row, values, types = fired
+    _, function, program, row, values, types, tables = fired
     frame = Frame(sql, [False, new, old, operation, *values], types.copy(), row, attempt)
+    frame.tables = tables
     if attempt is None or function.settings or function.is_definer:
         _run(function, program, frame)
     else:  # nobody sees the errors of an attempt

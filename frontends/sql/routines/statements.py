@@ -733,9 +733,9 @@ class _Dynamic:
         if (written := self._text.value_as(frame, TEXT)) is None:
             raise NullValueNotAllowed("query string argument of EXECUTE is null")
         values = [value.value(frame) for value in self._using]
-        return written, frame.of(
-            frame.sql, len(values) + 1, [value for value, _ in values], [type_ for _, type_ in values]
-        )
+        inner = frame.of(frame.sql, len(values) + 1, [value for value, _ in values], [type_ for _, type_ in values])
+        inner.tables = frame.tables
+        return written, inner
 
 
 def _dynamic(text: Node, node: Node, names: Namespace) -> _Rows:

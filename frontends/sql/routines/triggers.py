@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of, only
@@ -11,66 +13,109 @@ from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import OLD, OPERATION, StoredExpression, Table, Trigger, columns_of
+from phantomdb.plugin.catalog import OLD, OPERATION, StoredExpression, Table, Trigger, View, columns_of, table_for
 from phantomdb.plugin.errors import FeatureNotSupported, InvalidObjectDefinition, UndefinedFunction, WrongObjectType
 from phantomdb.plugin.plans import COMPARISONS, conjuncts, plan
 from phantomdb.plugin.values import TEXT
 
-_INSERT, _DELETE, _UPDATE, _TRUNCATE, _BEFORE = 4, 8, 16, 32, 2
+_INSERT, _DELETE, _UPDATE, _TRUNCATE, _INSTEAD = 4, 8, 16, 32, 64
+_SUPPRESSING = "suppress_redundant_updates_trigger"
 
 
 def bind_create_trigger(work: Work, node: Node) -> None:
     """CreateTrigStmt."""
-    only(
-        work,
-        node,
-        "replace",
-        "trigname",
-        "relation",
-        "funcname",
-        "row",
-        "timing",
-        "events",
-        "whenClause",
-        "columns",
-        "args",
+    if "constrrel" in node:
+        raise FeatureNotSupported("FROM of a constraint trigger is not supported")
+    clauses = "row timing events whenClause columns args transitionRels isconstraint deferrable initdeferred".split()
+    only(work, node, "replace", "trigname", "relation", "funcname", *clauses)
+    name, events, timing = QualifiedName.of(work.names, node["relation"]), node.get("events", 0), node.get("timing", 0)
+    relation = work.names.relation(name.name, name.schema, name.position)
+    table = table_for(relation) if isinstance(relation, View) else relation
+    if table.is_flexible:
+        raise FeatureNotSupported("triggers on collections are not supported", position=name.position)
+    columns = names_of(node.get("columns", []))
+    trigger = Trigger(
+        node["trigname"],
+        0,
+        bool(events & _INSERT),
+        bool(events & _UPDATE),
+        (),
+        on_delete=bool(events & _DELETE),
+        is_after=timing == 0,
+        is_block=True,
+        for_statement=not node.get("row"),
+        arguments=tuple(names_of(node.get("args", []))),
+        on_truncate=bool(events & _TRUNCATE),
+        is_instead=timing == _INSTEAD,
+        is_constraint="isconstraint" in node,
+        is_deferrable="deferrable" in node,
+        is_deferred="initdeferred" in node,
     )
-    name, events = QualifiedName.of(work.names, node["relation"]), node.get("events", 0)
-    table = work.names.relation(name.name, name.schema, name.position)
-    timing, for_statement = node.get("timing", 0), not node.get("row")
-    if not isinstance(table, Table) or table.is_flexible:
-        raise FeatureNotSupported("triggers on views and collections are not supported", position=name.position)
-    if timing not in (0, _BEFORE) or table.materialized is not None:
-        raise WrongObjectType(f'"{table.name}" cannot have such a trigger', position=name.position)
-    if events & _TRUNCATE and not for_statement:
-        raise FeatureNotSupported("TRUNCATE FOR EACH ROW triggers are not supported", position=name.position)
-    if timing == _BEFORE and for_statement and events != _TRUNCATE:
-        raise FeatureNotSupported(
-            "triggers BEFORE INSERT, UPDATE or DELETE FOR EACH STATEMENT are not supported", position=name.position
-        )
-    path = names_of(node["funcname"])
+    _require_kind(relation, trigger, node)
+    trigger = _with_transition_tables(relation, trigger, node)
+    if "whenClause" in node:
+        trigger = replace(trigger, condition=_condition(work, table, node["whenClause"], trigger.for_statement))
+    trigger = _with_function(work, trigger, names_of(node["funcname"]))
+    trigger = replace(trigger, columns=tuple([column_of(table, column).id for column in columns]))
+    _require_rows(trigger)
+    work.add(lambda catalog: ddl.create_trigger(catalog, table.id, trigger, "replace" in node))
+
+
+def _require_kind(relation: Table | View, trigger: Trigger, node: Node) -> None:
+    """Refuses a trigger that the relation cannot have, and clauses that do not go together."""
+    if isinstance(relation, View):
+        is_possible = not trigger.on_truncate and (trigger.for_statement or trigger.is_instead)
+    else:
+        is_possible = not trigger.is_instead and relation.materialized is None
+    if not is_possible:
+        word = "view" if isinstance(relation, View) or relation.materialized else "table"
+        raise WrongObjectType(f'"{relation.name}" is a {word}, which cannot have such a trigger', table=relation.name)
+    if trigger.on_truncate and not trigger.for_statement:
+        raise FeatureNotSupported("TRUNCATE FOR EACH ROW triggers are not supported")
+    if trigger.is_instead and (trigger.for_statement or "whenClause" in node or "columns" in node):
+        raise FeatureNotSupported("INSTEAD OF triggers are FOR EACH ROW, and have no WHEN and no list of columns")
+    if trigger.is_constraint and "replace" in node:
+        raise FeatureNotSupported("CREATE OR REPLACE CONSTRAINT TRIGGER is not supported")
+
+
+def _with_transition_tables(relation: Table | View, trigger: Trigger, node: Node) -> Trigger:
+    """REFERENCING OLD TABLE AS name NEW TABLE AS name"""
+    for item in (item["TriggerTransition"] for item in node.get("transitionRels", ())):
+        is_new, word = "isNew" in item, "NEW" if "isNew" in item else "OLD"
+        if "isTable" not in item:
+            raise FeatureNotSupported("REFERENCING names only transition tables: use OLD TABLE or NEW TABLE")
+        if isinstance(relation, View):
+            raise WrongObjectType(f'"{relation.name}" is a view, whose triggers cannot have transition tables')
+        if not trigger.for_statement and relation.partitioning is not None:
+            raise FeatureNotSupported("ROW triggers with transition tables are not supported on partitioned tables")
+        if not trigger.is_after:
+            raise InvalidObjectDefinition("transition table name can only be specified for an AFTER trigger")
+        if trigger.on_truncate or trigger.on_insert + trigger.on_update + trigger.on_delete > 1 or "columns" in node:
+            raise FeatureNotSupported(
+                "a trigger with transition tables is for one of INSERT, UPDATE and DELETE, without a list of columns"
+            )
+        if trigger.on_delete if is_new else trigger.on_insert:
+            other = "INSERT" if is_new else "DELETE"
+            raise InvalidObjectDefinition(f"{word} TABLE can only be specified for an {other} or UPDATE trigger")
+        if trigger.new_table if is_new else trigger.old_table:
+            raise InvalidObjectDefinition(f"{word} TABLE cannot be specified multiple times")
+        trigger = replace(trigger, **{f"{word.lower()}_table": item["name"]})
+    if trigger.old_table and trigger.old_table == trigger.new_table:
+        raise InvalidObjectDefinition("OLD TABLE name and NEW TABLE name cannot be the same")
+    return trigger
+
+
+def _with_function(work: Work, trigger: Trigger, path: list[str]) -> Trigger:
     function = next((item for item in functions_named(work.names, path) if not item.parameters), None)
+    if function is None and path in ([_SUPPRESSING], ["pg_catalog", _SUPPRESSING]):
+        if trigger.is_after or trigger.is_instead or trigger.for_statement or trigger.on_insert or trigger.on_delete:
+            raise InvalidObjectDefinition(f"{_SUPPRESSING} is for triggers BEFORE UPDATE FOR EACH ROW")
+        return replace(trigger, built_in=_SUPPRESSING)
     if function is None:
         raise UndefinedFunction(f"function {'.'.join(path)}() does not exist")
     if not function.is_trigger:
         raise InvalidObjectDefinition(f"function {'.'.join(path)} must return type trigger")
-    trigger = Trigger(
-        node["trigname"],
-        function.id,
-        bool(events & _INSERT),
-        bool(events & _UPDATE),
-        (),
-        _condition(work, table, node["whenClause"], for_statement) if "whenClause" in node else None,
-        on_delete=bool(events & _DELETE),
-        is_after=timing == 0,
-        is_block=True,
-        for_statement=for_statement,
-        columns=tuple([column_of(table, name).id for name in names_of(node.get("columns", []))]),
-        arguments=tuple(names_of(node.get("args", []))),
-        on_truncate=bool(events & _TRUNCATE),
-    )
-    _require_rows(trigger)
-    work.add(lambda catalog: ddl.create_trigger(catalog, table.id, trigger, "replace" in node))
+    return replace(trigger, function=function.id)
 
 
 def _condition(work: Work, table: Table, node: Node, for_statement: bool) -> StoredExpression:
@@ -115,9 +160,9 @@ def drop_triggers(work: Work, paths: list[list[str]], if_exists: bool) -> None:
             if work.names.has_schema([*schema, table])
             else None
         )
-        has_trigger = isinstance(relation, Table) and any(trigger.name == name for trigger in relation.triggers)
+        has_trigger = isinstance(relation, Table | View) and any(trigger.name == name for trigger in relation.triggers)
         if if_exists and not has_trigger:
             work.notice(f'trigger "{name}" for relation "{table}" does not exist, skipping')
             continue
-        number = work.names.table(table, work.names.schema_in([*schema, table])).id
+        number = work.names.relation(table, work.names.schema_in([*schema, table])).id
         work.add(partial(ddl.drop_trigger, table=number, name=name))

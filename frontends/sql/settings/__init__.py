@@ -115,13 +115,8 @@ def _no_oids(text: str) -> str:
     return "off"
 
 
-def _origin(text: str) -> str:
-    role = one_of("session_replication_role", ("origin", "local", "replica"), text)
-    if role == "replica":
-        raise FeatureNotSupported(
-            "session_replication_role = replica is not supported; use ALTER TABLE ... DISABLE TRIGGER"
-        )
-    return role
+def _replication_role(text: str) -> str:
+    return one_of("session_replication_role", ("origin", "local", "replica"), text)
 
 
 # -------------------------------------------------------------------- effects
@@ -242,7 +237,9 @@ SETTINGS: dict[str, Setting] = {
     "server_version": fixed(_server_version(), "version, as PostgreSQL's"),
     "server_version_num": fixed("150000", "the same as a number"),
     "session_authorization": Setting("phantomdb", anything, "the user", _authorization),
-    "session_replication_role": Setting("origin", _origin, "no effect: triggers fire unless they are disabled"),
+    "session_replication_role": Setting(
+        "origin", _replication_role, "`replica` switches foreign keys and ordinary triggers off"
+    ),
     "standard_conforming_strings": only("standard_conforming_strings", "on", "backslashes are ordinary characters"),
     "statement_timeout": Setting("0", time_shown, "time a query may take, in ms; 0 is no limit", _statement_timeout),
     "synchronize_seqscans": switch("synchronize_seqscans", "on", "no effect: each scan begins at the first row"),
@@ -322,6 +319,9 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
     if name == "datestyle" and value is not None:  # it keeps the part that is not named
         value = _date_style(value, setting.default if is_reset else value_of(session, name))
     shown = setting.default if value is None else setting.check(value)
+    if name == "session_replication_role" and shown == "replica":
+        with session.failing():
+            session.require(Role.ADMIN, "switch triggers and foreign keys off")
     if name == "client_encoding" and shown != "UTF8" and not (configuration and configuration.converts_text):
         raise FeatureNotSupported(f'client_encoding "{value}": outside PostgreSQL\'s protocol it is always UTF8')
 

@@ -17,7 +17,7 @@ from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, part, text_of
 from phantomdb.frontends.sql.utility import prepared
 from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import ForeignKey, Index, Table, View
+from phantomdb.plugin.catalog import ForeignKey, Index, Table, Trigger, View
 from phantomdb.plugin.errors import (
     ActiveTransaction,
     FeatureNotSupported,
@@ -132,7 +132,8 @@ def _constraints(sql: BaseSqlSession, relation: Node) -> list[tuple[int, str]]:
         for table in names.catalog.relations(number):
             if not isinstance(table, Table):
                 continue
-            constraints: list[ForeignKey | Index] = [*table.foreign_keys]
+            constraints: list[ForeignKey | Index | Trigger] = [*table.foreign_keys]
+            constraints += [trigger for trigger in table.triggers if trigger.is_constraint]
             constraints += [index for index in table.indexes if index.is_constraint]
             for item in constraints:
                 if item.name == name:

@@ -172,7 +172,7 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
             Rule(
                 trigger.name,
                 trigger_definition(catalog, table, trigger, is_pretty=True).removeprefix(
-                    f"CREATE TRIGGER {quote_ident(trigger.name)} "
+                    f"CREATE {'CONSTRAINT ' * trigger.is_constraint}TRIGGER {quote_ident(trigger.name)} "
                 )
                 + ("" if trigger.is_enabled else " -- disabled"),
             )

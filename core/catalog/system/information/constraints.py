@@ -198,7 +198,9 @@ def _triggers(context: VirtualContext) -> Iterator[Row]:
                 "action_condition": partial(definitions.trigger_condition, context.catalog, of, trigger),
                 "action_statement": definitions.trigger_action(context.catalog, trigger),
                 "action_orientation": "STATEMENT" if trigger.for_statement else "ROW",
-                "action_timing": "AFTER" if trigger.is_after else "BEFORE",
+                "action_timing": definitions.trigger_timing(trigger),
+                "action_reference_old_table": trigger.old_table or None,
+                "action_reference_new_table": trigger.new_table or None,
             }
 
 

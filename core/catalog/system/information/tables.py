@@ -212,6 +212,9 @@ def _views(context: VirtualContext) -> Iterator[Row]:
             "is_updatable": can_change,
             "check_option": item.check_option.upper() or "NONE",
             "is_insertable_into": can_change,
+            "is_trigger_updatable": yes(item.has_trigger_instead("UPDATE")),
+            "is_trigger_deletable": yes(item.has_trigger_instead("DELETE")),
+            "is_trigger_insertable_into": yes(item.has_trigger_instead("INSERT")),
         }
 
 

@@ -204,7 +204,8 @@ def _of_parts(directory: Directory) -> Iterator[Dependency]:
     for trigger in directory.triggers.values():
         own = address("trigger", trigger.oid)
         yield own, _relation(trigger.table.id), "a"
-        yield own, address("proc", oid(trigger.trigger.function)), "n"
+        if trigger.trigger.function:
+            yield own, address("proc", oid(trigger.trigger.function)), "n"
         yield from ((own, used, "n") for used in used_by(directory, trigger.trigger.condition))
 
 

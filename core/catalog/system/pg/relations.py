@@ -76,6 +76,7 @@ def _classes(context: VirtualContext) -> Iterator[Row]:
                 "relkind": "v",
                 "relnatts": len(item.column_names),
                 "relhasrules": True,
+                "relhastriggers": bool(item.triggers),
                 "reloptions": options or None,
             }
         elif isinstance(item, Sequence):

@@ -145,24 +145,33 @@ def _aggregates(context: VirtualContext) -> Iterator[Row]:
     tgnewtable name""",
 )
 def _triggers(context: VirtualContext) -> Iterator[Row]:
+    has_constraints = any(entry.trigger.is_constraint for entry in context.directory.triggers.values())
+    listed = context.directory.constraints.values() if has_constraints else ()
+    constraints = {(item.owner.id, item.name): item.oid for item in listed if item.kind == "t"}
     for entry in context.directory.triggers.values():
         trigger = entry.trigger
         bits = (
             not trigger.for_statement,
-            not trigger.is_after,
+            not (trigger.is_after or trigger.is_instead),
             trigger.on_insert,
             trigger.on_delete,
             trigger.on_update,
             trigger.on_truncate,
+            trigger.is_instead,
         )
         yield {
             "oid": entry.oid,
             "tgrelid": oid(entry.table.id),
             "tgparentid": entry.parent,
             "tgname": trigger.name,
-            "tgfoid": oid(trigger.function),
+            "tgfoid": oids.hashed_oid(trigger.built_in) if trigger.built_in else oid(trigger.function),
+            "tgconstraint": constraints.get((entry.table.id, trigger.name), 0),
+            "tgdeferrable": trigger.is_deferrable,
+            "tginitdeferred": trigger.is_deferred,
+            "tgoldtable": trigger.old_table or None,
+            "tgnewtable": trigger.new_table or None,
             "tgtype": sum(bit << place for place, bit in enumerate(bits)),
-            "tgenabled": "O" if trigger.is_enabled else "D",
+            "tgenabled": trigger.role[0].upper() if trigger.is_enabled else "D",
             "tgattr": list(trigger.columns),
             "tgnargs": len(trigger.arguments),
             "tgargs": b"".join(text.encode() + b"\0" for text in trigger.arguments),

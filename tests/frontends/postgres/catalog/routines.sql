@@ -14,3 +14,12 @@ CREATE AGGREGATE counted(*) (SFUNC = int8inc, STYPE = bigint, INITCOND = '0');
 CREATE VIEW summary AS
     SELECT first(note ORDER BY id), total(amount), counted(*), listed(1, 2.5), or_else(7) FROM sale;
 CREATE VIEW named AS SELECT * FROM sales() AS s (id integer, note text);
+CREATE FUNCTION passed() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
+CREATE TRIGGER earlier BEFORE INSERT OR DELETE ON sale EXECUTE FUNCTION passed();
+CREATE TRIGGER compared AFTER UPDATE ON sale REFERENCING OLD TABLE AS was NEW TABLE AS "Became" EXECUTE FUNCTION passed();
+CREATE TRIGGER unchanged BEFORE UPDATE ON sale FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON sale INITIALLY DEFERRED FOR EACH ROW WHEN (NEW.amount > 0)
+    EXECUTE FUNCTION passed();
+ALTER TABLE sale ENABLE REPLICA TRIGGER earlier, ENABLE ALWAYS TRIGGER compared;
+CREATE TRIGGER instead INSTEAD OF INSERT OR UPDATE ON named FOR EACH ROW EXECUTE FUNCTION passed('x');
+COMMENT ON TRIGGER instead ON named IS 'does nothing';

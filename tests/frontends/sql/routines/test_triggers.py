@@ -124,23 +124,8 @@ def test_the_stored_bytes_of_a_trigger_stay_the_same() -> None:
 
 
 @pytest.mark.parametrize(
-    ("start", "clause"),
-    [
-        ("TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS n", "REFERENCING"),
-        ("CONSTRAINT TRIGGER g AFTER INSERT ON t DEFERRABLE INITIALLY DEFERRED", "CREATE CONSTRAINT TRIGGER"),
-    ],
-)
-def test_a_missing_clause_is_named_as_in_sql(start: str, clause: str) -> None:
-    with phantomdb.open(":memory:") as db:
-        db.sql("CREATE TABLE t (a int)")
-        with pytest.raises(QueryError, match=f"^{clause} is not supported"):
-            db.sql(f"CREATE {start} FOR EACH ROW EXECUTE FUNCTION f()")
-
-
-@pytest.mark.parametrize(
     "text",
     [
-        "SET session_replication_role = replica",
         "ALTER TABLE one DISABLE TRIGGER x",
         "ALTER TABLE one DISABLE TRIGGER USER",
     ],
@@ -150,7 +135,6 @@ def test_missing_ways_to_switch_triggers_off_are_refused(text: str) -> None:
         db.sql("CREATE TABLE t (a int) PARTITION BY LIST (a); CREATE TABLE one PARTITION OF t FOR VALUES IN (1)")
         db.sql(FUNCTION.format("RETURN null;"))
         db.sql(TRIGGER.format("BEFORE INSERT"))
-        db.sql("SET session_replication_role = origin")
         with pytest.raises(FeatureNotSupported):
             db.sql(text)
         db.sql("ALTER TABLE t DISABLE TRIGGER x")
