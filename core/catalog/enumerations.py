@@ -17,7 +17,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.renaming import replace_object
-from phantomdb.core.catalog.objects import CatalogObject, Column, StoredExpression, Table
+from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
 from phantomdb.core.errors.statements import DuplicateObject, FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.plans import plan
@@ -80,6 +80,10 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
         raise InvalidParameterValue(f'"{old}" is not an existing enum label')
     _check_label(new, labels)
     for item in catalog.objects.values():
+        if isinstance(item, Domain) and _enumeration_of(item.type) is None and _uses(item.type, enumeration):
+            raise FeatureNotSupported(
+                f"cannot rename a label of {enumeration.name}: {describe(item)} has it inside a composite type"
+            )
         for column in item.columns if isinstance(item, Table) else ():
             if _enumeration_of(column.type) is None and _uses(column.type, enumeration):
                 raise FeatureNotSupported(

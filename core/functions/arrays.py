@@ -126,7 +126,7 @@ def _construct(types: Sequence[Type], *items: Any) -> list[Any]:
 def _rectangular(types: Sequence[Type], items: list[Any]) -> list[Any]:
     assert types[0].element is not None
     if len({tuple(lengths(item, types[0].element)) for item in items if item is not None}) > 1:
-        raise ArraySubscriptError("cannot accumulate arrays of different dimensionality; jsonb_agg() takes any")
+        raise ArraySubscriptError("cannot accumulate arrays of different dimensionality; jsonb takes any")
     return items
 
 

@@ -17,10 +17,18 @@ def type_of_part(whole: Type, steps: Sequence[Node]) -> Type:
         return whole
     if (composite := whole.composite) is not None and "String" in steps[0] and text_of(steps[0]) in composite.names:
         return type_of_part(composite.types[composite.names.index(text_of(steps[0]))], steps[1:])
-    if whole.element is not None and len(steps) > 1 and "String" in steps[1]:
+    if whole.element is not None and _leads_into_element(whole, steps):
         return type_of_part(whole.element, steps[1:])
     is_slice = any(step.get("A_Indices", {}).get("is_slice") for step in steps)
     return whole if is_slice or whole.element is None else whole.element
+
+
+def _leads_into_element(whole: Type, steps: Sequence[Node]) -> bool:
+    """Whether the first step picks an element of an array, and the others a field or an element of it."""
+    if whole.element is None or len(steps) < 2 or "A_Indices" not in steps[0] or steps[0]["A_Indices"].get("is_slice"):
+        return False
+    has_slice = any(step.get("A_Indices", {}).get("is_slice") for step in steps)
+    return "String" in steps[1] or (whole.element.element is not None and not has_slice)
 
 
 def with_subscripts(
@@ -37,15 +45,10 @@ def with_subscripts(
         return builder.row(
             before.type, [changed if other == field else builder.field(before, other) for other in composite.names]
         )
-    if (
-        before.type.element is not None
-        and len(steps) > 1
-        and "String" in steps[1]
-        and "A_Indices" in steps[0]
-        and (not steps[0]["A_Indices"].get("is_slice"))
-    ):
+    if _leads_into_element(before.type, steps):
         element = builder.call("subscript", [before, builder.cast(binder.bind(steps[0]["A_Indices"]["uidx"]), INT)])
-        value, steps = with_subscripts(binder, element, steps[1:], value, name), steps[:1]
+        changed = with_subscripts(binder, element, steps[1:], value, name)
+        return rectangular(builder, with_subscripts(binder, before, steps[:1], changed, name))
     if any("A_Indices" not in step for step in steps):
         raise FeatureNotSupported(f'column "{name}" has no fields that could be assigned to')
     subscripts = [step["A_Indices"] for step in steps]
@@ -57,7 +60,7 @@ def with_subscripts(
         element_type = builder.call("subscript", [before, key]).type
         return builder.call("with element", [before, key, builder.assign(value, element_type, name)])
     if before.type.element is None or len(subscripts) > 1:
-        raise FeatureNotSupported(f'more than one subscript of column "{name}", or one of what has no elements')
+        raise FeatureNotSupported(f'column "{name}" takes a subscript for each of its dimensions, or one slice')
     (subscript,) = subscripts
     high = (
         builder.cast(binder.bind(subscript["uidx"]), INT)
@@ -71,6 +74,6 @@ def with_subscripts(
 
 
 def rectangular(builder: Builder, collected: plan.Expression) -> plan.Expression:
-    """The array that array_agg() or ARRAY (query) has collected, with a check of its dimensions if it has several."""
+    """An array that was collected or changed, with a check of its dimensions if it has several."""
     element = collected.type.element
     return collected if element is None or element.element is None else builder.call("rectangular", [collected])

@@ -55,7 +55,6 @@ def test_the_type_of_a_field_changes_with_its_values(db: phantomdb.Database) -> 
     [
         "CREATE TABLE t (c item)",
         "CREATE TYPE o AS (c item[]); CREATE TABLE t (c o)",
-        "CREATE DOMAIN d AS weight",
         "CREATE TYPE o AS (at timestamptz); ALTER TABLE item ADD c o[]",
         "ALTER TYPE weight ADD ATTRIBUTE at timestamptz",
         "ALTER TYPE unit RENAME VALUE 'g' TO 'gram'",
@@ -73,3 +72,10 @@ def test_a_text_column_is_checked_when_it_gets_a_type_of_its_own(db: phantomdb.D
     db.sql("CREATE TABLE t (c text); INSERT INTO t VALUES ('odd')")
     with pytest.raises(phantomdb.PhantomError, match="odd|binary digit"):
         db.sql(f"ALTER TABLE t ALTER c TYPE {type_} USING c::{type_}")
+
+
+def test_a_label_inside_the_default_of_a_domain_is_not_renamed() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TYPE mood AS ENUM ('a'); CREATE TYPE pair AS (m mood); CREATE DOMAIN d AS pair DEFAULT '(a)'")
+        with pytest.raises(FeatureNotSupported, match="inside a composite type"):
+            db.sql("ALTER TYPE mood RENAME VALUE 'a' TO 'b'")
