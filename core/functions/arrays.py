@@ -198,7 +198,10 @@ def _fill(
 ) -> list[Any]:
     if sizes is None or (len(types) > 2 and lower_bounds is None):
         raise NullValueNotAllowed("dimension array or low bound array cannot be null")
-    return _filled(value, sizes, lower_bounds)
+    items = _filled(value, sizes, lower_bounds)
+    if types[0].element is not None and len(items) * _item_count(types, value or []) > MAX_ITEMS:
+        raise ArraySubscriptError(f"array size exceeds the maximum allowed ({MAX_ITEMS})")
+    return [] if value == [] and types[0].element is not None else items
 
 
 scalar(
@@ -699,4 +702,38 @@ scalar(
     optional=1,
     is_strict=False,
     searches_text=True,
+)
+
+
+# ---- as the arguments of a function
+
+
+def _with_spread(types: Sequence[Type], name: str, _result: None, *values: Any) -> Any:
+    *first, items = values
+    if items is None and name != "format":
+        return None
+    spread = list(flat(items or [], types[-1]))
+    fixed, element, arguments = types[2:-1], base_type(types[-1]), [*first, *spread]
+    overload = resolve(name, [*fixed, element, element]).declared  # a plain call may need more than an empty array has
+    if overload.is_strict and None in arguments:
+        return None
+    all_types = (*fixed, *[element] * len(spread))
+    if overload.is_made_for_types:
+        return overload.python(all_types)(*arguments)
+    return overload.python(all_types, *arguments) if overload.takes_types else overload.python(*arguments)
+
+
+scalar(
+    "with spread array",
+    (TEXT, Like.ELEMENT, Like.ANY),
+    Like.ELEMENT,
+    _with_spread,
+    None,
+    "name(a, VARIADIC array). The name comes first, then a NULL of the type of the result",
+    is_variadic=True,
+    is_strict=False,
+    takes_types=True,
+    volatility=Volatility.STABLE,
+    is_internal=True,
+    shown_as="variadic({0}, {rest})",
 )

@@ -81,6 +81,7 @@ NAMES: dict[str, set[str]] = {
         "subscript",
         "trim_array",
         "under quantifier",
+        "with spread array",
         "||",
         "~ all",
         "~ any",
@@ -751,6 +752,9 @@ NAMES: dict[str, set[str]] = {
         "subpath",
         "text2ltree",
     },
+    "types.mac_addresses": {
+        "macaddr8_set7bit",
+    },
     "types.money": {
         "cash_words",
         "cashlarger",
@@ -937,6 +941,12 @@ FOR_OWN_TYPES: dict[str, set[str]] = {
         "@>",
         "^@",
         "||",
+        "~",
+    },
+    "types.mac_addresses": {
+        "&",
+        "trunc",
+        "|",
         "~",
     },
     "types.money": {

@@ -197,7 +197,7 @@ def scalar(
     register(Overload(name, FunctionKind.SCALAR, arguments, result, python, duckdb, summary=summary, **properties))
 
 
-_GUESSED_FIRST = ("text", "timestamp with time zone", "inet")
+_GUESSED_FIRST = ("text", "timestamp with time zone", "bit", "inet")
 
 
 def _precedence(overload: Overload) -> tuple[bool, list[tuple[int, int, int, str]]]:
@@ -207,8 +207,9 @@ def _precedence(overload: Overload) -> tuple[bool, list[tuple[int, int, int, str
     def of_pattern(pattern: Pattern) -> tuple[int, int, int, str]:
         name = str(pattern)
         if not isinstance(pattern, Type):
-            return 2, 0, 0, name
-        return int(name not in _GUESSED_FIRST), pattern.kind, pattern.bits, name
+            return len(_GUESSED_FIRST) + 1, 0, 0, name
+        place = _GUESSED_FIRST.index(name) if name in _GUESSED_FIRST else len(_GUESSED_FIRST)
+        return place, pattern.kind, pattern.bits, name
 
     return bool(overload.extension), [of_pattern(pattern) for pattern in overload.arguments]
 

@@ -20,7 +20,8 @@ MODULES = {
     "hstore": "hstore",
     "ltree.paths": "ltree lquery ltxtquery",
     "unaccent": "regdictionary",
-    "network": "inet cidr macaddr",
+    "network": "inet cidr",
+    "mac_addresses": "macaddr macaddr8",
     "ranges.functions": """int4range int8range numrange daterange tsrange tstzrange int4multirange int8multirange
         nummultirange datemultirange tsmultirange tstzmultirange""",
 }

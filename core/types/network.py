@@ -2,7 +2,6 @@
 
 inet       10.0.0.7   10.0.0.7/24   2001:db8::1     an address, and the network it is in
 cidr       10.0.0.0/24                              a network: no bits behind its mask
-macaddr    08:00:2b:01:02:03
 """
 
 from __future__ import annotations
@@ -91,24 +90,6 @@ class Cidr(_Address):
 
     def cast_from(self, source: Type) -> Cast | None:
         return Cast(Context.ASSIGNMENT, _network) if source == INET else None
-
-
-@register
-class Macaddr(DataType):
-    name, oid, array_oid = "macaddr", 829, 1040
-    size = 6
-
-    def parse(self, text: str) -> str:
-        digits = re.sub(r"[-:.]", "", text.strip()).lower()
-        if not re.fullmatch(r"[0-9a-f]{12}", digits):
-            raise InvalidTextRepresentation(f'invalid input syntax for type macaddr: "{text}"')
-        return bytes.fromhex(digits).hex(":")
-
-    def send(self, value: str, encoding: str) -> bytes:
-        return bytes.fromhex(value.replace(":", ""))
-
-    def receive(self, data: bytes, encoding: str) -> str:
-        return self.parse(data.hex())
 
 
 def _read(text: str, kind: str) -> Interface:

@@ -381,7 +381,11 @@ def read_clock(text: str, kind: str = "time with time zone") -> tuple[int, int |
         raise invalid_text(text, kind)
     offset = parts.offset
     if offset is None and parts.zone is not None:
-        local = context.current().now.astimezone(parts.zone)
+        if None in (parts.year, parts.month, parts.day):
+            moment = context.current().now
+        else:  # the day decides about summer time
+            moment = in_utc(_local(text, kind)[0], parts.zone)
+        local = moment.astimezone(parts.zone)
         offset = round((local.utcoffset() or datetime.timedelta()).total_seconds())
     return _clock_of(parts, text), offset
 

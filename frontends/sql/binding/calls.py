@@ -26,6 +26,7 @@ from phantomdb.frontends.sql.routines.calls import arguments_of, bind_function, 
 from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
 from phantomdb.plugin.errors import (
+    DatatypeMismatch,
     FeatureNotSupported,
     GroupingError,
     InvalidColumnReference,
@@ -35,7 +36,7 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.plans import VOLATILE, FunctionKind, facts, is_untyped, plan
-from phantomdb.plugin.values import INT, TEXT, TIMESTAMPTZ, Kind
+from phantomdb.plugin.values import INT, TEXT, TIMESTAMPTZ, Kind, array
 
 OfGroups = TypeVar("OfGroups", plan.AggregateCall, plan.Call)  # an aggregate, or grouping()
 
@@ -116,13 +117,20 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     if kind is FunctionKind.WINDOW:
         raise WrongObjectType(f"window function {name} requires an OVER clause", position=position)
     if body.get("func_variadic"):
-        raise FeatureNotSupported("VARIADIC arguments of built-in functions are not supported", position=position)
+        return _with_variadic(binder, name, arguments, position)
     if kind is FunctionKind.TABLE:
         values = binder.bind_all(arguments)
         return catalog_types.of_call(binder.builder, name, values, bind_set_call(binder, name, values, position))
     if kind is None and len(arguments) == 1 and (type_ := type_named(name)) is not None:
         require_type(binder.queries.names, name, position)
         return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)  # date(x) is x::date
+    if kind is None and len(arguments) == 2 and name in ("timestamp", "timestamptz"):  # of a date and a time
+        moment = binder.builder.call("+", binder.bind_all(arguments), position)
+        if not moment.type.is_moment or moment.type.kind is Kind.DATE:
+            raise UndefinedFunction(f"function {name} takes a date and a time", position=position)
+        return binder.builder.cast(moment, type_named(name) or moment.type, position=position)
+    if name == "array_fill" and len(arguments) == 2 and len(sizes := _written_items(arguments[1])) > 1:
+        return _filled(binder, arguments[0], sizes, position)
     if name == "pg_typeof" and len(arguments) == 1 and "sval" in arguments[0].get("A_Const", ()):
         return plan.Literal(TEXT, "unknown")
     if any("NamedArgExpr" in argument for argument in arguments):
@@ -173,6 +181,45 @@ def _spelled(binder: BaseExpressionBinder, name: str, arguments: list[Node], pos
             value = builder.cast(value, TIMESTAMPTZ)
         return builder.call("at time zone", [value, zone], position)
     return builder.call("strpos" if name == "position" else name, binder.bind_all(arguments), position)
+
+
+def _written_items(node: Node) -> list[Node]:
+    """The items of ARRAY[a, b] of one dimension; none for any other expression."""
+    items: list[Node] = node.get("A_ArrayExpr", {}).get("elements", [])
+    return [] if any("A_ArrayExpr" in item for item in items) else items
+
+
+def _with_variadic(
+    binder: BaseExpressionBinder, name: str, arguments: list[Node], position: int | None
+) -> plan.Expression:
+    """concat_ws(',', VARIADIC tags): the elements of the last argument are arguments."""
+    builder = binder.builder
+    *first, items = binder.bind_all(arguments)
+    items = builder.cast(items, array(TEXT)) if is_untyped(items) else items
+    if items.type.element is None:
+        raise DatatypeMismatch("VARIADIC argument must be an array", position=location_of(arguments[-1]))
+    is_flat = items.type.element.element is None
+    written = items.arguments if isinstance(items, plan.Call) and _written_items(arguments[-1]) and is_flat else ()
+    stand_in = builder.column(items.type.innermost)
+    values = [*first, *(written or [stand_in] * 2)]
+    call = json_calls.call(builder, name, values, position)
+    if not (isinstance(call, plan.Call) and call.overload.is_variadic):
+        raise UndefinedFunction(f"function {name} takes no VARIADIC argument", position=position)
+    if not written:  # else the plain call stays, which an index may have
+        element = call.arguments[-1].type
+        items = items if element == stand_in.type else builder.cast(items, array(element))
+        named = plan.Literal(TEXT, call.name), plan.Literal(call.type, None)
+        call = builder.call("with spread array", [*named, *call.arguments[: len(first)], items])
+    return catalog_types.of_call(builder, name, values, call)
+
+
+def _filled(binder: BaseExpressionBinder, item: Node, sizes: list[Node], position: int | None) -> plan.Expression:
+    """array_fill(0, ARRAY[2, 3]), whose type has as many dimensions as there are sizes."""
+    builder = binder.builder
+    value = binder.bind(item)
+    for size in reversed(binder.bind_all(sizes)):
+        value = builder.call("array_fill", [value, builder.array([builder.cast(size, INT)])], position)
+    return value
 
 
 def _by_name(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node]) -> list[plan.Expression]:

@@ -42,7 +42,7 @@ _SPELLINGS: dict[str, Type] = {
 _SERIALS = {"smallserial", "serial2", "serial", "serial4", "bigserial", "serial8"}
 _KNOWN_TO_POSTGRESQL = frozenset(
     """
-    aclitem box char circle cstring float line lseg macaddr8 path
+    aclitem box char circle cstring float line lseg path
     pg_lsn point polygon tsquery tsvector xid xml regconfig regdictionary vector halfvec
     sparsevec""".split()
 )

@@ -31,3 +31,8 @@ def test_the_overloads_of_a_function_may_name_a_type_that_is_not_loaded() -> Non
     """The stored views of earlier releases call this function."""
     program = "from phantomdb.core.functions.registry import overloads; print(len(overloads('address rank')))"
     assert run(program) == "1\n"
+
+
+def test_quoted_literals_alone_are_bits_to_the_operators_that_addresses_have_too() -> None:
+    program = """import phantomdb; print(phantomdb.open(':memory:').sql("SELECT '101' & '011', ~'101'").fetchall())"""
+    assert run(program) == "[('001', '010')]\n"

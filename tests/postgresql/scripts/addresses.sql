@@ -37,3 +37,8 @@ select id from host where mac = '08:00:2b:01:02:03' or mac > '08:00:2b:01:02:04'
 select ~a, a & b, a | b, inet_merge(a, b) from (values ('192.168.1.5/24'::inet, '192.168.002.010/25'::inet), ('10:23::f1/64', '10:23::8000/113')) x(a, b);
 select '10.0.0.1'::inet & '::1';
 select inet_merge('10.0.0.1', '::1');
+select ~m, m & '00:00:00:ff:ff:ff', m | '01:02:03:04:05:06', trunc(m), m::macaddr8, m::macaddr8::macaddr from (select '08:00:2b:01:02:03'::macaddr m) x;
+select ~m, m & '00:00:00:ff:ff:ff', trunc(m), macaddr8_set7bit(m), m > '08:00:2b:01:02:03' from (select ' 08002b:0102030405 '::macaddr8 m) x;
+select '08:00:2b:01:02:03:04:05'::macaddr8::macaddr;
+select '08:00-2b:01:02:03:04:05'::macaddr8;
+select '08:00:2b:01:02:03:04'::macaddr8;

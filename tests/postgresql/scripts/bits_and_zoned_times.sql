@@ -53,3 +53,4 @@ select t, count(*) from tz group by t having t is not null order by t limit 2;
 set timezone = 'America/New_York';
 select time '10:00'::timetz = '10:00'::timetz, '10:00'::time = '10:00'::timetz;
 select position(B'' in B''), position(B'' in B'1');
+select '2003-03-07 15:36:39 America/New_York'::timetz, '2003-07-07 15:36:39 America/New_York'::timetz;
