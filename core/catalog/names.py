@@ -34,6 +34,7 @@ def for_schema(name: str) -> str:
 def constraint_names(table: Table) -> set[str]:
     names = {check.name for check in table.checks} | {key.name for key in table.foreign_keys}
     names |= {reference.name for reference in table.references}
+    names |= {trigger.name for trigger in table.triggers if trigger.is_constraint}
     names |= {index.name for index in table.indexes if index.is_constraint}
     return names | {table.primary_key_name} - {""}
 

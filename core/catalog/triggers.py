@@ -19,6 +19,8 @@ def create_trigger(catalog: Catalog, table: int, trigger: Trigger, may_replace: 
         raise DuplicateObject(f'trigger "{name}" for relation "{of.name}" already exists', table=of.name)
     if any(other.name == name and other.is_constraint for other in of.triggers):
         raise DuplicateObject(f'trigger "{name}" for relation "{of.name}" is a constraint trigger', table=of.name)
+    if trigger.is_constraint and isinstance(of, Table) and name in names.constraint_names(of):
+        raise DuplicateObject(f'constraint "{name}" for relation "{of.name}" already exists', table=of.name)
     others = tuple([other for other in of.triggers if other.name != name])
     return Change(catalog.with_object(replace(of, triggers=(*others, trigger))))
 

@@ -58,7 +58,7 @@ class BaseSqlSession(ABC):
         self.session = session
         session.configuration = self.configuration = SessionConfiguration(session)
         self.prepared: dict[str, PreparedStatement] = self.configuration.prepared
-        self.notices = session.notices  # of the last execute()
+        self.notices: list[str] = session.notices  # of the last execute()
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
         self._sent = ""  # the text whose constants have just been lifted
         self._scope: Any = None  # of the session when _fast was chosen

@@ -4,7 +4,7 @@
     scanner.feed("from t; select 2;\n")     two statements
 
 The scanner knows only this much of SQL's grammar: '...' with '' in it, E'...' with backslashes, "...", $tag$...$tag$,
--- to the end of the line, and nested /* ... */.
+-- to the end of the line, nested /* ... */, and the BEGIN ATOMIC ... END of a routine.
 """
 
 from __future__ import annotations
@@ -14,7 +14,17 @@ import re
 _OPENING = re.compile(r"""[;'"]|--|/\*|\$([A-Za-z_]\w*)?\$""")
 _QUOTE, _DOUBLE_QUOTE, _LINE_END, _COMMENT = (re.compile(text) for text in ("'", '"', "\n", r"/\*|\*/"))
 _ESCAPED_QUOTE = re.compile(r"(?:[^'\\]|\\.|'')*'(?!')", re.DOTALL)
+_ATOMIC = re.compile("atomic", re.IGNORECASE)
 _BLANK = re.compile(r"(\s|--[^\n]*(\n|$))*")
+
+
+def _is_in_body(text: str) -> bool:
+    """Whether the semicolon at the end of a text stands between BEGIN ATOMIC and its END."""
+    if _ATOMIC.search(text) is None:
+        return False
+    from phantomdb.core._ext.text import sql_text
+
+    return len(sql_text.statements(text.encode(errors="replace").decode() + " more")) == 1
 
 
 class StatementScanner:
@@ -61,9 +71,10 @@ class StatementScanner:
             at = opening.end()
             if opening[0] == ";":
                 self._parts.append(text[start:at])
-                statements.append(self.pending.lstrip())
-                self._parts.clear()
                 start = at
+                if not _is_in_body(pending := self.pending):
+                    statements.append(pending.lstrip())
+                    self._parts.clear()
             else:
                 self._open(text, opening)
         self._parts.append(text[start:])

@@ -609,3 +609,10 @@ def test_csv_is_readable_on_a_terminal(is_terminal: bool, monkeypatch: pytest.Mo
     with phantomdb.open(":memory:") as db:
         Shell(db, output, output, format_name="csv").feed("SELECT E'\\x1b]0;not yours\\x07' AS t;\n")
     assert output.getvalue() == "t\n" + (r"\x1b]0;not yours\x07" if is_terminal else "\x1b]0;not yours\x07") + "\n"
+
+
+def test_the_semicolons_of_an_atomic_body_end_no_statement() -> None:
+    body = "CREATE PROCEDURE p() BEGIN ATOMIC\nSELECT CASE WHEN true THEN 1 END;\nSELECT 2;\nEND;"
+    scanner = StatementScanner()
+    statements = [found for line in f"{body}\nSELECT 'atomic';".split("\n") for found in scanner.feed(line + "\n")]
+    assert statements == [body, "SELECT 'atomic';"]

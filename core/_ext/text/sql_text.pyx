@@ -249,9 +249,19 @@ def statements(str text not None):
     cdef const unsigned char *s = <const unsigned char *> PyUnicode_AsUTF8AndSize(text, &size)
     cdef Token token
     cdef Py_ssize_t at = 0, start = -1, stop = 0
+    cdef Py_ssize_t depth = 0        # in the body of a routine: BEGIN ATOMIC and each CASE wait for their END
+    cdef bint is_definition = False, follows_begin = False
     cdef list result = []
     while _next(s, size, at, &token) != END:
-        if token.kind == KIND_MARK and s[token.start] == c';':
+        if start < 0:
+            is_definition = _is_word(s, &token, "create", 6)
+        elif is_definition:
+            if depth:
+                depth += _is_word(s, &token, "case", 4) - _is_word(s, &token, "end", 3)
+            elif follows_begin and _is_word(s, &token, "atomic", 6):
+                depth = 1
+            follows_begin = _is_word(s, &token, "begin", 5)
+        if token.kind == KIND_MARK and s[token.start] == c';' and not depth:
             if start >= 0:
                 result.append((start, stop))
             start = -1

@@ -23,7 +23,7 @@ from phantomdb.core._ext.rows.arrow.writer import encode_rows, insert_rows
 from phantomdb.core._ext.rows.packed_pairs import DistinctPairs
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
-from phantomdb.core.catalog.objects import Column, Table
+from phantomdb.core.catalog.objects import Column, Table, View
 from phantomdb.core.catalog.storage import fence_key
 from phantomdb.core.errors import LimitExceeded, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
@@ -145,6 +145,8 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
     session's transaction if one is open, else atomically. Errors as for INSERT; LimitExceeded: too much for a
     transaction."""
     columns = _columns(table, names)
+    if isinstance(view := session.catalog.get(table.id), View):
+        return _load_instead(session, view, columns, batches)
     is_free = _require_loading(session, table)
     if session.in_transaction:
         loaded = session.run(lambda rows: _insert(rows, table.id, columns, batches))
@@ -172,6 +174,29 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
         loaded = _load_in_parts(session, table.id, columns, whole)
     session.engine.figures.note(table.id, loaded)
     return loaded
+
+
+def _load_instead(session: Session, view: View, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
+    """Passes the rows to the triggers INSTEAD OF INSERT of a view. They are held in memory, since the statement may
+    have to run again."""
+    from phantomdb.core.query.changes.instead import ViewChange
+
+    if (rights := session.limits(session.catalog)) is not None:
+        rights.require_use(view)
+        rights.require("insert", view, [column.id for column in columns])
+    types, change = (
+        [column.type for column in columns],
+        ViewChange(view, "INSERT", [one.id - 1 for one in columns], None),
+    )
+    values = [row for batch in _stoppable(batches) for row in zip(*batch.values(types), strict=True)]
+
+    def insert(rows: RowTransaction) -> None:
+        rows.write_to(view.id, (view.id,))
+        change.run(None, rows.unguarded, values, ())
+
+    if values:
+        session.run(insert)
+    return len(values)  # as in PostgreSQL, whatever the triggers return
 
 
 def _require_loading(session: Session, table: Table) -> bool:

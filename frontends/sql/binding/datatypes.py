@@ -127,6 +127,8 @@ def _element(type_name: Node, names: Names | None) -> Type:
         return v.array(element)
     if name.removeprefix("public.") in _KNOWN_TO_POSTGRESQL:
         raise FeatureNotSupported(f"type {name} is not supported", position=position)
+    if definition is not None and definition.typtype == "p":
+        raise UndefinedObject(f'"{name}" is a pseudo-type, which no column or value has', position=position)
     here, known = hints.TYPES.get(name), [*_SPELLINGS, *data_type_names(), "integer", "bigint", "smallint", "boolean"]
     hint = f"; PostgreSQL's SQL has {here}" if here else hints.meant(name, known)
     raise UndefinedObject(f'type "{name}" does not exist{hint}', position=position)

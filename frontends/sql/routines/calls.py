@@ -3,6 +3,7 @@ always runs the function's newest body (core/functions/routines.py)."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -15,6 +16,7 @@ from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin.catalog import Function, leading_arguments
 from phantomdb.plugin.errors import (
+    DuplicateColumn,
     FeatureNotSupported,
     GroupingError,
     SyntaxFailure,
@@ -76,6 +78,8 @@ def bind_rows(
             'a column definition list is only allowed for functions returning "record" without OUT parameters',
             position=position,
         )
+    if repeated := next((name for name, count in Counter(name for name, _ in defined).items() if count > 1), None):
+        raise DuplicateColumn(f'column name "{repeated}" specified more than once', column=repeated)
     if defined:
         invocation = invocation._replace(signature=signature._replace(result=record(*zip(*defined, strict=True))))
     rows = _rows(binder, invocation, alias)

@@ -24,7 +24,7 @@ from phantomdb.plugin.errors import (
     QueryError,
 )
 from phantomdb.plugin.sessions import Result, Row
-from phantomdb.plugin.values import BYTES, REFCURSOR, Type, record
+from phantomdb.plugin.values import BYTES, REFCURSOR, Type
 
 DIRECTIONS = ("FETCH_FORWARD", "FETCH_BACKWARD", "FETCH_ABSOLUTE", "FETCH_RELATIVE")  # as the parser numbers them
 CURRENT_ROW = "current row"  # the name of the variable with the key for WHERE CURRENT OF
@@ -111,10 +111,6 @@ def cursor_in(frame: Frame, variable: Variable) -> Cursor:
 def close_cursor(frame: Frame, variable: Variable) -> None:
     cursor_in(frame, variable)
     del frame.session.cursors[frame.values[variable.slot]]
-
-
-def row_type(cursor: Cursor) -> Type:
-    return record(*cursor.columns)
 
 
 def next_row(cursor: Cursor, direction: str = DIRECTIONS[0], how_many: int = 1) -> Row | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import pairwise
 
 from msgspec.structs import replace
 
@@ -21,7 +22,7 @@ from phantomdb.frontends.sql.routines.overloads import functions_named, json_nam
 from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, names_of, split
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of, split
 from phantomdb.plugin import values as v
 from phantomdb.plugin.catalog import (
     Catalog,
@@ -103,14 +104,16 @@ def bind_create_function(work: Work, node: Node) -> None:
     )
     function = with_parameters(work, function, node.get("parameters", ()))
     function = with_generic_types(_with_result(work.names, function, node.get("returnType")))
-    if function.is_generic and "sql_body" in node and function.result != RECORD:
+    if "sql_body" in node and language != "sql":
+        raise InvalidFunctionDefinition("inline SQL function body only valid for language SQL")
+    if "sql_body" in node and any(v.is_polymorphic(parameter.type) for parameter in function.parameters):
         raise InvalidFunctionDefinition("SQL function with unquoted function body cannot have polymorphic arguments")
     function = _with_options(work, function, [item for item in options if item["defname"] not in ("as", "language")])
     work.add(partial(create_function, work=work, function=function, may_replace="replace" in node))
 
 
 def _body(work: Work, node: Node, options: dict[str, Node]) -> str:
-    """The text of AS, or the expression of RETURN as a query."""
+    """The text of AS, the statements of BEGIN ATOMIC, or the expression of RETURN as a query."""
     if "as" in options:
         if "sql_body" in node:
             raise InvalidFunctionDefinition("duplicate function body specified")
@@ -121,9 +124,26 @@ def _body(work: Work, node: Node, options: dict[str, Node]) -> str:
     if "sql_body" not in node:
         raise InvalidFunctionDefinition("no function body specified")
     if "ReturnStmt" not in node["sql_body"]:
-        raise FeatureNotSupported("BEGIN ATOMIC is not supported; write the body as a text behind AS")
+        return _atomic_body(work.statement)
     start = next(stop for text, _, stop in work.statement.tokens if text.upper() == "RETURN")
     return f"SELECT {work.statement.between(start)}"
+
+
+def _atomic_body(statement: Statement) -> str:
+    """The statements between BEGIN ATOMIC and END, in which RETURN becomes SELECT."""
+    tokens = statement.tokens
+    start = next(
+        stop for (first, _, _), (second, _, stop) in pairwise(tokens) if f"{first} {second}".upper() == "BEGIN ATOMIC"
+    )
+    texts = []
+    for inner in split(statement.between(start, tokens[-1][1])):
+        if inner.word == "RETURN":
+            texts.append(f"SELECT {inner.text[len(inner.word) :].lstrip()}")
+        elif (inner.kind == "SelectStmt" and not inner.is_select_into) or inner.kind in CHANGES:
+            texts.append(inner.text)
+        else:
+            raise FeatureNotSupported(f"{inner.word} is not supported in BEGIN ATOMIC")
+    return ";\n".join(texts)
 
 
 def declared_type(names: Names, type_name: Node, *, is_of_aggregate: bool = False) -> tuple[Type, int | None]:

@@ -587,7 +587,7 @@ class Compiler:
                 frame.row_count = len(cursor.move(direction, how_many))
             else:
                 row = cursors.next_row(cursor, direction, how_many)
-                frame.assign_row(targets, row, cursors.row_type(cursor))
+                frame.assign_row(targets, row, cursor.row_type)
                 frame.row_count = int(row is not None)
             frame.values[FOUND] = frame.row_count > 0
 
@@ -600,9 +600,8 @@ class Compiler:
 
         def turns(frame: Frame) -> Iterator[None]:
             cursor = cursors.cursor_in(frame, variable)
-            type_ = cursors.row_type(cursor)
             while (values := cursors.next_row(cursor)) is not None:
-                frame.assign_row([Target(row)], values, type_)
+                frame.assign_row([Target(row)], values, cursor.row_type)
                 yield
 
         loop = self._repeated(node, names.inner(node.get("label", ""), row), turns)

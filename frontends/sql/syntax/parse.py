@@ -186,8 +186,11 @@ class Statement(Struct, dict=True):
 
     @cached_property
     def parameters(self) -> tuple[int | str, ...]:
-        """What $1, $2, ... stand for: indexes or names of the user's parameters."""
-        return self._parsed.parameters
+        """What $1, $2, ... stand for: indexes or names of the user's parameters. Those in the body of a routine are
+        its own."""
+        written = self._parsed.parameters
+        is_routine = written and self.word == "CREATE" and "sql_body" in self.node.get("CreateFunctionStmt", ())
+        return () if is_routine else written
 
     def parameter_lists(self) -> Iterator[tuple[int, int, list[int]]]:
         """(start, stop, numbers) of each list behind IN that holds only parameters."""

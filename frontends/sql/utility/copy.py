@@ -28,7 +28,7 @@ from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.extensions import MARK
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part, query_of, split, text_of
 from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import View
+from phantomdb.plugin.catalog import View, table_for
 from phantomdb.plugin.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
@@ -168,7 +168,11 @@ def _target(sql: BaseSqlSession, node: Node) -> tuple[Table | None, list[str]]:
     columns = [text_of(item) for item in node.get("attlist", ())]
     if "query" in node:
         return None, columns
-    table = table_of(sql.names(), node["relation"])
+    named = sql.names().find(node["relation"]["relname"], node["relation"].get("schemaname", ""))
+    if "is_from" in node and isinstance(named, View) and named.has_trigger_instead("INSERT"):
+        table = table_for(named)
+    else:
+        table = table_of(sql.names(), node["relation"])
     for column in columns:
         if table.column(column) is None and not table.is_flexible:
             raise UndefinedColumn(f'column "{column}" of relation "{table.name}" does not exist', column=column)
@@ -269,7 +273,7 @@ def _load(
         if "whereClause" in node or isinstance(named, View):
             raise FeatureNotSupported(
                 "COPY ... WHERE into a collection, and COPY with a format that is detected with "
-                "WHERE or into a partition"
+                "WHERE or into a partition or view"
             )
         from phantomdb.plugin.files import Import, Importer, Name, Quiet
 
@@ -292,7 +296,7 @@ def _load(
         else:
             names, batches = batches_of(path, form, wanted, bool(columns))
         batches = _filtered(sql, statement, table, names, batches)
-        if isinstance(named, View):
+        if isinstance(named, View) and named.partition is not None:
             from phantomdb.frontends.sql.partitions.rows import checked
 
             batches = checked(

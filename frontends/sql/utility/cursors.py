@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import UTC, datetime
+from functools import cached_property
 from typing import cast
 
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -25,7 +26,7 @@ from phantomdb.plugin.errors import (
     UndefinedCursor,
 )
 from phantomdb.plugin.sessions import Result, Row, RowStream, StoredRows, Workspace, result_of
-from phantomdb.plugin.values import Type
+from phantomdb.plugin.values import Type, record
 
 _BINARY, NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's parsenodes.h
 
@@ -50,6 +51,10 @@ class Cursor:
     def columns(self) -> tuple[tuple[str, ...], tuple[Type, ...]]:
         """(names, types) of the rows that fetch() gives."""
         return (self.names[:-1], self.types[:-1]) if self.table else (self.names, self.types)
+
+    @cached_property
+    def row_type(self) -> Type:
+        return record(*self.columns)
 
     def fetch(self, numbers: range) -> list[Row]:
         """The rows that move() has named."""

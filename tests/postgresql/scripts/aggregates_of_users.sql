@@ -79,3 +79,6 @@ create aggregate noting(int) (sfunc = noted, stype = int, initcond = 0);
 select noting(amount) from sale;
 insert into seen select product(amount) from sale;
 select count(*), sum(amount) from seen;
+create function least_accum(anyelement, variadic anyarray) returns anyelement language sql as 'select least($1, min($2[i])) from generate_subscripts($2,1) g(i)';
+create aggregate least_agg(variadic items anyarray) (stype = anyelement, sfunc = least_accum);
+select least_agg(g, 5), least_agg(variadic array[g, 0]) from generate_series(2, 3) g;

@@ -183,3 +183,13 @@ def test_the_timeout_ends_a_deferred_trigger(db: phantomdb.Database, level: str)
     with pytest.raises(StatementTimeout):
         db.sql("COMMIT")
     assert db.sql("TABLE item").fetchall() == []
+
+
+def test_copy_into_a_view_is_one_statement_for_its_triggers(db: phantomdb.Database) -> None:
+    db.sql(f"{INSTEAD}; CREATE TRIGGER b BEFORE INSERT ON shown EXECUTE FUNCTION note()")
+    assert db.sql("COPY shown (parent, id) FROM ? WHERE id > 1", [io.BytesIO(b"9\t1\n9\t2\n9\t3\n")]).row_count == 2
+    assert (log(db), db.sql("TABLE item").fetchall()) == (["BEFORE", "INSTEAD OF2", "INSTEAD OF3"], [])
+    db.sql("CREATE ROLE clerk; GRANT INSERT ON log TO clerk; GRANT INSERT (id) ON shown TO clerk; SET ROLE clerk")
+    db.sql("COPY shown (id) FROM ?", [io.BytesIO(b"4\n")])
+    with pytest.raises(InsufficientPrivilege):
+        db.sql("COPY shown FROM ?", [io.BytesIO(b"5\t1\n")])

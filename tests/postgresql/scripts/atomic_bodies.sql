@@ -1,0 +1,17 @@
+create table note (id int, body text);
+create function sign_of(n int) returns text immutable begin atomic select case when n < 0 then 'minus;' else case n when 0 then 'end' end end; end;
+select sign_of(-1), sign_of(0), sign_of(1);
+create function noted(body text) returns bigint language sql begin atomic ; insert into note values (1, noted.body); return (select count(*) from note); end; create table after_it (atomic int);
+select noted('a'), noted('b');
+select * from after_it;
+create procedure cleared(out gone int) begin atomic delete from note returning id; end;
+call cleared(null);
+create procedure idle() begin atomic end;
+call idle();
+create function no_way() returns void begin atomic create table t (a int); end;
+create function no_way() returns int begin atomic select nothing from note; end;
+create function no_way(anyelement) returns int begin atomic select 1; end;
+create function no_way() returns int language plpgsql begin atomic select 1; end;
+create function less(int, int) returns int return $2 - $1;
+create function twice(int) returns int begin atomic select $1 * 2; end;
+select less(1, 5), twice(4);
