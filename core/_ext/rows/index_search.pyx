@@ -6,7 +6,6 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
-from libc.string cimport memcmp
 
 from itertools import islice
 
@@ -33,8 +32,12 @@ cdef enum:
 
 
 cdef inline int compare(const char *one, size_t one_size, const char *other, size_t other_size) noexcept nogil:
-    cdef int order = memcmp(one, other, min(one_size, other_size))
-    return order if order else (one_size > other_size) - (one_size < other_size)
+    """Row keys are short, so a loop is quicker than a call of memcmp()."""
+    cdef size_t at
+    for at in range(min(one_size, other_size)):
+        if one[at] != other[at]:
+            return <int> <unsigned char> one[at] - <int> <unsigned char> other[at]
+    return (one_size > other_size) - (one_size < other_size)
 
 
 @cython.final
@@ -46,6 +49,7 @@ cdef class EntryReader:
     cdef uint64_t snapshot
     cdef object check
     cdef uint64_t count              # of the entries read
+    cdef uint64_t checked            # ... at the last check
     cdef set unfinished              # the _Suffixes whose reads are not yet in the read set
 
     def suffixes(self, bytes start not None, bytes stop not None, Py_ssize_t skipped=0):
@@ -140,7 +144,8 @@ cdef class _Suffixes:
         skipped = min(self.skipped, <size_t> row.key_size)
         self.key, self.size = self.rows.scan.buffer + row.key_offset + skipped, row.key_size - skipped
         self.reader.count += 1
-        if self.reader.count % CHECKED_ENTRIES == 0 and self.reader.check is not None:
+        if self.reader.count >= self.reader.checked + CHECKED_ENTRIES and self.reader.check is not None:
+            self.reader.checked = self.reader.count
             self.reader.check()
         return True
 
@@ -152,6 +157,19 @@ cdef class _Suffixes:
         self.close()
         return self.open(start, scan.row_goal)
 
+    cdef inline uint32_t pass_fetched(self, Scan scan, const char *key, size_t size) noexcept:
+        """Passes the fetched keys before `key`, and returns their number. The last one is left to step()."""
+        cdef uint32_t first = scan.row_next
+        cdef Row *row
+        while scan.row_next + 1 < scan.row_count:
+            row = &scan.rows[scan.row_next]
+            if row.key_size < self.skipped or compare(scan.buffer + row.key_offset + self.skipped,
+                                                      row.key_size - self.skipped, key, size) >= 0:
+                break
+            scan.row_next += 1
+        self.reader.count += scan.row_next - first
+        return scan.row_next - first
+
     cdef bint reach(self, const char *key, size_t size) except -1:
         """Goes forward to the first key that is not before `key`; False: there is none."""
         cdef uint32_t steps = STEPS_BEFORE_SEEK if self.rows.scan.pages is None else ROUTED_STEPS_BEFORE_SEEK
@@ -160,6 +178,7 @@ cdef class _Suffixes:
         self.quick_seeks, steps = 0, 0 if quick_seeks else steps
         while compare(self.key, self.size, key, size) < 0:
             scan = self.rows.scan
+            steps -= min(steps, self.pass_fetched(scan, key, size))
             if steps:
                 steps -= 1
             elif scan.row_next == scan.row_count:            # what is fetched already is cheap to step over

@@ -30,3 +30,7 @@ class UsualRanges:
 
     def spans(self, value: str) -> Spans:
         """The spans of a stored value."""
+
+    def places(self, value: str) -> tuple[int, int] | None:
+        """The bounds of a stored value as core/indexes/intervals/classes.py numbers them; None unless it is usual and
+        has two finite bounds."""

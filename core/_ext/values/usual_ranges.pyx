@@ -79,6 +79,17 @@ cdef class UsualRanges:
         last = (<int> FINITE, self.value_of(&upper), upper.side) if upper.is_finite else self.highest
         return [(first, last)]
 
+    def places(self, value):
+        cdef Bound lower, upper
+        cdef int64_t zero = 0
+        if not (self.read(value, &lower, &upper) and lower.is_finite and upper.is_finite):
+            return None
+        if self.kind == OF_DATES:
+            zero = days_of(1, 1, 1) - 1
+        elif self.kind != OF_INTEGERS:
+            zero = <int64_t> days_of(2000, 1, 1) * DAY_S * SECOND_US
+        return 2 * (lower.number - zero) + lower.side, 2 * (upper.number - zero) + upper.side
+
     cdef bint read(self, text, Bound *lower, Bound *upper) except -1:
         """Finds the canonical bounds. False: the text is not usual, or the range has no values."""
         cdef Py_ssize_t size

@@ -158,20 +158,23 @@ class _RangeLine(Line):
         return self._middle + (place if place & 1 else place + side)
 
     def _of_spans(self, spans: Spans) -> list[Extent]:
-        if len(spans) == 1:
-            return [(self._point(spans[0][0]), self._point(spans[0][1]))]
         kept = spans if len(spans) <= MAX_EXTENTS else hull(spans)
         return [(self._point(lower), self._point(upper)) for lower, upper in kept]
 
+    def _of_value(self, data_type: SpanType, value: str) -> list[Extent]:
+        if data_type.usual is not None and (places := data_type.usual.places(value)) is not None:
+            return [(self._middle + places[0], self._middle + places[1])]
+        return self._of_spans(data_type.spans(value))
+
     def extents(self, value: str) -> list[Extent]:
-        return self._of_spans(self._data_type.spans(value)) or [EMPTY_EXTENT]
+        return self._of_value(self._data_type, value) or [EMPTY_EXTENT]
 
     def probes(self, operator: str, type_: Type, value: Any) -> list[Extent]:
         of_value = type_.data_type
         if isinstance(of_value, SpanType) and (
             of_value.subtype is self._subtype or of_value.element_type == self._subtype.type
         ):
-            extents = self._of_spans(of_value.spans(value))
+            extents = self._of_value(of_value, value)
         else:
             extents = self._of_spans(point(self._subtype.element(value)))
         if operator == "&&":

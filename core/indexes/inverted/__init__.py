@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from hashlib import blake2b
+from itertools import repeat
 from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
@@ -80,12 +81,12 @@ class Inverted(IndexMethod):
         return [INT, BYTES]
 
     def entries(self, parts: Sequence[Part], values: Sequence[Any]) -> list[tuple[int, bytes]]:
-        return [
-            (number, term if len(term) <= TERM_BYTES else shortened(term))
-            for number, (part, value) in enumerate(zip(parts, values, strict=True))
-            if value is not None
-            for term in part.operator_class.terms(value, part.type)
-        ]
+        entries: list[tuple[int, bytes]] = []
+        for number, (part, value) in enumerate(zip(parts, values, strict=True)):
+            terms = () if value is None else list(part.operator_class.terms(value, part.type))
+            are_short = max(map(len, terms), default=0) <= TERM_BYTES
+            entries += zip(repeat(number), terms if are_short else map(shortened, terms))
+        return entries
 
     def serves(self, part: Part, condition: Condition) -> bool:
         """Constants that give no terms, such as the pattern '%a%', leave the rows to a scan or another index."""

@@ -44,7 +44,7 @@ class Trigrams(TermClass):
         found = pg_trgm.trigrams(value)
         if not value.isascii():
             found |= pg_trgm.trigrams(_folded(value))
-        return [trigram.encode() for trigram in found]
+        return list(map(str.encode, found))
 
     def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
         if operator not in _THRESHOLDS:

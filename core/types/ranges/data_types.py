@@ -62,6 +62,7 @@ class SpanType(DataType):
     multirange_type: Type
     element_type: Type
     is_discrete = False
+    usual: UsualRanges | None = None  # reads most values of the commonest range types
     read: ClassVar[Callable[[str], list[Written]]]
     write: ClassVar[Callable[[Iterable[str]], str]]
 
@@ -216,8 +217,8 @@ class RangeType(SpanType):
         element = self.element_type
         if element.is_primitive and element.precision is None and element.kind in _USUAL:
             kind = _USUAL[element.kind]
-            usual = UsualRanges(kind, element.bits, self.is_discrete, LOWEST, HIGHEST, self.parse, self.spans)
-            self.parse, self.spans = usual.parse, usual.spans  # type: ignore[method-assign]
+            self.usual = UsualRanges(kind, element.bits, self.is_discrete, LOWEST, HIGHEST, self.parse, self.spans)
+            self.parse, self.spans = self.usual.parse, self.usual.spans  # type: ignore[method-assign]
 
     def send(self, value: str, encoding: str) -> bytes:
         return self._send_range(self.spans(value), encoding)

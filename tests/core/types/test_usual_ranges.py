@@ -9,6 +9,7 @@ import pytest
 
 from phantomdb.core._ext.values.usual_ranges import INTEGERS, UsualRanges
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.indexes.intervals.classes import RangeClass
 from phantomdb.core.types.ranges.algebra import AT, BEFORE, FINITE, HIGHEST, LOWEST
 from phantomdb.core.types.ranges.data_types import BUILT_IN, SpanType, span_type
 from phantomdb.core.values import Kind, Type
@@ -50,12 +51,15 @@ def outcome(parse: Callable[[str], str], text: str) -> object:
 @pytest.mark.parametrize("type_", [type_ for type_ in BUILT_IN if type_.name != "numrange"], ids=str)
 def test_both_readers_agree(type_: Type) -> None:
     chance, ranges = random.Random(1), span_type(type_)
+    line, line_of_multirange = map(RangeClass().line, (type_, ranges.multirange_type))
     for _ in range(4000):
         text = written(chance, ranges.element_type.kind)
         value = outcome(ranges.parse, text)
         assert value == outcome(lambda text: SpanType.parse(ranges, text), text), text
         if isinstance(value, str):
             assert list(ranges.spans(value)) == list(SpanType.spans(ranges, value)), text
+            if value != "empty":  # a multirange has no reader in Cython
+                assert line.extents(value) == line_of_multirange.extents(f"{{{value}}}"), text
 
 
 def test_a_usual_range_needs_no_other_reader() -> None:
