@@ -8,7 +8,7 @@ from pathlib import Path
 
 from phantomdb.core.functions import registry
 from phantomdb.core.functions.registry import FunctionKind, Overload, Pattern
-from phantomdb.frontends.sql.binding.record_sets import POPULATING, TYPING
+from phantomdb.frontends.sql.binding.json.record_sets import POPULATING, TYPING
 
 HEAD = """# Functions and operators
 

@@ -210,7 +210,7 @@ class Builder:
         if source.innermost == JSON_TEXT and target.kind is Kind.ANY:
             return self.cast(self.cast(expression, with_documents(source)), target)
         if source == JSON_TEXT and target == JSON:
-            return plan.Cast(target, expression)  # written or implied, so that an index over it is found
+            return plan.Cast(target, expression, True)  # the same if it is implied, so that an index over it is found
         if _is_list(expression, target):
             return plan.Cast(target, expression, is_explicit)
         if is_explicit and target.element is not None:  # ARRAY[ARRAY[1]]::int[] keeps its dimensions

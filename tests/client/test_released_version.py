@@ -36,6 +36,11 @@ try:
 except phantomdb.PhantomError as error:
     print(type(error).__name__, error.sqlstate, error.constraint)
 
+db.sql("CREATE TABLE hook (id integer PRIMARY KEY, body json)")
+db.sql("INSERT INTO hook VALUES (1, ?)", [{"price": 0.1}])
+assert [db.sql("SELECT body FROM hook WHERE id = ?", [1]).scalar() for _ in range(3)] == [{"price": 0.1}] * 3
+db.sql("DROP TABLE hook")
+
 assert db.load("item", pyarrow.table({"id": range(1, 25_000)})) == 24_999
 for query in ("SELECT id FROM item ORDER BY id", "SELECT id FROM item GROUP BY id ORDER BY id"):
     assert list(db.sql(query)) == [(n,) for n in range(25_000)] and db.sql(query).arrow().num_rows == 25_000

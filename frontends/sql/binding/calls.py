@@ -10,13 +10,16 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding import catalog_types, json_calls, record_sets
+from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.arguments import in_order
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import require_function, require_type
 from phantomdb.frontends.sql.binding.call_options import OF_AGGREGATES, require_plain
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.binding.hypothetical import HYPOTHETICAL, bind_hypothetical, over_collected_rows
+from phantomdb.frontends.sql.binding.json import calls as json_calls
+from phantomdb.frontends.sql.binding.json import record_sets
 from phantomdb.frontends.sql.binding.rows import RowBinder
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
@@ -30,7 +33,6 @@ from phantomdb.plugin.errors import (
     FeatureNotSupported,
     GroupingError,
     InvalidColumnReference,
-    SyntaxFailure,
     UndefinedFunction,
     WindowingError,
     WrongObjectType,
@@ -46,8 +48,6 @@ if TYPE_CHECKING:
 _Argument = Node | plan.Expression  # of an aggregate: as it is written, or bound already
 # Functions that take a row as well.
 _OF_ROWS = {"row_to_json", "to_json", "to_jsonb"}
-# Names of arguments, all optional.
-_PARAMETERS = {"make_interval": ("years", "months", "weeks", "days", "hours", "mins", "secs")}
 # The value of these aggregates shows the order of the rows: DISTINCT sorts them.
 _IN_ORDER = {"array_agg", "string_agg"}
 _OF_AN_ORDER = {"mode", "percentile_cont", "percentile_disc"}
@@ -119,7 +119,7 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     if body.get("func_variadic"):
         return _with_variadic(binder, name, arguments, position)
     if kind is FunctionKind.TABLE:
-        values = binder.bind_all(arguments)
+        values = in_order(binder, name, arguments)
         return catalog_types.of_call(binder.builder, name, values, bind_set_call(binder, name, values, position))
     if kind is None and len(arguments) == 1 and (type_ := type_named(name)) is not None:
         require_type(binder.queries.names, name, position)
@@ -133,9 +133,7 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         return _filled(binder, arguments[0], sizes, position)
     if name == "pg_typeof" and len(arguments) == 1 and "sval" in arguments[0].get("A_Const", ()):
         return plan.Literal(TEXT, "unknown")
-    if any("NamedArgExpr" in argument for argument in arguments):
-        return binder.builder.call(name, _by_name(binder, name, arguments), position)
-    values = binder.bind_all(arguments)
+    values = in_order(binder, name, arguments)
     return catalog_types.of_call(binder.builder, name, values, json_calls.call(binder.builder, name, values, position))
 
 
@@ -220,25 +218,6 @@ def _filled(binder: BaseExpressionBinder, item: Node, sizes: list[Node], positio
     for size in reversed(binder.bind_all(sizes)):
         value = builder.call("array_fill", [value, builder.array([builder.cast(size, INT)])], position)
     return value
-
-
-def _by_name(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node]) -> list[plan.Expression]:
-    """make_interval(days => 3): the other arguments are 0."""
-    known = _PARAMETERS.get(name)
-    if known is None:
-        raise FeatureNotSupported(f"arguments of {name} by name are not supported")
-    values: dict[str, plan.Expression] = {}
-    for index, argument in enumerate(arguments):
-        named = argument.get("NamedArgExpr")
-        if named is None and values and "NamedArgExpr" in arguments[index - 1]:
-            raise SyntaxFailure("positional argument cannot follow named argument", position=location_of(argument))
-        parameter = named["name"] if named else known[index] if index < len(known) else ""
-        if parameter not in known or parameter in values:
-            raise UndefinedFunction(
-                f"function {name} has no such argument, or has it twice", position=location_of(argument)
-            )
-        values[parameter] = binder.bind(named["arg"] if named else argument)
-    return [values.get(parameter, binder.builder.literal(0)) for parameter in known]
 
 
 # -------------------------------------------------------------------- aggregates and windows

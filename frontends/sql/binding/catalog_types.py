@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding import json_calls
+from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.plugin.plans import Builder, plan
 from phantomdb.plugin.values import INT, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql.binding.json_calls import keeps_text
+from phantomdb.frontends.sql.binding.json.calls import keeps_text
 from phantomdb.frontends.sql.syntax import hints
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin import values as v

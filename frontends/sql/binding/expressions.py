@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.frontends.sql.binding import catalog_types, json_calls
+from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
+from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.binding.subscripts import rectangular

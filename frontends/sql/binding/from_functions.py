@@ -7,11 +7,14 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding import catalog_types, json_calls, record_sets
+from phantomdb.frontends.sql.binding import catalog_types
+from phantomdb.frontends.sql.binding.arguments import in_order
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import require_function
 from phantomdb.frontends.sql.binding.call_options import require_plain
 from phantomdb.frontends.sql.binding.datatypes import type_of
+from phantomdb.frontends.sql.binding.json import calls as json_calls
+from phantomdb.frontends.sql.binding.json import record_sets
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation
 from phantomdb.frontends.sql.routines.calls import bind_rows, python_function
@@ -113,10 +116,7 @@ def _rows(
             return *defined, len(defined[1]) == 1 and not listed
         if is_populating:
             require_plain(call)
-            base, document = binder.bind_all(arguments)
-            if definitions and base.type.composite is not None:
-                raise FeatureNotSupported(f"a list of column definitions behind {name}", position=position)
-            return *record_sets.populated(builder, name, base, document, position), False
+            return *record_sets.populated(binder, name, arguments, definitions, position), False
     if definitions:
         if call is not None:
             require_plain(call)
@@ -134,7 +134,7 @@ def _rows(
     if call is None or kind is not FunctionKind.TABLE:
         raise FeatureNotSupported(f"{name} in FROM", position=position)
     require_plain(call)
-    function, named = table_function(builder, name, binder.bind_all(arguments), alias, position)
+    function, named = table_function(builder, name, in_order(binder, name, arguments), alias, position)
     first = function.columns[0]
     if name == "generate_subscripts" and catalog_types.counts_from_zero(function.arguments[0].type):
         named = [(alias, catalog_types.of_call(builder, name, [*function.arguments], first))]

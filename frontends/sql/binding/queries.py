@@ -178,7 +178,8 @@ class QueryBinder(BaseQueryBinder):
             raise SyntaxFailure("each UNION query must have the same number of columns", position=position)
         for index, (a, b) in enumerate(zip(first.columns, step.columns, strict=True), 1):
             unified = self.builder.unify([a, b], "UNION")[0].type
-            if unified != a.type and unified.kind is not a.type.kind:
+            is_stored_alike = unified.kind is a.type.kind or (unified.is_json and a.type.is_json)
+            if unified != a.type and not is_stored_alike:
                 raise DatatypeMismatch(
                     f'recursive query "{name}" column {index} has type {a.type} in non-recursive '
                     f"term but type {unified} overall",

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.frontends.sql.binding import json_calls
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, text_of
 from phantomdb.plugin.errors import (

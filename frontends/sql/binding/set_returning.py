@@ -12,9 +12,9 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding import json_calls
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns
+from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.plugin.errors import FeatureNotSupported
 from phantomdb.plugin.plans import SET_CALL, VOLATILE, Builder, facts, outputs, plan, project_sets, resolve, substitute
 from phantomdb.plugin.values import Type, record

@@ -19,6 +19,8 @@ The method after USING and the operator classes decide which IndexMethod keeps t
 
 from __future__ import annotations
 
+from functools import partial
+
 from msgspec.structs import replace
 
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -98,7 +100,7 @@ def bind_create_index(work: Work, node: Node) -> None:
             of.id,
             IndexDefinition(
                 parts,
-                name or _generated_name(catalog, of, parts),
+                name or _generated_name(catalog, of, tuple(map(partial(_as_named, of), node["indexParams"], parts))),
                 is_unique,
                 "nulls_not_distinct" not in node,
                 predicate,
@@ -139,9 +141,23 @@ def expiry(option: Node) -> float:
         raise
 
 
+def _as_named(table: Table, item: Node, part: IndexColumn) -> IndexColumn:
+    """A part as it was written, where bind_part() has made an expression of a json column or its field."""
+    path = _path(item["IndexElem"])
+    column = table.column(path[0]) if path else None
+    if column is None or column.type != JSON_TEXT:
+        return part
+    return IndexColumn(column=column.id, path=tuple(path[1:]))
+
+
+def _path(node: Node) -> list[str]:
+    """The names in an IndexElem that is a column or a field; none for another expression."""
+    return [node["name"]] if "name" in node else names_of(node.get("expr", {}).get("ColumnRef", {}).get("fields", []))
+
+
 def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ...]) -> str:
     """The name of an index over fields, made of their paths; "": core chooses one."""
-    if not any(part.path for part in parts):
+    if not any(part.path or part.type_in(table) == JSON_TEXT for part in parts):
         return ""
     plain = index_column_names(table, parts)
     shown = [
@@ -166,7 +182,7 @@ def bind_part(
     )
     part = IndexColumn(is_descending=is_descending, nulls_first=nulls_first, operator_class=operator_class)
     expression = node.get("expr", {})
-    path = [node["name"]] if "name" in node else names_of(expression.get("ColumnRef", {}).get("fields", []))
+    path = _path(node)
     if "name" in node or (len(path) > 1 and (table.is_flexible or table.column(path[0]) is not None)):
         column, rest = _field(table, path, location_of(expression))
         text = ".".join(map(quote_ident, path))

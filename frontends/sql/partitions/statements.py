@@ -13,8 +13,9 @@ from functools import partial
 from msgspec.structs import replace
 
 from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.definitions.column_types import change_type
 from phantomdb.frontends.sql.definitions.expressions import plan_column
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of
 from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Work
 from phantomdb.frontends.sql.definitions.tables import ending, with_constraints
 from phantomdb.frontends.sql.definitions.views import with_views_over
@@ -40,6 +41,7 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.postgres import IndexEntry, directory
+from phantomdb.plugin.values import with_documents
 
 Apply = Callable[[Catalog], Change]
 
@@ -150,7 +152,18 @@ def bind_partition_command(work: Work, node: Node, command: Node) -> None:
     elif partition is not None:
         raise WrongObjectType(f'"{name}" is already a partition', table=name)
     else:
+        _follow_json(work, above, number)
         _with_views(work, partial(_attached, work, parent=above, table=number, bound=body["bound"]))
+
+
+def _follow_json(work: Work, parent: int, number: int) -> None:
+    """Lets a table store json as its future parent does: an earlier release may have declared only one of them."""
+    table, root = work.names.catalog.get(number), root_of(work.names.catalog, parent)
+    for column in table.columns if isinstance(table, Table) else ():
+        wanted = root.column(column.name)
+        if wanted and wanted.type != column.type and with_documents(wanted.type) == with_documents(column.type):
+            spelled = Written.parsed(f"NULL::{wanted.type}").node["TypeCast"]["typeName"]
+            work.add(partial(change_type, work, table=number, name=column.name, node={"typeName": spelled}))
 
 
 def _index(names: Names, name: QualifiedName) -> IndexEntry:

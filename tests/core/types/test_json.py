@@ -64,6 +64,10 @@ def assert_identical(found: Any, expected: Any) -> None:
         ("json_build_array(id, 1e20::float8, 'NaN'::float8)", '[1, 1e+20, "NaN"]'),
         ("(SELECT json_object_agg(n, -n) FROM generate_series(10, 9, -1) n)", '{ "10" : -10, "9" : -9 }'),
         ("(SELECT json_agg(DISTINCT n / 2) FROM generate_series(3, 0, -1) n)", "[0, 1]"),
+        ("json_build_object(VARIADIC ARRAY[[2, id], [1, NULL]])", '{"2" : 1, "1" : null}'),
+        ("json_extract_path(body, VARIADIC '{a,1}')", '{"b" : null}'),
+        ("json_object('{{b,1},{a,2}}')", '{"b" : "1", "a" : "2"}'),
+        ("(SELECT a FROM json_populate_record(NULL::record, body) AS r (a json))", '[1, {"b" : null}]'),
         ("'{\"bb\": 1, \"a\": 2}'::jsonb::json", '{"a": 2, "bb": 1}'),
         ("'got ' || (body -> 'a')", 'got [1, {"b" : null}]'),
     ],
@@ -113,6 +117,10 @@ def test_no_text_has_the_marks_of_a_programs_scalars(both: phantomdb.Database, t
         ("SELECT count(DISTINCT j::json) FROM (VALUES ('[1]'), ('[ 1]')) v (j)", (1,)),
         ("SELECT body @> '{\"id\": 2.5}', body ? 'a', (body -> 'id')::numeric FROM hook", (True, True, Decimal("2.5"))),
         ("SELECT (body || '{\"n\": 1}') -> 'n', jsonb_typeof(body), body['a'][0] FROM hook", (1, "object", 1)),
+        (
+            "WITH RECURSIVE r(j) AS (SELECT to_json(1) UNION ALL SELECT j||'2' FROM r WHERE j='1') TABLE r OFFSET 1",
+            ([1, 2],),
+        ),
         ("SELECT coalesce(NULL::jsonb, body), json_typeof(body::jsonb) FROM hook", (READ, "object")),
     ],
 )
@@ -136,6 +144,12 @@ def test_an_index_serves(db: phantomdb.Database, index: str, condition: str, val
     db.sql(f"CREATE INDEX found ON hook {index}; ANALYZE hook")
     assert "found" in str(db.sql(f"EXPLAIN SELECT id FROM hook WHERE {condition}", [value]).fetchall())
     assert db.sql(f"SELECT id FROM hook WHERE {condition}", [value]).fetchall() == [(107,)]
+
+
+def test_an_index_is_named_after_the_column_and_its_field(db: phantomdb.Database) -> None:
+    db.sql("CREATE INDEX ON hook USING gin (body); CREATE INDEX ON hook (body.a.b)")
+    names = db.sql("SELECT indexname FROM pg_indexes WHERE tablename = 'hook' ORDER BY 1").fetchall()
+    assert names == [("hook_body_a_b_idx",), ("hook_body_idx",), ("hook_pkey",)]
 
 
 def test_documents_graphql_and_subscriptions_get_documents(db: phantomdb.Database) -> None:
@@ -185,6 +199,14 @@ def test_definitions_with_older_nodes_take_json_for_jsonb_and_stay_usable(tmp_pa
         db.sql("DROP VIEW v; DROP FUNCTION wrapped(json); ALTER TABLE t ALTER body TYPE json")
         db.sql("INSERT INTO t VALUES ('[ ]')")
         assert sorted(db.sql("SELECT body::text FROM t")) == [("[ ]",), ('{"a": 2, "bb": 1}',)]
+
+
+def test_a_new_table_can_be_attached_to_one_of_an_earlier_release(db: phantomdb.Database) -> None:
+    db.store.allowed_format = lambda: 3
+    db.sql("CREATE TABLE hooks (id integer NOT NULL, body json) PARTITION BY RANGE (id)")
+    del db.store.allowed_format
+    db.sql("ALTER TABLE hooks ATTACH PARTITION hook FOR VALUES FROM (1) TO (9)")
+    assert db.sql("SELECT body FROM hooks WHERE id < 3 ORDER BY id").fetchall() == [(READ,), (PASSED,)]
 
 
 def test_a_stored_call_with_documents_means_the_function_of_jsonb() -> None:

@@ -18,7 +18,7 @@ select jsonb_strip_nulls(j), jsonb_insert(j,'{a,b,1}','"new"'), j#-'{a,b}' from 
 select jsonb_array_elements('[1,{"a":2},"x"]'), jsonb_array_elements_text('[1,{"a":2},"x"]');
 select json_build_array(1,'a',null,true,1.5), json_object('{a,b}','{1,2}'), json_object('{a,1,b,2}'),
     jsonb_build_object('k',array[1,2]), to_jsonb(row(1,'a')), array_to_json(array[[1,2],[3,4]]);
-select jsonb_object_agg(id,b order by id), json_object_agg(b,id) from t where id<>2;
+select jsonb_object_agg(id,b order by id), json_object_agg(b,id order by id) from t where id<>2;
 select '{"a":1}'::jsonb = '{"a":1.0}'::jsonb, '[1,2]'::jsonb @> '[2]', '{"a":[1,2]}'::jsonb ?| array['a','x'],
     '{"a":1}'::jsonb ?& array['a','b'], '1'::jsonb::int, '"x"'::jsonb #>> '{}';
 select * from jsonb_to_record('{"a":1,"b":[1,2],"c":"2024-01-01"}') as x(a int, b int[], c date);

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import math
 import re
 from dataclasses import dataclass
@@ -25,7 +24,6 @@ _HERE = {
     "regtype": "text",
     "regproc": "text",
     '"char"': "text",
-    "json": "jsonb",
     "oid": "bigint",
 }
 _NUMERIC = ("numeric", "real", "double precision")
@@ -74,7 +72,7 @@ def theirs(connection: psycopg.Connection[Any], sql: str) -> Answer | Refusal:
 
 def ours(session: SqlSession, sql: str) -> Answer | Refusal:
     try:
-        result = session.execute(sql)
+        result = session.execute_stored(sql)
         rows = result.fetchall() if result.has_rows else []
     except PhantomError as error:
         return Refusal(getattr(error, "sqlstate", ""), str(error).split("\n")[0])
@@ -178,7 +176,7 @@ def _sorted_by(value: str | None, type_: str) -> tuple[int, str]:
 def _is_same(value: str, found: str, type_: str) -> bool:
     """What differences.py says that differs does not count."""
     if type_ == "json":
-        return bool(json.loads(value) == json.loads(found))
+        return value == found
     if type_ not in _NUMERIC:
         return _without_zeros(value) == _without_zeros(found)
     if type_ == "numeric":

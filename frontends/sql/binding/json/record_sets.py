@@ -11,12 +11,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql.binding import json_calls
-from phantomdb.frontends.sql.binding.datatypes import type_of
+from phantomdb.frontends.sql.binding.datatypes import name_of_type, type_of
+from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
+from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedFunction
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Type, array
 
@@ -44,27 +44,55 @@ def bind(
         raise UndefinedFunction(f"function {function} does not exist", position=position)
     if function not in TYPING or len(arguments) != 1:
         raise FeatureNotSupported(f"a list of column definitions behind {function}", position=position)
-    columns = [
+    document = _document(builder, function, arguments[0], position)
+    return _members(builder, document, _defined(names, definitions), function in TYPING_SEVERAL)
+
+
+def _defined(names: Names, definitions: list[Node]) -> list[tuple[str, Type]]:
+    return [
         (column["colname"], names.collated(type_of(column["typeName"], names), column))
         for column in [definition["ColumnDef"] for definition in definitions]
     ]
-    return _members(builder, _document(builder, function, arguments[0], position), columns, function in TYPING_SEVERAL)
 
 
 def populated(
-    builder: Builder, function: str, base: plan.Expression, document: plan.Expression, position: int | None
+    binder: BaseExpressionBinder, function: str, arguments: list[Node], definitions: list[Node], position: int | None
 ) -> tuple[plan.Project, NamedColumns]:
-    """The rows of the type of `base`, whose fields fill in for members that are missing."""
+    """The rows of the type of the first argument, whose fields fill in for members that are missing. If that type has
+    no name, the definitions give the columns."""
+    builder, defined = binder.builder, _defined(binder.queries.names, definitions)
+    are_several = function in POPULATING_SEVERAL
+    if _is_any_record(arguments[0]):
+        if not defined:
+            raise SyntaxFailure(f"a column definition list is required for {function} of a record", position=position)
+        return _members(
+            builder, _document(builder, function, binder.bind(arguments[1]), position), defined, are_several
+        )
+    base, source = binder.bind_all(arguments)
     row = _row_type(function, base, position)
-    columns = list(zip(row.names, row.types, strict=True))
-    source = _document(builder, function, document, position)
-    return _members(builder, source, columns, function in POPULATING_SEVERAL, base)
+    if defined and row.id:
+        raise SyntaxFailure(f"a column definition list is redundant for a row of type {row.name}", position=position)
+    if defined and list(row.types) != [type_ for _, type_ in defined]:
+        raise DatatypeMismatch("function return row and query-specified return row do not match", position=position)
+    fields = list(zip(row.names, row.types, strict=True))
+    rows, columns = _members(builder, _document(builder, function, source, position), fields, are_several, base)
+    return rows, [(name, column) for (name, _), (_, column) in zip(defined or fields, columns, strict=True)]
+
+
+def _is_any_record(node: Node) -> bool:
+    """Whether it is NULL::record, which tells no fields."""
+    cast = node.get("TypeCast")
+    return (
+        cast is not None and name_of_type(cast["typeName"]) == "record" and "isnull" in cast["arg"].get("A_Const", ())
+    )
 
 
 def populated_value(
     binder: BaseExpressionBinder, function: str, arguments: list[Node], position: int | None
 ) -> plan.Expression:
     """The same in an expression: a row."""
+    if _is_any_record(arguments[0]):
+        raise FeatureNotSupported(f"could not determine row type for result of {function}", position=position)
     builder, (base, source) = binder.builder, binder.bind_all(arguments)
     row, document = _row_type(function, base, position), _document(builder, function, source, position)
     if function in POPULATING_SEVERAL:

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from phantomdb.plugin import values
-from phantomdb.plugin.errors import QueryError
+from phantomdb.plugin.errors import ArraySubscriptError, QueryError
 from phantomdb.plugin.plans import JSON_READERS, JSON_WRITERS, Builder, is_untyped, plan
 from phantomdb.plugin.sessions import context
 from phantomdb.plugin.values import JSON, JSON_AS_JSONB, JSON_TEXT, TEXT, Kind
@@ -64,7 +64,19 @@ def call(builder: Builder, name: str, arguments: Sequence[plan.Expression], posi
     function = meant(builder, name, arguments)
     if function != name and function == "to_jsonb":
         arguments = arguments[:1]  # jsonb has no line feeds
+    if function in ("json_object", "jsonb_object"):
+        arguments = _as_written(builder, arguments, position)
     return builder.call(function, arguments, position)
+
+
+def _as_written(builder: Builder, arrays: Sequence[plan.Expression], position: int | None) -> list[plan.Expression]:
+    """The arguments of json_object(). A quoted literal gets the dimensions that it has: one, or two if it is alone."""
+    texts = values.array(TEXT)
+    typed = [builder.cast(item, texts, position=position) if is_untyped(item) else item for item in arrays]
+    too_deep = values.array(values.array(texts) if len(arrays) == 1 else texts)
+    if any(item.type == too_deep for item in typed):
+        raise ArraySubscriptError("wrong number of array subscripts", position=position)
+    return typed
 
 
 def as_jsonb(builder: Builder, value: plan.Expression) -> plan.Expression:

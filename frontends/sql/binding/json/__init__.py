@@ -1,0 +1,1 @@
+"""Binds what is particular to json and jsonb."""
