@@ -95,8 +95,7 @@ class Json(DataType):
         convert = caster(JSON, target, context is Context.EXPLICIT)
         return Cast(context, lambda value: convert(_as_jsonb(value)))
 
-    def to_python(self, value: str) -> Any:
-        return read_stored(value)
+    to_python = staticmethod(read_stored)
 
     def to_json(self, value: str) -> object:
         document = read_stored(value)

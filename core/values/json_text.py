@@ -1,9 +1,10 @@
 """The values of the type json, which are stored as their text.
 
 A document that a program passes may hold scalars that a text would not give back: floats, dates, bytes, object ids.
-Such a scalar is stored with marks around it, which carry its encoding (_ext/values/document) in base64:
+Such a scalar is stored with marks around it, which carry its encoding (_ext/values/document) in base64. A finite float
+needs no encoding:
 
-    {"price": 9.99}   is stored as   {"price": <START>9.99<ENCODED>A3sUrkfh+iNA<END>}
+    {"price": 9.99}   is stored as   {"price": <START>9.99<ENCODED><END>}
 
 The marks are control characters, which valid JSON never contains. They travel with the scalar into parts and
 aggregates of the value. Python programs get the scalar back; every text form is written without the marks.
@@ -11,22 +12,21 @@ aggregates of the value. Python programs get the scalar back; every text form is
 
 from __future__ import annotations
 
-import json
+import math
 from binascii import a2b_base64, b2a_base64
 from decimal import Decimal
 from operator import itemgetter
 from typing import Any
 
-import msgspec
-
+from phantomdb.core._ext.text.json_text import read
 from phantomdb.core._ext.values.document import decode, encode
+from phantomdb.core.errors.statements import StatementTooComplex
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import JSON_NULL, JsonNull
 from phantomdb.core.values.json import keys_in_order, read_int, read_number, scalar_text, written
 
 START, _ENCODED, _END = "\1", "\2", "\3"
 _MARKED = pattern(f"{START}([^{_ENCODED}]*){_ENCODED}([^{_END}]*){_END}")
-_DECODER = msgspec.json.Decoder(float_hook=read_number)
 
 
 def unmarked(stored: str) -> str:
@@ -37,30 +37,28 @@ def unmarked(stored: str) -> str:
 def read_stored(stored: str) -> Any:
     """Returns the document that a stored value means; JSON_NULL for null. Of equal keys the last one counts."""
     try:
-        document = _read_marked(stored) if START in stored else _DECODER.decode(stored)
-    except msgspec.DecodeError:  # a whole number of thousands of digits
-        document = _read_marked(stored)
+        document = read(stored, _number, _encoded_scalar)
+    except RecursionError:
+        raise StatementTooComplex("the JSON document is nested too deeply") from None
     return JSON_NULL if document is None else document
 
 
-def _read_marked(stored: str) -> Any:
-    """Each marked scalar is replaced by NaN, which valid JSON lacks, and for which the decoder asks a function."""
-    pieces = _MARKED.split(stored)
-    encodings = iter(pieces[2::3])
-    return json.loads(
-        "NaN".join(pieces[::3]),
-        parse_float=read_number,
-        parse_int=read_int,
-        parse_constant=lambda _: decode(a2b_base64(next(encodings))),
-    )
+def _number(text: str) -> int | Decimal:
+    return read_number(text) if "." in text or "e" in text or "E" in text else read_int(text)
+
+
+def _encoded_scalar(marked: str) -> object:
+    return decode(a2b_base64(marked[marked.index(_ENCODED) + 1 : -1]))
 
 
 def _marked(scalar: object) -> str:
+    if type(scalar) is float and math.isfinite(scalar):
+        text = repr(scalar)
+        return f"{START}{scalar_text(scalar) if 'e' in text else text}{_ENCODED}{_END}"
     text = scalar_text(scalar)
-    is_read_back = isinstance(scalar, JsonNull | str) or (type(scalar) is Decimal and "." in text)
-    return (
-        text if is_read_back else f"{START}{text}{_ENCODED}{b2a_base64(encode(scalar), newline=False).decode()}{_END}"
-    )
+    if isinstance(scalar, JsonNull | str) or (type(scalar) is Decimal and "." in text):
+        return text
+    return f"{START}{text}{_ENCODED}{b2a_base64(encode(scalar), newline=False).decode()}{_END}"
 
 
 def store_jsonb(document: object) -> str:

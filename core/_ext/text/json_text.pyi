@@ -1,4 +1,4 @@
-"""Takes the text of a `json` value apart without rewriting it, and writes a document as such a text."""
+"""Takes the text of a `json` value apart without rewriting it, and converts it to and from a document."""
 
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -8,6 +8,10 @@ def parts(text: str) -> list[str]:
 
 def member(text: str, key: str) -> str | None:
     """The text of the last value that an object has for the key. None: it has no such key, or is no object."""
+
+def read(text: str, number: Callable[[str], object], marked: Callable[[str], object]) -> Any:
+    """The document that the text means. `number` reads a number that is negative, long or not whole; `marked` reads a
+    scalar with its marks and encoding. Raises RecursionError."""
 
 def write(document: object, keys_of: Callable[[dict[str, Any]], Iterable[str]], other: Callable[[Any], str]) -> str:
     """The text of a document, with a blank after each comma and colon. `keys_of` gives the keys of a dict in the wanted

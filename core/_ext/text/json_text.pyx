@@ -1,4 +1,4 @@
-"""Takes the text of a `json` value apart without rewriting it, and writes a document as such a text.
+"""Takes the text of a `json` value apart without rewriting it, and converts it to and from a document.
 
     parts('{"a": [1, 2], "a":1e2}')  ->  ['"a"', '[1, 2]', '"a"', '1e2']
 
@@ -16,6 +16,11 @@ cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
     int Py_EnterRecursiveCall(const char *where) except -1
     void Py_LeaveRecursiveCall()
+
+cdef enum:
+    MARK_START = 1
+    MARK_ENCODED = 2
+    WHOLE_DIGITS_MAX = 18            # that 64 bits always hold
 
 cdef struct Scan:
     const char *at                   # behind the bracket, comma or colon that precedes the next part
@@ -99,6 +104,61 @@ def member(str text not None, str key not None):
         if next_part(&scan) and is_wanted:
             found, size = scan.part, scan.size
     return None if found == NULL else PyUnicode_DecodeUTF8(found, size, NULL)
+
+
+cdef object document_of(const char *start, Py_ssize_t size, object number, object marked):
+    """`start`, `size`: a part, which has no blanks around it."""
+    cdef Scan scan
+    cdef Py_ssize_t at
+    cdef long long whole = 0
+    if start[0] == b'"' and size > 1:
+        if memchr(start, b'\\', size) == NULL:
+            return PyUnicode_DecodeUTF8(start + 1, size - 2, NULL)
+        return scanstring(PyUnicode_DecodeUTF8(start, size, NULL), 1)[0]
+    if start[0] == b'[' or start[0] == b'{':
+        scan.at, scan.end = start + 1, start + size
+        return container_of(&scan, start[0] == b'{', number, marked)
+    if start[0] == b't' or start[0] == b'f' or start[0] == b'n':
+        return None if start[0] == b'n' else start[0] == b't'
+    if start[0] == MARK_START:
+        if size > 3 and start[size - 2] == MARK_ENCODED:  # no encoding follows
+            return float(PyUnicode_DecodeUTF8(start + 1, size - 3, NULL))
+        return marked(PyUnicode_DecodeUTF8(start, size, NULL))
+    for at in range(size):
+        if at == WHOLE_DIGITS_MAX or not b'0' <= start[at] <= b'9':
+            return number(PyUnicode_DecodeUTF8(start, size, NULL))
+        whole = whole * 10 + start[at] - 48
+    return whole
+
+
+cdef object container_of(Scan *scan, bint is_object, object number, object marked):
+    cdef dict fields
+    cdef list items
+    Py_EnterRecursiveCall(" while reading JSON")
+    try:
+        if is_object:
+            fields = {}
+            while next_part(scan):
+                key = document_of(scan.part, scan.size, number, marked)
+                if next_part(scan):
+                    fields[key] = document_of(scan.part, scan.size, number, marked)
+            return fields
+        items = []
+        while next_part(scan):
+            items.append(document_of(scan.part, scan.size, number, marked))
+        return items
+    finally:
+        Py_LeaveRecursiveCall()
+
+
+def read(str text not None, number, marked):
+    """The document that the text means. `number` reads a number that is negative, long or not whole; `marked` reads a
+    scalar with its marks and encoding. Raises RecursionError."""
+    cdef Scan scan
+    cdef Py_ssize_t size
+    scan.at = PyUnicode_AsUTF8AndSize(text, &size)
+    scan.end = scan.at + size
+    return document_of(scan.part, scan.size, number, marked) if next_part(&scan) else None
 
 
 cdef int append(list pieces, object value, object keys_of, object other) except -1:

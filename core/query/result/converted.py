@@ -6,8 +6,8 @@ Result.for_programs(), which comes here only if a column has such a type.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.query.result import Result, Row
 from phantomdb.core.values import Type
@@ -16,19 +16,38 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 
+Readers = list[tuple[int, Callable[[Any], Any]]]  # the position of a column, and to_python() of its type
+_latest: tuple[tuple[Type, ...], Readers | None] = (), None  # the results of a statement share their tuple of types
+
+
+def _readers_of(types: tuple[Type, ...]) -> Readers | None:
+    """None: no type has a Python class or an Arrow form."""
+    global _latest  # noqa: PLW0603
+    known, readers = _latest
+    if known is not types:
+        own = [(position, type_.data_type) for position, type_ in enumerate(types) if not type_.innermost.is_primitive]
+        readers = [(position, data_type.to_python) for position, data_type in own if data_type.has_python_class]
+        if not readers and not any(data_type.has_arrow_form for _, data_type in own):
+            readers = None
+        _latest = types, readers
+    return readers
+
+
 class _Converter:
     """The rows of a result, converted as they are asked for."""
 
-    def __init__(self, stored: Result) -> None:
-        self.stored = stored
+    def __init__(self, stored: Result, readers: Readers) -> None:
+        self.stored, self._readers = stored, readers
 
     def _converted(self, rows: list[Row]) -> list[Row]:
-        columns = list(zip(*rows, strict=True))
-        for position, type_ in enumerate(self.stored.types):
-            if columns and not type_.innermost.is_primitive and type_.data_type.has_python_class:
-                convert = type_.data_type.to_python
-                columns[position] = tuple([None if value is None else convert(value) for value in columns[position]])
-        return list(zip(*columns, strict=True))
+        converted = []
+        for row in rows:
+            values = list(row)
+            for position, read in self._readers:
+                if values[position] is not None:
+                    values[position] = read(values[position])
+            converted.append(tuple(values))
+        return converted
 
     def fetchall(self) -> list[Row]:
         return self._converted(self.stored._all())
@@ -50,8 +69,8 @@ class _Converter:
 class ConvertedResult(Result):
     """A Result whose rows hold the Python classes of their types."""
 
-    def __init__(self, stored: Result) -> None:
-        self._converter = _Converter(stored)
+    def __init__(self, stored: Result, readers: Readers) -> None:
+        self._converter = _Converter(stored, readers)
         rows, source = (self._converter.fetchall(), None) if stored._source is None else (None, self._converter)
         super().__init__(stored.names, stored.types, rows, source, stored.tag, stored.row_count)
 
@@ -64,9 +83,8 @@ class ConvertedResult(Result):
 
 def converted(result: Result) -> Result:
     """Returns the result with its Python classes; the result itself if its types have none, or if it has them."""
-    data_types = [type_.data_type for type_ in result.types if not type_.innermost.is_primitive]
-    needs_conversion = any(data_type.has_python_class or data_type.has_arrow_form for data_type in data_types)
-    return ConvertedResult(result) if needs_conversion and not isinstance(result, ConvertedResult) else result
+    readers = None if isinstance(result, ConvertedResult) else _readers_of(result.types)
+    return result if readers is None else ConvertedResult(result, readers)
 
 
 def as_stored(result: Result) -> Result:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import datetime
 import json
+import math
+import random
 from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
@@ -98,6 +100,43 @@ def test_programs_get_documents(both: phantomdb.Database) -> None:
         both.sql("SELECT body -> 'price', body ->> 'price' FROM hook WHERE id = 2").fetchone(), (0.1, "0.1")
     )
     assert_identical(both.frontend("sql").execute("SELECT body FROM hook WHERE id = 2").scalar(), PASSED)
+
+
+def test_random_documents_come_back_identical(db: phantomdb.Database) -> None:
+    chance = random.Random(1)
+    scalars = [
+        None,
+        True,
+        0,
+        -7,
+        10**18,
+        10**30,
+        0.1,
+        -0.0,
+        1e300,
+        5e-324,
+        math.inf,
+        Decimal("1.50"),
+        Decimal(-3),
+        b"\2",
+    ]
+
+    def text() -> str:
+        return "".join(chance.choices('a"\\,:[]{} \1\2\3é😀', k=chance.randrange(4)))
+
+    def document(depth: int) -> Any:
+        kind = chance.randrange(4 if depth else 2)
+        if kind < 2:
+            return chance.choice(scalars) if kind else text()
+        items = [document(depth - 1) for _ in range(chance.randrange(4))]
+        return items if kind == 2 else {text(): item for item in items}
+
+    query = "SELECT j, j -> $2::text, j::text FROM (SELECT $1::json j) t"
+    for _ in range(300):
+        key, value = text(), document(3)
+        whole, part, written = db.sql(query, [{key: value}, key]).fetchall()[0]
+        assert_identical((whole, part), ({key: value}, JSON_NULL if value is None else value))
+        assert db.sql("SELECT ?::json", [written]).scalar() == json.loads(written, parse_float=Decimal)
 
 
 def test_no_text_has_the_marks_of_a_programs_scalars(both: phantomdb.Database, tmp_path: Path) -> None:
