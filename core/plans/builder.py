@@ -255,7 +255,7 @@ class Builder:
         if is_explicit and target.kind is Kind.ARRAY and isinstance(literal.value, str):
             target = _as_deep(target, literal.value)
         try:
-            if _is_cut_silently(target) or target.name == OID.name:  # a cast would go by the family
+            if _is_cut_silently(target):
                 return plan.Literal(target, target.data_type.parse(str(literal.value)))
             value = casts.cast(literal.value, TEXT, target, is_explicit)
             if self.is_kept and is_relative(str(literal.value), target):

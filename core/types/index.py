@@ -39,7 +39,8 @@ UNLISTED = {
 }
 
 # The data types that have the values and operations of a primitive one, and differ in what clients are told, in their
-# modifiers and in their subscripts. Planning needs to know this without loading them.
+# modifiers and in their subscripts. Planning needs to know this without loading them. Their types are equal, so the
+# members of a family share their cached casts, and must read and write values alike.
 FAMILIES = {
     "varchar": "text",
     "name": "text",

@@ -76,11 +76,6 @@ class Oid(_Integer):
     is_preferred = True
     graphql_scalar = "BigInt"
 
-    def parse(self, text: str) -> int:
-        """A negative number stands for the one that has its 32 bits."""
-        number = super().parse(text)
-        return number & 0xFFFFFFFF if -(1 << 31) <= number < 0 else number
-
     def send(self, value: Any, encoding: str) -> bytes:
         return self.binary.pack(value & 0xFFFFFFFF)
 

@@ -14,5 +14,5 @@ select format('%s+%s', variadic array[1, 2]), concat(variadic array[[1, 2], [3, 
 select concat(variadic 10);
 select upper(variadic array['a']);
 select array_fill(7, array[2, 3]), array_fill(null::text, array[1, 2]), array_fill(1, array[2, 0]), array_fill(1, array[0, 2]);
-select timestamptz(date '1994-01-01', timetz '11:00-5'), timestamptz(date '1994-01-01', time '11:00'), '-1040'::oid::text;
+select timestamptz(date '1994-01-01', timetz '11:00-5'), timestamptz(date '1994-01-01', time '11:00');
 select timestamptz(1, 2);
