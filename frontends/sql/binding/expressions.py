@@ -346,7 +346,7 @@ class ExpressionBinder(BaseExpressionBinder):
         else:
             is_array = "A_ArrayExpr" in argument
             value = self._items(argument["A_ArrayExpr"], has_type=True) if is_array else self.bind(argument)
-            value = catalog_types.converted(self.builder, value, target, position)
+            value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
         if (domain := domain_of(type_name, self.queries.names)) is not None:
             return self._as_domain(value, domain)
         return value
