@@ -95,7 +95,8 @@ class Json(DataType):
         convert = caster(JSON, target, context is Context.EXPLICIT)
         return Cast(context, lambda value: convert(_as_jsonb(value)))
 
-    to_python = staticmethod(read_stored)
+    def to_python(self, value: str) -> Any:
+        return read_stored(value)
 
     def to_json(self, value: str) -> object:
         document = read_stored(value)

@@ -186,13 +186,13 @@ def test_a_commit_that_shows_and_changes_a_row_tells_nothing_of_its_hidden_past(
 def test_a_feed_that_is_closed_while_it_takes_a_batch_gives_no_hidden_row(
     db: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    feed, take = user(db).changes(["task"]), ChangeStream._take
+    feed, take = user(db).changes(["task"]), ChangeStream._take_stored
 
     def closing(stream: ChangeStream) -> object:
         batch = take(stream)
         stream.close()
         return batch
 
-    monkeypatch.setattr(ChangeStream, "_take", closing)
+    monkeypatch.setattr(ChangeStream, "_take_stored", closing)
     db.sql("INSERT INTO task VALUES (3, 2)")
     assert feed.next(0) is None
