@@ -17,8 +17,8 @@ Row = tuple[Any, ...]
 
 
 class ViewChange:
-    """A source row has the values for `positions`, and then the view's row as it is,
-    unless it is inserted. `returning`: expressions as RowChange has them."""
+    """A source row has the values for `positions`, and then the view's row as it is, unless it is inserted.
+    `returning`: expressions as RowChange has them."""
 
     def __init__(
         self, view: View, event: Event, positions: Sequence[int], returning: tuple[RowExpression, ...] | None

@@ -272,6 +272,10 @@ def field_converter(source: Type, target: Type) -> Callable[[Any], Any]:
 
 @lru_cache(maxsize=1024)
 def _converter(source: Type, target: Type) -> Callable[[Any], Any]:
+    if 0 < dimensions(target) < dimensions(source):  # a cast would make texts of the inner arrays
+        raise FeatureNotSupported(
+            f"an array of {dimensions(source)} dimensions is not of type {target}; declare {source}"
+        )
     own, other = source.composite, target.composite
     if own is not None and other is not None:
         if own.types == other.types:

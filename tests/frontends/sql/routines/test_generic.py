@@ -101,3 +101,11 @@ def test_a_statement_that_runs_again_finds_its_cursors_as_they_were(db: phantomd
     db.sql("BEGIN ISOLATION LEVEL READ COMMITTED; DECLARE numbers CURSOR FOR SELECT generate_series(10, 20)")
     assert db.sql("UPDATE t SET n = n + taken() + interrupt() WHERE id = 1 RETURNING n").scalar() == 10
     db.sql("COMMIT")
+
+
+def test_a_result_has_no_more_dimensions_than_declared(db: phantomdb.Database) -> None:
+    body = "LANGUAGE plpgsql AS $$ BEGIN RETURN ARRAY[ARRAY['a']]; END $$"
+    db.sql(f"CREATE FUNCTION flat() RETURNS text[] {body}; CREATE FUNCTION deep() RETURNS text[][] {body}")
+    assert db.sql("SELECT deep()").scalar() == [["a"]]
+    with pytest.raises(FeatureNotSupported, match="2 dimensions"):
+        db.sql("SELECT flat()")
