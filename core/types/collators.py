@@ -78,7 +78,10 @@ class TextKey:
         """The keys of a column of texts, for the vector executor."""
         import pyarrow as pa
 
-        texts = columns[0].cast(pa.string()).combine_chunks()
+        [column] = columns
+        texts = column.chunk(0) if column.num_chunks == 1 else column.combine_chunks()
+        if texts.type != pa.string():
+            texts = texts.cast(pa.string())
         _, offsets, data = texts.buffers()
         own_offsets = memoryview(offsets).cast("i")[texts.offset : texts.offset + len(texts) + 1]
         buffers = joined_keys(self._locale).of_column(

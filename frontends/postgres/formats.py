@@ -129,7 +129,8 @@ def value_reader(
         [
             (code, size, partial(_of_type, type_, read) if keeps_types and type_.element else read)
             for type_, (code, size, read) in zip(types, converters, strict=True)
-        ]
+        ],
+        decoded,
     )
 
 

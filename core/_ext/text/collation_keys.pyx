@@ -145,7 +145,8 @@ cdef class JoinedKeys:
         out[0] = 0
         return out + 1 - key
 
-    cdef Py_ssize_t look_up(self, const uint8_t *text, Py_ssize_t size, Character **found, Character *on_trial) except -2:
+    cdef Py_ssize_t look_up(self, const uint8_t *text, Py_ssize_t size, Character **found,
+                            Character *on_trial) except -2:
         """Finds the characters of a text, and returns their number; -1: the text is left to ICU."""
         cdef Py_ssize_t at = 0, count = 0
         cdef uint32_t code, previous = 0

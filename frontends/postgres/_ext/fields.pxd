@@ -11,6 +11,7 @@ cdef class RowWriter(_Converters):
 
 
 cdef class ValueReader(_Converters):
+    cdef object decoded
     cpdef list read(self, list raw)
 
 

@@ -24,8 +24,9 @@ class RowWriter(_Converters):
         """Appends a DataRow for each row. After an error `out` has the rows before the one that failed."""
 
 class ValueReader(_Converters):
-    """Has a converter for each parameter."""
+    """Has a converter for each parameter. `decoded` raises the error for bytes that are no text in UTF-8."""
 
+    def __init__(self, converters: list[_Converter], decoded: Callable[[bytes], str]) -> None: ...
     def read(self, raw: list[bytes | None]) -> list[Any]:
         """The values of the parameters. Raises the errors of the functions."""
 

@@ -9,8 +9,6 @@ from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcpy
 
-from phantomdb.plugin.postgres import decoded
-
 cdef enum:
     BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER, AS_LIST_OF_DIGITS, BY_FUNCTION_OF_UTF8
 
@@ -132,6 +130,10 @@ cdef class RowWriter(_Converters):
 
 
 cdef class ValueReader(_Converters):
+    def __init__(self, list converters not None, decoded):
+        super().__init__(converters)
+        self.decoded = decoded
+
     cpdef list read(self, list raw):
         cdef list values = []
         cdef Py_ssize_t i
@@ -145,7 +147,7 @@ cdef class ValueReader(_Converters):
                                      PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data))
                 if value is None and PyBytes_AS_STRING(self.codes)[i] == BY_FUNCTION_OF_UTF8:
                     text = simple_value(AS_UTF8, 0, PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data))
-                    value = self.functions[i](decoded(data) if text is None else text)
+                    value = self.functions[i](self.decoded(data) if text is None else text)
                 elif value is None:
                     value = self.functions[i](data)
             values.append(value)
