@@ -31,8 +31,8 @@ from phantomdb.core import values
 from phantomdb.core.catalog import objects
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.errors.statements import StatementTooComplex
+from phantomdb.core.functions.json.twins import Calling, with_twin
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.json_twins import Calling, with_twin
 from phantomdb.core.plans.set_calls import as_stored, from_stored
 from phantomdb.core.values import Interval, Type, is_uuid
 

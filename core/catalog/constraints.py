@@ -353,7 +353,7 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
         if (part.column is None) == (part.expression is None):
             raise InvalidDefinition("a part of an index is either a column or an expression", table=of.name)
         require_columns(of, columns_of(part.expression) if part.column is None else {part.column})
-        if part.path and part.column and of.column_by_id(part.column).type.kind not in (Kind.JSON, Kind.ANY):
+        if part.path and part.column and not (part.type_in(of).is_json or part.type_in(of).kind is Kind.ANY):
             raise InvalidDefinition("only a JSON column has paths", table=of.name)
     if definition.predicate and definition.predicate.bound.type.kind is not Kind.BOOL:
         raise DatatypeMismatch("argument of WHERE must be type boolean", table=of.name)
@@ -567,7 +567,7 @@ def require_columns(table: Table, ids: Iterable[int]) -> None:
 
 def are_comparable(a: Type, b: Type) -> bool:
     """Whether values of the two types can be equal."""
-    if Kind.ANY in (a.kind, b.kind):
+    if Kind.ANY in (a.kind, b.kind) or (a.is_json and b.is_json):
         return True
     if a.kind is Kind.ARRAY and b.kind is Kind.ARRAY and a.element and b.element:
         return are_comparable(a.element, b.element)

@@ -8,16 +8,14 @@ import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, Any
 
 from msgspec import Struct
 
 from phantomdb.core.errors import FileMissing, LimitExceeded, StorageError
 from phantomdb.core.errors.statements import BadFileFormat, InvalidParameterValue
 from phantomdb.core.support import system
-
-if TYPE_CHECKING:
-    from phantomdb.core.values.styles import Styles
+from phantomdb.core.values.styles import Styles
 
 BLOCK_BYTES = 4 << 20
 BATCH_ROWS = 65_536

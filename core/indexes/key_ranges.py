@@ -22,7 +22,7 @@ def key_type(part: IndexColumn, table: Table, is_multi_key: bool) -> Type:
     type_ = ANY if part.path else part.type_in(table)
     if is_multi_key and type_.element is not None:
         type_ = type_.element
-    return ANY if type_.kind is Kind.JSON else type_
+    return ANY if type_.kind is Kind.JSON or (is_multi_key and part.type_in(table).is_json) else type_
 
 
 def range_access(

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Sequence
+from functools import partial
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
@@ -22,7 +23,7 @@ from phantomdb.core.indexes.method import IndexMethod
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.types.keys import key_format
-from phantomdb.core.values import JSON_NULL, Kind, Value
+from phantomdb.core.values import JSON_NULL, JSON_TEXT, Kind, Value
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.documents.index import DocumentIndex
@@ -127,17 +128,27 @@ class _IndexPart:
         self.position: int | None = None
         self.evaluate: Callable[[Any], Any]
         self.type = key_type(part, table, is_multi_key)
-        self.is_array = is_multi_key and part.type_in(table).kind in (Kind.ARRAY, Kind.JSON, Kind.ANY)
+        source, path = part.type_in(table), part.path
+        self.is_array = is_multi_key and (source.is_json or source.kind in (Kind.ARRAY, Kind.ANY))
+        whole: Callable[[Any], Any]
         if part.expression is not None:
             self.inputs = {positions[column] for column in columns_of(part.expression.bound)}
-            self.evaluate = compiled(part.expression.bound, positions)
-            return
-        assert part.column is not None
-        path, position = part.path, positions[part.column]
-        self.inputs = {position}
-        self.evaluate = (lambda row: value_at(row[position], path)) if path else itemgetter(position)
-        if not path and not self.is_array:
-            self.position = position
+            whole = compiled(part.expression.bound, positions)
+        else:
+            assert part.column is not None
+            position = positions[part.column]
+            self.inputs, whole = {position}, itemgetter(position)
+            if not path and not self.is_array:
+                self.position = position
+        if source == JSON_TEXT and (path or self.is_array):
+            whole = partial(_document, whole)
+        self.evaluate = (lambda row: value_at(whole(row), path)) if path else whole
+
+
+def _document(json_of: Callable[[Any], str | None], row: Any) -> Any:
+    """The document that a json value of the row means."""
+    text = json_of(row)
+    return None if text is None else JSON_TEXT.data_type.to_python(text)
 
 
 def _entry_values(parts: Sequence[_IndexPart], is_multi_key: bool) -> Callable[[Sequence[Any]], list[tuple[Any, ...]]]:

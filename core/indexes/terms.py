@@ -81,8 +81,8 @@ class Term(Struct, frozen=True):
             return not is_multi_key and self.side == bound and keeps_order(bound.type, self.side.type)
         if not isinstance(self.side, plan.Column) or self.side.id != part.column:
             return False
-        kind = table.column_by_id(part.column).type.kind
-        return not is_multi_key or kind not in _UNORDERED
+        type_ = table.column_by_id(part.column).type
+        return not is_multi_key or not (type_.kind in _UNORDERED or type_.is_json)
 
 
 Sources = Mapping[int, plan.Source]
@@ -455,7 +455,7 @@ def json_path(
 ) -> tuple[plan.Column, tuple[str | int, ...]] | None:
     """(stored column, path) of column -> 'a' -> 'b', whose last step may be ->>."""
     path: list[str | int] = []
-    is_last = True
+    is_last, is_text = True, side.type == TEXT
     while isinstance(side, plan.Call) and (
         side.operation is Operation.FIELD or (side.operation is Operation.FIELD_AS_TEXT and is_last)
     ):
@@ -469,7 +469,8 @@ def json_path(
     source = sources[side.id]
     if isinstance(source, plan.FieldSource):
         return plan.Column(ANY, source.stored), (*source.path, *path)
-    if side.type.kind is Kind.ANY or (side.type.kind is Kind.JSON and (path or may_be_column)):
+    is_document = side.type.kind is Kind.JSON and (path or may_be_column)
+    if side.type.kind is Kind.ANY or is_document or (side.type.is_json and is_text):
         return plan.Column(side.type, source), tuple(path)
     return None
 

@@ -113,13 +113,17 @@ _EQUALITIES = ("=", "<>")
 def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
     """The function behind a comparison operator for values that are not NULL."""
     compare = _COMPARISONS[name]
-    if not coercion.same_shape(coercion.without_parameters(left), coercion.without_parameters(right)):
+    if not _are_alike(left, right):
         return registry.resolve(name, (left, right)).overload.python
     left = left.for_equality if name in _EQUALITIES else left
     if is_plain(left):
         return compare
     key = sort_key(left)
     return lambda first, second: compare(key(first), key(second))
+
+
+def _are_alike(left: Type, right: Type) -> bool:
+    return coercion.same_shape(coercion.without_parameters(left), coercion.without_parameters(right))
 
 
 class _Compiler:
@@ -366,6 +370,11 @@ class _Compiler:
         left = self.all(subquery.left, depth)
         compare = _row_comparison(subquery)
         decisive = subquery.kind is SubqueryKind.ANY
+        if _can_hash(subquery):
+            from phantomdb.core.plans.hashed_rows import membership
+
+            is_among = RowFunction(membership([value.type for value in subquery.left], left, rows, self.context))
+            return is_among if decisive else Negation(is_among)
 
         def quantified(outer: Row) -> bool | None:
             left_values = [evaluate(outer) for evaluate in left]
@@ -423,6 +432,13 @@ def _only_value(rows: Iterable[Row]) -> Value:
             raise CardinalityViolation("more than one row returned by a subquery used as an expression")
         value = row[0]
     return value
+
+
+def _can_hash(subquery: Subquery) -> bool:
+    """Whether it is IN or NOT IN, of values of the same types."""
+    pairs = zip(subquery.left, subquery.outputs, strict=True)
+    is_membership = subquery.operator == ("=" if subquery.kind is SubqueryKind.ANY else "<>")
+    return is_membership and all(_are_alike(one.type, other.type) for one, other in pairs)
 
 
 def _row_comparison(subquery: Subquery) -> Callable[[Row, Row], bool | None]:

@@ -76,7 +76,7 @@ class Bytea(Primitive):
         return "\\x" + value.hex()
 
     def styled_format(self, styles: Styles) -> Callable[[bytes], str] | None:
-        from phantomdb.core.values.styles import write_escaped
+        from phantomdb.core.values.styled_texts import write_escaped
 
         return None if styles.bytea == "hex" else write_escaped
 

@@ -105,7 +105,7 @@ class IntervalType(Primitive):
         return str(value)
 
     def styled_format(self, styles: Styles) -> Callable[[Interval], str] | None:
-        from phantomdb.core.values.styles import write_interval
+        from phantomdb.core.values.styled_texts import write_interval
 
         return None if styles.interval == "postgres" else partial(write_interval, styles)
 

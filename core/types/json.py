@@ -15,7 +15,7 @@ from phantomdb.core.types.registry import register
 from phantomdb.core.values import JSON, JSON_AS_JSONB, JSON_NULL, JSON_TEXT
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import can_cast
-from phantomdb.core.values.json import read_json, refuse_zero, write_json
+from phantomdb.core.values.json import read_json, write_json
 from phantomdb.core.values.json_text import read_stored, store_jsonb, unmarked
 from phantomdb.core.values.order_bytes import json_bytes
 
@@ -46,13 +46,6 @@ class Jsonb(JsonAsJsonb):
         if data[0] != 1:
             raise InvalidBinaryRepresentation(f"unsupported jsonb version number {data[0]}")
         return super().receive(data[1:], encoding)
-
-
-def _as_jsonb(stored: str) -> Any:
-    document = read_stored(stored)
-    if "\\u0000" in stored:
-        refuse_zero(document)
-    return document
 
 
 def _least_context(source: Type, target: Type) -> Context | None:
@@ -89,11 +82,11 @@ class Json(DataType):
     def cast_to(self, target: Type) -> Cast | None:
         """Likewise."""
         if target.kind is Kind.JSON:
-            return Cast(Context.IMPLICIT, _as_jsonb)
+            return Cast(Context.IMPLICIT, read_stored)
         if target.is_text or (context := _least_context(JSON, target)) is None:
             return None
         convert = caster(JSON, target, context is Context.EXPLICIT)
-        return Cast(context, lambda value: convert(_as_jsonb(value)))
+        return Cast(context, lambda value: convert(read_stored(value)))
 
     def to_python(self, value: str) -> Any:
         return read_stored(value)

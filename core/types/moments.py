@@ -52,7 +52,7 @@ class Date(Primitive):
         return moments.write_date(value)
 
     def styled_format(self, styles: Styles) -> Callable[[datetime.date], str] | None:
-        from phantomdb.core.values.styles import write_date
+        from phantomdb.core.values.styled_texts import write_date
 
         return None if styles.date == "ISO" else partial(write_date, styles)
 
@@ -124,7 +124,7 @@ class Timestamp(_WithSeconds):
         return moments.write_timestamp(value)
 
     def styled_format(self, styles: Styles) -> Callable[[datetime.datetime], str] | None:
-        from phantomdb.core.values.styles import write_timestamp
+        from phantomdb.core.values.styled_texts import write_timestamp
 
         return None if styles.date == "ISO" else partial(write_timestamp, styles)
 

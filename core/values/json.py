@@ -62,8 +62,8 @@ def read_json(text: str, *, takes_zero: bool = False) -> object:
     except ValueError:
         shown = text if len(text) <= 100 else text[:100] + "..."
         raise InvalidTextRepresentation(f'invalid input syntax for type json: "{shown}"') from None
-    if not takes_zero and "\\u0000" in text:
-        refuse_zero(value)
+    if not takes_zero and "\\u0000" in text and any("\0" in string for string in _strings(value)):
+        raise UntranslatableCharacter("unsupported Unicode escape sequence: \\u0000 cannot be converted to text")
     if "\\u" in text and _has_surrogate(value):
         raise InvalidTextRepresentation("invalid input syntax for type json: unpaired Unicode surrogate")
     return JSON_NULL if value is None else value
@@ -75,12 +75,6 @@ def _strings(value: object) -> list[str]:
     if isinstance(value, dict):
         return [text for key, item in value.items() for text in (key, *_strings(item))]
     return [text for item in value for text in _strings(item)] if isinstance(value, list) else []
-
-
-def refuse_zero(document: object) -> None:
-    """Raises UntranslatableCharacter if a string of the document has U+0000, which neither text nor jsonb can hold."""
-    if any("\0" in text for text in _strings(document)):
-        raise UntranslatableCharacter("unsupported Unicode escape sequence: \\u0000 cannot be converted to text")
 
 
 def _has_surrogate(value: object) -> bool:

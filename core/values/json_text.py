@@ -58,6 +58,11 @@ def _marked(scalar: object) -> str:
     text = scalar_text(scalar)
     if isinstance(scalar, JsonNull | str) or (type(scalar) is Decimal and "." in text):
         return text
+    return store_spelled(scalar, text)
+
+
+def store_spelled(scalar: object, text: str) -> str:
+    """Returns the stored value that programs get as the scalar, and that has this text."""
     return f"{START}{text}{_ENCODED}{b2a_base64(encode(scalar), newline=False).decode()}{_END}"
 
 

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import datetime
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
 
@@ -174,3 +174,22 @@ def compared_by(type_: Type) -> Key | None:
 def equated_by(type_: Type) -> Key | None:
     """compared_by() for grouping and joining, where the order does not matter."""
     return compared_by(type_.for_equality)
+
+
+def row_key(types: Sequence[Type]) -> Callable[[Sequence[Any]], tuple[Any, ...]]:
+    """A function from a row to a hashable key of its first values, for which NULLs are equal."""
+    functions = [equated_by(type_) for type_ in types]
+
+    def key(row: Sequence[Any]) -> tuple[Any, ...]:
+        return tuple(
+            [
+                value if value is None or function is None else _hashable(function(value))
+                for value, function in zip(row, functions, strict=False)
+            ]
+        )
+
+    return key
+
+
+def _hashable(value: Any) -> Any:
+    return tuple(map(_hashable, value)) if isinstance(value, list | tuple) else value

@@ -6,7 +6,7 @@ __all__, __getattr__ = publish(
     globals(),
     {
         "phantomdb.core.plans": "plan",
-        "phantomdb.core.plans.json_twins": "READERS as JSON_READERS, WRITERS as JSON_WRITERS",
+        "phantomdb.core.functions.json.twins": "READERS as JSON_READERS, WRITERS as JSON_WRITERS",
         "phantomdb.core.plans.builder": "COMPARISONS, Builder, is_untyped, type_of_all, type_of_value",
         "phantomdb.core.functions.properties": "Digits, Operation, Source",
         "phantomdb.core.functions.registry": """

@@ -2,7 +2,7 @@
 """Plans: their nodes (`plan`), the builder, functions, rewriting, evaluation of expressions, and EXPLAIN."""
 
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.json_twins import READERS as JSON_READERS, WRITERS as JSON_WRITERS
+from phantomdb.core.functions.json.twins import READERS as JSON_READERS, WRITERS as JSON_WRITERS
 from phantomdb.core.plans.builder import COMPARISONS, Builder, is_untyped, type_of_all, type_of_value
 from phantomdb.core.functions.properties import Digits, Operation, Source
 from phantomdb.core.functions.registry import (

@@ -12,9 +12,9 @@ from typing import Any
 from phantomdb.core._ext.text.json_text import member, parts
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.json.documents import index_of
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Overload, register, scalar
 from phantomdb.core.values import INT, JSON_TEXT, TEXT, Type, array
-from phantomdb.core.values.json import refuse_zero
 from phantomdb.core.values.json_text import START, unmarked
 
 _BLANKS = " \t\r\n"
@@ -36,7 +36,6 @@ def _text_of(part: str | None) -> str | None:
     if "\\" not in part:
         return part[1:-1]
     text: str = scanstring(part, 1)[0]
-    refuse_zero(text)
     return text
 
 
@@ -72,9 +71,10 @@ for _name, _text_name, _second, _find, _summary in (
     ("#>", "#>>", array(TEXT), _at_path, "the value at a path, as it is written"),
     ("json_extract_path", "json_extract_path_text", TEXT, _at_steps, "the value at a path, as it is written"),
 ):
-    _properties = {"is_not_longer": True, "is_variadic": _find is _at_steps}
-    scalar(_name, (JSON_TEXT, _second), JSON_TEXT, _find, None, _summary, **_properties)
-    scalar(_text_name, (JSON_TEXT, _second), TEXT, _as_text(_find), None, "... as text", **_properties)
+    _define = partial(scalar, is_not_longer=True, is_variadic=_find is _at_steps)
+    _part, _text = (Operation.FIELD, Operation.FIELD_AS_TEXT) if _name == "->" else (Operation.OTHER,) * 2
+    _define(_name, (JSON_TEXT, _second), JSON_TEXT, _find, None, _summary, operation=_part)
+    _define(_text_name, (JSON_TEXT, _second), TEXT, _as_text(_find), None, "... as text", operation=_text)
 
 
 def _elements(function: str, value: str) -> list[str]:

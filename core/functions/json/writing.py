@@ -8,8 +8,8 @@ Each function has PostgreSQL's blanks, which differ from one to the next:
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Iterable, Sequence
+from decimal import Decimal
 from functools import lru_cache, partial
 from json.encoder import encode_basestring
 from operator import call
@@ -29,7 +29,7 @@ from phantomdb.core.functions.registry import Like, Pattern, Volatility, scalar
 from phantomdb.core.types import unchanged
 from phantomdb.core.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Kind, Type, array
 from phantomdb.core.values.casts import fields_of, writer
-from phantomdb.core.values.json_text import store_in_order, store_jsonb, unmarked
+from phantomdb.core.values.json_text import store_in_order, store_jsonb, store_spelled, unmarked
 
 Writer = Callable[[Any], str]
 _LINE_FEED = ",\n "
@@ -54,10 +54,15 @@ def _writer_of_values(type_: Type) -> Writer:
     if type_.is_primitive and type_.kind in (Kind.INT, Kind.BOOL):
         return writer(type_)
     if type_.is_primitive and type_.kind in (Kind.FLOAT, Kind.DECIMAL):
-        is_finite = math.isfinite if type_.kind is Kind.FLOAT else lambda value: value.is_finite()
-        write = writer(type_)
-        return lambda value: write(value) if is_finite(value) else f'"{write(value)}"'
+        return partial(_number, writer(type_), type_)
     return lambda value: store_jsonb(document_of(value, type_))
+
+
+def _number(write: Writer, type_: Type, value: float | Decimal) -> str:
+    text = write(value)
+    if not text[-1].isdigit():  # NaN, Infinity
+        return f'"{text}"'
+    return store_spelled(document_of(value, type_), text) if "e+" in text else text  # an int for programs, as in jsonb
 
 
 def _array(write: Writer, separator: str, items: Iterable[Any]) -> str:

@@ -13,8 +13,7 @@ from phantomdb.core._ext.rows.row_operators import ComputeRows, Operator
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, NotForRows, PhysicalNode, Preparer
-from phantomdb.core.values import Type
-from phantomdb.core.values.ordering import equated_by
+from phantomdb.core.values.ordering import row_key
 
 Rows = list[tuple[Any, ...]]
 Numbered = list[tuple[int, tuple[Any, ...]]]  # (row number, additional values), as WindowRows takes them
@@ -56,7 +55,7 @@ def set_operation(preparer: Preparer, node: plan.SetOperation) -> PhysicalNode:
 
 def _remaining(node: plan.SetOperation) -> Callable[[Rows], Numbered]:
     """A function that selects the rows of the left side that remain after INTERSECT or EXCEPT."""
-    key = _key([column.type for column in node.columns])
+    key = row_key([column.type for column in node.columns])
     is_except = node.kind is plan.SetKind.EXCEPT
 
     def select(rows: Rows) -> Numbered:
@@ -78,25 +77,6 @@ def _remaining(node: plan.SetOperation) -> Callable[[Rows], Numbered]:
         return remaining
 
     return select
-
-
-def _key(types: Sequence[Type]) -> Callable[[Sequence[Any]], tuple[Any, ...]]:
-    """A function from a row to a hashable key of its first values, for which NULLs are equal."""
-    functions = [equated_by(type_) for type_ in types]
-
-    def key(row: Sequence[Any]) -> tuple[Any, ...]:
-        return tuple(
-            [
-                value if value is None or function is None else _hashable(function(value))
-                for value, function in zip(row, functions, strict=False)
-            ]
-        )
-
-    return key
-
-
-def _hashable(value: Any) -> Any:
-    return tuple(map(_hashable, value)) if isinstance(value, list | tuple) else value
 
 
 # -------------------------------------------------------------------- GROUP BY ROLLUP, CUBE, GROUPING SETS
@@ -160,7 +140,7 @@ def limit_with_ties(preparer: Preparer, node: plan.Limit, number: Callable[[Any,
     assert isinstance(node.input, plan.Sort) and node.count is not None
     keys = [key.expression for key in node.input.keys]
     expressions = [*keys, node.count, *([] if node.offset is None else [node.offset])]
-    key = _key([expression.type for expression in keys])
+    key = row_key([expression.type for expression in keys])
 
     def first(rows: Rows) -> Numbered:
         if not rows:

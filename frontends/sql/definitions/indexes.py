@@ -186,8 +186,9 @@ def bind_part(
     if "name" in node or (len(path) > 1 and (table.is_flexible or table.column(path[0]) is not None)):
         column, rest = _field(table, path, location_of(expression))
         text = ".".join(map(quote_ident, path))
-        if table.column_by_id(column).type == JSON_TEXT and (rest or searches_parts):
-            written = Written.parsed(text := _of_json(path[0], rest, as_text=not searches_parts))
+        if searches_parts and table.column_by_id(column).type == JSON_TEXT:
+            steps = "".join(f" -> {string_text(name)}" for name in rest)
+            written = Written.parsed(text := f"({quote_ident(path[0])}{steps})")
         elif "collation" not in node or (rest and not work.names.collation(node["collation"]).locale):
             return replace(part, column=column, path=rest)
     else:
@@ -201,14 +202,6 @@ def bind_part(
     if isinstance(stored.bound, plan.Column):
         return replace(part, column=stored.bound.id)
     return replace(part, expression=stored)
-
-
-def _of_json(column: str, path: tuple[str, ...], *, as_text: bool) -> str:
-    """The expression for a field of a json column. Only a stored document has fields that an index reads directly."""
-    steps = [f" -> {string_text(name)}" for name in path]
-    if as_text:
-        steps[-1] = steps[-1].replace("->", "->>", 1)
-    return f"({quote_ident(column)}{''.join(steps)})"
 
 
 def _field(table: Table, path: list[str], position: int | None) -> tuple[int, tuple[str, ...]]:

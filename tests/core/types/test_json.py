@@ -84,11 +84,45 @@ def test_invalid_input_is_refused(db: phantomdb.Database, text: str) -> None:
         db.sql("INSERT INTO hook VALUES (9, ?)", [text])
 
 
-def test_the_character_zero_stays_an_escape(db: phantomdb.Database) -> None:
-    assert db.sql("""SELECT ('["\\u0000"]'::json -> 0)::text""").scalar() == '"\\u0000"'
-    for conversion in ("->> 0", "::jsonb"):
-        with pytest.raises(e.UntranslatableCharacter):
-            db.sql(f"""SELECT '["\\u0000"]'::json {conversion}""")
+def test_the_character_zero_stays_an_escape_and_stops_no_search(both: phantomdb.Database) -> None:
+    assert both.sql("""SELECT ('["\\u0000"]'::json -> 0)::text""").scalar() == '"\\u0000"'
+    both.sql("INSERT INTO hook VALUES (9, ?)", [{"s": "a\0b"}])
+    both.sql("CREATE INDEX ON hook USING gin (body)")
+    found = both.sql("SELECT body ->> 's', body::jsonb FROM hook WHERE body ? 's'").fetchall()
+    assert found == [("a\0b", {"s": "a\0b"})]
+
+
+def test_a_whole_float_with_an_exponent_is_an_int_for_programs(both: phantomdb.Database) -> None:
+    row = both.sql("SELECT to_json(1e15::float8), to_json(1e15::float8)::text, json_build_array(1e10::real)").fetchone()
+    assert repr(tuple(row or ())) == "(1000000000000000, '1e+15', [10000000000])"
+
+
+@pytest.mark.parametrize(("parent", "child"), [("json", "jsonb"), ("jsonb", "json"), ("json", "json")])
+def test_a_foreign_key_joins_json_and_jsonb(db: phantomdb.Database, parent: str, child: str) -> None:
+    db.sql(f"""
+        CREATE TABLE kind (body {parent} PRIMARY KEY);
+        CREATE TABLE thing (body {child} REFERENCES kind ON UPDATE CASCADE ON DELETE CASCADE);
+        INSERT INTO kind VALUES ('{{"b":1, "a":2}}'); INSERT INTO thing VALUES ('{{"a":2,"b":1}}')""")
+    with pytest.raises(e.ForeignKeyViolation):
+        db.sql("INSERT INTO thing VALUES ('3')")
+    db.sql("UPDATE kind SET body = '[ 1 ]'")
+    assert db.sql("SELECT body FROM thing").fetchall() == [([1],)]
+    db.sql("ALTER TABLE kind ALTER body TYPE json; ALTER TABLE thing ALTER body TYPE json; DELETE FROM kind")
+    assert db.sql("SELECT body FROM thing").fetchall() == []
+
+
+@pytest.mark.parametrize("declared", ["json", "jsonb"])
+def test_an_index_on_a_field_has_its_values_with_their_types(db: phantomdb.Database, declared: str) -> None:
+    db.sql(f"""
+        CREATE TABLE visit (id integer, body {declared});
+        CREATE UNIQUE INDEX ON visit (body.code);
+        CREATE INDEX ON visit (body.at) WITH (expire_after = '1 hour');
+        ALTER TABLE visit ALTER body TYPE json""")
+    for row in enumerate([{"code": 1}, {"code": "1"}, {"code": 2, "at": datetime.datetime(2020, 1, 1)}]):
+        db.sql("INSERT INTO visit VALUES (?, ?)", row)
+    with pytest.raises(e.UniqueViolation):
+        db.sql("""INSERT INTO visit VALUES (9, '{"code": 1.0}')""")
+    assert db.sql("SELECT id FROM visit ORDER BY id").fetchall() == [(0,), (1,)]
 
 
 def test_programs_get_documents(both: phantomdb.Database) -> None:

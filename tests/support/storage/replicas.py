@@ -53,12 +53,16 @@ class Node:
         return self.begin(self.db.kv.put, key, value)
 
     def ask(self, key: bytes, value: bytes) -> Future[Any]:
-        """A put whose client waits without a thread; settle() tells it."""
+        """try_asking(), or else a put whose client waits in a thread."""
+        return self.try_asking(key, value) or self.put(key, value)
+
+    def try_asking(self, key: bytes, value: bytes) -> Future[Any] | None:
+        """A put whose client waits without a thread; settle() tells it. None: it would have to wait for the log."""
         core = TransactionCore(self.db.store.engine, True, 0, 1 << 20)
         TransactionKeySpace(core, 0x6B).put(key, value)
         begun, answer = core.begin_commit(), Future[Any]()
-        if begun is None:  # it would have to wait for room
-            return self.put(key, value)
+        if begun is None:
+            return None
         self.log.replica.expect([(begun, answer)])
         return answer
 

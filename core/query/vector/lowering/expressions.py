@@ -470,11 +470,10 @@ class ExpressionPrinter(Struct):
             if NUMERIC in (pair[0].type, pair[1].type):
                 self.require_exact(*pair)
         equality = name if is_any else registry.overloads(name)[0].negator  # x <> ALL (...) is NOT x = ANY (...)
-        if all(self._compares_plainly(name, left.type, right.type) for left, right in pairs) and (
-            len(pairs) == 1 or equality == "="
-        ):
-            left = self.list(subquery.left)
-            plan = self.select(subquery.plan, outputs)
+        operands = [self._plain_operands(name, *pair) for pair in pairs]
+        if None not in operands and (len(pairs) == 1 or equality == "="):
+            left, right = map(", ".join, zip(*operands, strict=True))
+            plan = f"SELECT {right} FROM ({self.select(subquery.plan, outputs)})"
             if len(pairs) > 1:
                 left = f"({left})"
             if equality == "=":
@@ -488,11 +487,14 @@ class ExpressionPrinter(Struct):
             f"FROM (SELECT {test} AS x FROM ({self.select(subquery.plan, outputs)})))"
         )
 
-    def _compares_plainly(self, name: str, left: Type, right: Type) -> bool:
-        if left.is_padded or right.is_padded:
-            return False
-        test = self.environment.functions.call(_resolved(name, (left, right)), ["l", "r"])
-        return test.strip("()") == f"l {name} r"
+    def _plain_operands(self, name: str, left: Expression, right: Expression) -> tuple[str, str] | None:
+        """The values or their keys, if DuckDB's operator of that name compares them rightly."""
+        if name in _COMPARING and (
+            _is_compared_by_key(name, left.type) or (left.type.is_padded and right.type.is_padded)
+        ):
+            return self.sort_key(left), self.sort_key(right)
+        test = self.environment.functions.call(_resolved(name, (left.type, right.type)), ["l", "r"])
+        return (self.print(left), self.print(right)) if test.strip("()") == f"l {name} r" else None
 
     def compare(self, name: str, left: Expression, right: Expression) -> str:
         if name in _COMPARING and _is_compared_by_key(name, left.type):

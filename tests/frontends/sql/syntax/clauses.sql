@@ -127,7 +127,7 @@ SELECT * FROM ROWS FROM (generate_series(1, 2));
 SELECT * FROM jsonb_to_record('{}') AS r (a int, b text COLLATE "C");
 SELECT * FROM ROWS FROM (jsonb_to_recordset('[{}]') AS (a int)) WITH ORDINALITY;
 SELECT * FROM jsonb_populate_recordset(NULL::pair, '[{}]') WITH ORDINALITY;
-SELECT * FROM jsonb_populate_record(NULL::pair, '{}') AS r (a int);
+SELECT * FROM jsonb_populate_record(NULL::record, '{}') AS r (a int);
 SELECT * FROM abs(1) WITH ORDINALITY;
 SELECT * FROM pg_catalog.generate_series(1, 2);
 SELECT * FROM unnest(VARIADIC ARRAY[1]);
