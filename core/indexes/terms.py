@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from decimal import Decimal
 from typing import Any
 
@@ -31,8 +32,27 @@ from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import substitute
-from phantomdb.core.values import ANY, BIGINT, INT, INTERVAL, JSON, JSON_NULL, TEXT, Kind, Type
+from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values import (
+    ANY,
+    BIGINT,
+    BYTES,
+    DATE,
+    DOUBLE,
+    INT,
+    INTERVAL,
+    JSON,
+    JSON_NULL,
+    TEXT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    Kind,
+    Type,
+)
 
+_OF_A_SCALAR = pattern(r"\d+[:-]\d\d[:-]|[\da-f]{8}-|\\x|-?[iI]nfinity$|NaN$")
 _UNORDERED = (Kind.JSON, Kind.ARRAY, Kind.ANY)
 
 
@@ -483,7 +503,19 @@ def document_values(value: Any, is_text: bool) -> list[Any]:
             values.append(json.loads(value, parse_float=Decimal, parse_constant=_refused))
         except (ValueError, RecursionError):
             pass
+        values += [scalar for item in values if isinstance(item, str) for scalar in _scalars_written_as(item)]
     return [item for item in values if item is not None and item is not JSON_NULL and _has_key(item)]
+
+
+def _scalars_written_as(text: str) -> Iterator[Any]:
+    """The values of a program's document that JSON lacks, and may write as this string."""
+    if not _OF_A_SCALAR.match(text):
+        return
+    from phantomdb.core.values.casts import caster
+
+    for type_ in (DATE, TIMESTAMP, TIMESTAMPTZ, TIME, UUID_TYPE, BYTES, DOUBLE):
+        with suppress(PhantomError):
+            yield caster(TEXT, type_)(text)
 
 
 def _refused(name: str) -> Any:

@@ -6,6 +6,7 @@ import datetime
 import json
 import math
 import random
+import uuid
 from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
@@ -217,6 +218,20 @@ def test_an_index_serves(db: phantomdb.Database, index: str, condition: str, val
     db.sql(f"CREATE INDEX found ON hook {index}; ANALYZE hook")
     assert "found" in str(db.sql(f"EXPLAIN SELECT id FROM hook WHERE {condition}", [value]).fetchall())
     assert db.sql(f"SELECT id FROM hook WHERE {condition}", [value]).fetchall() == [(107,)]
+
+
+@pytest.mark.parametrize("declared", ["json", "jsonb"])
+def test_an_index_on_a_field_finds_a_programs_scalars_by_their_text(db: phantomdb.Database, declared: str) -> None:
+    moment = datetime.datetime(2020, 1, 2, 3, 4, 5, 6)
+    moments = [moment, moment.replace(tzinfo=datetime.UTC), moment.date(), moment.time()]
+    db.sql(f"CREATE TABLE t AS SELECT 0 id, json_build_object('k', n)::{declared} body FROM generate_series(1, 500) n")
+    db.sql("CREATE INDEX found ON t (body.k); ANALYZE t")
+    for number, scalar in enumerate([*moments, uuid.UUID(int=5), b"x", 0.1, math.inf, math.nan, "2020-13-45"], 1):
+        db.sql("INSERT INTO t VALUES (?, ?)", [number, {"k": scalar}])
+    query = "SELECT id FROM t WHERE body ->> 'k' = ?"
+    assert "found" in str(db.sql(f"EXPLAIN {query}", ["x"]).fetchall())
+    for number, text in db.sql("SELECT id, body ->> 'k' FROM t WHERE id > 0").fetchall():
+        assert db.sql(query, [text]).fetchall() == [(number,)]
 
 
 def test_an_index_is_named_after_the_column_and_its_field(db: phantomdb.Database) -> None:
