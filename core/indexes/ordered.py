@@ -83,6 +83,8 @@ class OrderedLayout(IndexLayout):
             for part, column in zip(parts, index.columns, strict=True)
             if table.is_flexible and part.is_array and column.path
         ]
+        if self._whole_values:
+            self.entries = self._entries_with_array_mark
         stored = [part.position for part in parts if part.position is not None]
         if len(stored) < len(parts):
             return
@@ -112,8 +114,8 @@ class OrderedLayout(IndexLayout):
         pick, encode, prefix = picker(positions), self.keys.encode, self.keys.prefix
         return lambda row, row_key: {prefix + encode(pick(row)) + row_key: b""}
 
-    def _all_entries(self, row: Sequence[Value], row_key: bytes) -> dict[bytes, bytes]:
-        entries = super()._all_entries(row, row_key)
+    def _entries_with_array_mark(self, row: Sequence[Value], row_key: bytes) -> dict[bytes, bytes]:
+        entries = self._all_entries(row, row_key)
         if entries and any(isinstance(evaluate(row), list) for evaluate in self._whole_values):
             entries[self.array_mark + row_key] = b""
         return entries

@@ -78,20 +78,22 @@ def _below(term: Term, known: ColumnStatistics | None) -> float:
         common = sum(
             fraction for value, fraction in known.most_common if (key(value) < at if is_below else key(value) > at)
         )
-        bounds = [key(value) for value in known.histogram]
+        slices = len(known.histogram) - 1
         rest = max(0.0, 1 - known.null_fraction - sum(fraction for _, fraction in known.most_common))
-        if len(bounds) < 2:
+        if slices < 1:
             return min(1.0, common + (0.0 if known.most_common else rest * BOUND_FRACTION))
-        below = min(1.0, max(0.0, _slices_below(known.histogram, bounds, term.value.value, at) / (len(bounds) - 1)))
+        below = min(1.0, max(0.0, _slices_below(known.histogram, key, term.value.value) / slices))
         return min(1.0, common + rest * (below if is_below else 1 - below))
     except TypeError:  # the value's class differs from that of the statistics
         return BOUND_FRACTION
 
 
-def _slices_below(histogram: Sequence[Any], keys: Sequence[Any], value: Any, key: Any) -> float:
+def _slices_below(histogram: Sequence[Any], key: Callable[[Any], Any], value: Any) -> float:
     """The number of histogram slices below a value, with a fraction for the slice that contains it."""
-    first, last = bisect_left(keys, key), bisect_right(keys, key)
-    if first < last or not 0 < first < len(keys) or isinstance(value, str | bytes):
+    at = key(value)
+    first = bisect_left(histogram, at, key=key)
+    last = bisect_right(histogram, at, first, key=key)
+    if first < last or not 0 < first < len(histogram) or isinstance(value, str | bytes):
         return (first + last - 1) / 2
     low, high = histogram[first - 1], histogram[first]
     try:

@@ -282,7 +282,7 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
         """Whether the kind of storage tells how the values convert, so that no data type needs to be asked."""
         return self.family in _PRIMITIVES
 
-    @property
+    @cached_property
     def is_padded(self) -> bool:
         """Whether it is character(n), whose blanks at the end do not count."""
         return self.name == "bpchar"
@@ -304,7 +304,7 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
             return False
         return not inner.data_type.stores_text or type(inner.data_type).to_json is not DataType.to_json
 
-    @property
+    @cached_property
     def has_key(self) -> bool:
         """Whether stored values do not compare rightly as they are, so that the data type's `key` orders them."""
         inner = self.innermost
