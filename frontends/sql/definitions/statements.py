@@ -116,7 +116,7 @@ _LATER_BINDERS = {
     "DropStmt OBJECT_POLICY": "access.policies.bind_drop_policy",
 }
 # Words between CREATE and what is created.
-_BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE"}
+_BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE", "CONSTRAINT"}
 
 
 def run(

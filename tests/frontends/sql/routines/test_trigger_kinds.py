@@ -35,6 +35,12 @@ INSTEAD = "CREATE TRIGGER i INSTEAD OF INSERT OR UPDATE ON shown FOR EACH ROW EX
 Writer = Callable[[phantomdb.Database, int], object]
 
 
+def test_a_constraint_trigger_has_the_tag_of_any_other() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql(SCHEMA)
+        assert db.sql(DEFERRED).tag == "CREATE TRIGGER"
+
+
 def by_graphql(db: phantomdb.Database, parent: int) -> None:
     answer = db.graphql(f"mutation {{ insertItem(rows: [{{id: 1, parent: {parent}}}, {{id: 2}}]) {{ id }} }}")
     if answer.errors:
