@@ -92,7 +92,13 @@ def _moments(add: Callable[[datetime, Interval], datetime]) -> Callable[..., Ite
         length = interval_key(step)
         if length == 0:
             raise _zero_step()
-        return _steps(start, stop, lambda moment: add(moment, step), is_up=length > 0)
+
+        def following(moment: datetime) -> datetime:
+            if (later := add(moment, step)) == moment:  # infinity, or months and days that cancel out
+                raise InvalidParameterValue("the series would never end: a step leaves its value as it is")
+            return later
+
+        return _steps(start, stop, following, is_up=length > 0)
 
     return python
 

@@ -115,6 +115,8 @@ class Signature(NamedTuple):
         values = EDGES[self.types[position]]
         if self.name in _GROWING or self.kind is FunctionKind.TABLE:
             values = [value for value in values if len(value) <= 3 or not _is_counted(self.types[position])]
+        if self.kind is FunctionKind.TABLE:  # a series would have billions of moments
+            values = [value for value in values if value not in (*_LAST_MOMENTS, "1 microsecond")]
         return [*values, None]
 
 

@@ -63,3 +63,11 @@ def test_a_long_series_takes_the_vector_executor(sql: SqlSession) -> None:
 def test_a_step_of_zero_is_refused(sql: SqlSession) -> None:
     with pytest.raises(QueryError, match="step size cannot equal zero"):
         sql.execute("SELECT * FROM generate_series(1, 5, 0)")
+
+
+@pytest.mark.parametrize(
+    ("start", "step"), [("infinity", "1 day"), ("-infinity", "1 day"), ("2021-02-01", "1 mon -28 days")]
+)
+def test_a_series_that_stands_still_is_refused(sql: SqlSession, start: str, step: str) -> None:
+    with pytest.raises(QueryError, match="would never end"):
+        sql.execute(f"SELECT * FROM generate_series('{start}'::timestamp, 'infinity', '{step}') LIMIT 5")
