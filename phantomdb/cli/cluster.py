@@ -491,7 +491,9 @@ def _verdicts(digests: dict[int, str | None]) -> dict[int, str]:
 @nodes.command()
 def finalize(url: Url) -> None:
     """After an upgrade of all nodes: use what only the new version can read. There is no way back then."""
-    typer.echo(f"the cluster uses format {_ask(url, 'finalize')}")
+    typer.echo(
+        f"the cluster uses format {_ask(url, 'finalize')} between its nodes, and all that this version can store"
+    )
 
 
 @nodes.command("renew-keys")

@@ -6,10 +6,9 @@ cluster that still has such nodes can store no other plans.
 
 from __future__ import annotations
 
-from msgspec.structs import replace
+from collections.abc import Sequence
 
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Kind
+from phantomdb.core.values import Kind, Type
 
 _OF_A_VALUE = """array_elements array_elements_text array_length each each_text extract_path extract_path_text
     object_keys strip_nulls typeof""".split()
@@ -21,14 +20,12 @@ WRITERS = {  # their result is json
     **dict.fromkeys(("to_json", "array_to_json", "row_to_json"), "to_jsonb"),
 }
 
-Calling = plan.Call | plan.AggregateCall | plan.TableFunction
 
-
-def with_twin(call: Calling) -> Calling:
-    """Returns a stored call with the function of jsonb, if it has a document where a function of json has a text."""
-    if call.name in READERS and call.arguments and call.arguments[0].type.kind is Kind.JSON:
-        return replace(call, name=READERS[call.name])
-    if call.name in WRITERS and not isinstance(call, plan.TableFunction) and call.type.kind is Kind.JSON:
-        arguments = call.arguments[:1] if call.name == "array_to_json" else call.arguments
-        return replace(call, name=WRITERS[call.name], arguments=arguments)
-    return call
+def twin_of(name: str, arguments: Sequence[Type], result: Type | None) -> tuple[str, int] | None:
+    """For a stored call that has a document where a function of json has a text: the function of jsonb, and how many of
+    the arguments it takes. `result`: None for a function that gives rows."""
+    if name in READERS and arguments and arguments[0].kind is Kind.JSON:
+        return READERS[name], len(arguments)
+    if name in WRITERS and result is not None and result.kind is Kind.JSON:
+        return WRITERS[name], 1 if name == "array_to_json" else len(arguments)
+    return None

@@ -70,3 +70,11 @@ def test_a_type_that_is_defined_again_has_its_new_labels(db: phantomdb.Database)
         answer = db.sql("SELECT min(ARRAY[chr(97 + id % 2)::letter]) FROM t").fetchall()
         db.sql("DROP TYPE letter")
         assert answer == [(labels[:1],)]
+
+
+@pytest.mark.parametrize("is_parameter", [False, True])
+def test_a_constant_interval_beyond_arrows_does_not_wrap(is_parameter: bool) -> None:
+    with phantomdb.open(":memory:") as db:
+        span, parameters = ("?::interval", ["3000000 hours"]) if is_parameter else ("interval '3000000 hours'", [])
+        query = f"SELECT max(greatest(n * interval '1 s', {span}))::text FROM generate_series(1, 300000) n"
+        assert db.sql(query, parameters).scalar() == "3000000:00:00"

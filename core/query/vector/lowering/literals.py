@@ -37,6 +37,7 @@ def literal(value: Any, type_: Type) -> str:
         case Kind.OBJECT_ID:
             return f"from_hex('{write_object_id(value).hex()}')"
         case Kind.INTERVAL:
+            _require_nanoseconds(value)
             return f"(to_months({value.months}) + to_days({value.days}) + to_microseconds({value.microseconds}))"
         case Kind.JSON | Kind.ANY:
             return f"from_hex('{write_document(value).hex()}')"
@@ -64,6 +65,7 @@ def parameter_value(value: Any, type_: Type) -> Any:
         case Kind.JSON | Kind.ANY:
             return write_document(value)
         case Kind.INTERVAL:
+            _require_nanoseconds(value)
             return f"{value.months} months {value.days} days {value.microseconds} microseconds"
     return _text(value, type_)
 
@@ -89,6 +91,12 @@ def digits_of(value: Decimal) -> tuple[int, int]:
     if precision > DECIMAL_DIGITS_MAX:
         raise NumericTooWide(f"a numeric value of {precision} digits; this query takes {DECIMAL_DIGITS_MAX}")
     return precision, scale
+
+
+def _require_nanoseconds(value: Interval) -> None:
+    """Arrow counts the time of an interval in 64 bits of nanoseconds, and DuckDB would let a longer one wrap."""
+    if (value.microseconds * 1000).bit_length() > 63:
+        raise NumericTooWide(f"the interval {value} is not supported by this query: it has too many hours")
 
 
 def _without_rounding(value: Decimal) -> Decimal:
