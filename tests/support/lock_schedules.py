@@ -15,6 +15,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors import statements as e
+from phantomdb.core.storage.locks.table import Owner
 from phantomdb.dbapi.errors import sqlstate_of
 from tests.support.waiting import PATIENCE_S, until
 
@@ -47,8 +48,13 @@ class Client:
     def start(self, *texts: str) -> Future[Any]:
         """Returns when the statements have ended, or wait for a lock."""
         future = self._pool.submit(self, *texts)
-        until(lambda: future.done() or self.session.advisory_holder.owner in self._table._waiting)
+        owner = self.session.advisory_holder.owner
+        until(lambda: future.done() or any(owner in (one, one.session) for one in self._waiters()))
         return future
+
+    def _waiters(self) -> list[Owner]:
+        """The table lists a request only after its search for deadlocks, which may refuse or grant it at once."""
+        return [entry.owner for entry in self._table.listed() if not entry.is_granted]
 
     def waiting(self, *texts: str) -> Future[Any]:
         future = self.start(*texts)

@@ -28,7 +28,7 @@ class NodeClient(Client):
 
     def start(self, *texts: str) -> Future[Any]:
         future = self._thread.submit(super().__call__, *texts)
-        until(lambda: future.done() or any(one.owner.pid == self.pid for one in self._table._waiting.copy().values()))
+        until(lambda: future.done() or any(owner.pid == self.pid for owner in self._waiters()))
         return future
 
     def close(self) -> None:
