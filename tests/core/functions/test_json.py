@@ -41,6 +41,7 @@ from phantomdb.core.values import (
     decimal,
 )
 from phantomdb.core.values.json import read_json, write_json
+from phantomdb.core.values.json_text import unmarked
 
 TEXTS = array(TEXT)
 
@@ -290,7 +291,7 @@ def test_wrong_arguments_are_refused(
 )
 def test_to_jsonb_converts_each_type(type_: Type, value: Any, expected: str) -> None:
     assert shown(call("to_jsonb", (type_, value))) == expected
-    assert shown(read_json(call("to_json", (type_, value)))) == expected
+    assert shown(read_json(unmarked(call("to_json", (type_, value))))) == expected
     assert shown(call("jsonb_build_array", (type_, value))) == f"[{expected}]"
 
 
