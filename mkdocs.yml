@@ -74,7 +74,6 @@ nav:
       - spark*.md
       - node.md
       - access.md
-      - owners.md
       - examples/notes/README.md
       - shell.md
       - console.md

@@ -66,23 +66,19 @@ _FIELDS = {
     }.items()
 }
 
-_CLASSES_5 = frozenset({"Collation", "Extension", "UserRange", "Aggregate", "Support", "Transition", "RoleSetting"})
+_CLASSES_5 = frozenset({"Collation", "Extension", "UserRange", "Aggregate", "Support", "Transition"})
 _FIELDS_5 = {
-    **dict.fromkeys(("Database", "Schema", "Sequence", "Domain", "Composite"), frozenset({"owned_by"})),
-    "RoleDefinition": frozenset({"password", "valid_until", "creates_databases", "settings"}),
-    "DefaultGrant": frozenset({"creator"}),
     "Type": frozenset({"collation", "user_ranges"}),
-    "Enumeration": frozenset({"positions", "owned_by"}),
+    "Enumeration": frozenset({"positions"}),
     "ForeignKey": frozenset({"is_match_full", "set_on_delete"}),
-    "Function": frozenset({"is_generic", "aggregate", "owned_by"}),
+    "Function": frozenset({"is_generic", "aggregate"}),
     "IndexColumn": frozenset({"exclusion"}),
     "Index": frozenset({"structure", "key_formats", "collation"}),
-    "Table": frozenset({"key_formats", "skips_foreign_keys", "owned_by"}),
+    "Table": frozenset({"key_formats", "skips_foreign_keys"}),
     "Trigger": frozenset(
         "role is_instead old_table new_table is_constraint is_deferrable is_deferred built_in".split()
     ),
-    "View": frozenset({"triggers", "owned_by"}),
-    "plan.Scan": frozenset({"through"}),
+    "View": frozenset({"triggers"}),
     "plan.Update": frozenset({"old"}),
     "plan.Delete": frozenset({"old"}),
 }

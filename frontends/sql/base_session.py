@@ -251,7 +251,7 @@ class BaseSqlSession(ABC):
             may_have_effects=True,
         )
         queries.names.rights = session.limits(queries.names.catalog)
-        queries.names.keeps_views, queries.names.runs_as = queries.names.rights is not None, session.role
+        queries.names.keeps_views = queries.names.rights is not None
         queries.asks_system_columns, queries.running = statement.asks_system_columns, Running(session)
         return queries
 

@@ -14,7 +14,7 @@ from phantomdb.core.catalog.system import oids
 from phantomdb.core.catalog.system.definitions import expressions_of
 from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.catalog.system.ownership import acl_of, owned, owner_oid
+from phantomdb.core.catalog.system.ownership import acl_of, owned
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 
 
@@ -35,12 +35,7 @@ def _namespaces(context: VirtualContext) -> Iterator[Row]:
 )
 def _databases(context: VirtualContext) -> Iterator[Row]:
     for database in context.catalog.databases():
-        yield {
-            "oid": oid(database.id),
-            "datname": database.name,
-            "datdba": owner_oid(context.catalog, database),
-            "datacl": acl_of(context.catalog, database),
-        }
+        yield {"oid": oid(database.id), "datname": database.name, "datacl": acl_of(context.catalog, database)}
 
 
 @table("pg_catalog.pg_am", "oid oid, amname name, amhandler regproc, amtype char=i")
@@ -68,7 +63,7 @@ def _collations(context: VirtualContext) -> Iterator[Row]:
             "collisdeterministic": collation.is_deterministic,
         }
         if collation.id:
-            row |= {"collnamespace": oid(collation.schema), "collowner": owner_oid(context.catalog, collation)}
+            row["collnamespace"] = oid(collation.schema)
         if collation.locale:
             row |= {"collprovider": "i", "collcollate": None, "collctype": None, "colliculocale": collation.locale}
         yield row
@@ -152,10 +147,8 @@ def _called_extensions(directory: Directory) -> set[str]:
 )
 def _extensions(context: VirtualContext) -> Iterator[Row]:
     for name, extension in installed(context.directory).items():
-        stored = context.catalog.get(oids.id_of(extension.oid))
         yield {
             "oid": extension.oid,
-            "extowner": oids.OWNER if stored is None else owner_oid(context.catalog, stored),
             "extname": name,
             "extnamespace": extension.namespace,
             "extrelocatable": name != "plpgsql",

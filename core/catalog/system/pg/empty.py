@@ -12,6 +12,7 @@ for _name, _definition in {
     "pg_cast": "oid oid, castsource oid, casttarget oid, castfunc oid, castcontext char, castmethod char",
     "pg_conversion": """oid oid, conname name, connamespace oid, conowner oid, conforencoding int, contoencoding int,
         conproc regproc, condefault bool""",
+    "pg_db_role_setting": "setdatabase oid, setrole oid, setconfig text[]",
     "pg_event_trigger": """oid oid, evtname name, evtevent name, evtowner oid, evtfoid oid, evtenabled char, evttags
         text[]""",
     "pg_foreign_data_wrapper": """oid oid, fdwname name, fdwowner oid, fdwhandler oid, fdwvalidator oid, fdwacl text[],
