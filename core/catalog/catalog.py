@@ -79,6 +79,7 @@ class Catalog:
     __slots__ = (
         "_extensions",
         "_functions",
+        "_listed",
         "_names",
         "_users",
         "new_id",
@@ -94,6 +95,7 @@ class Catalog:
         self.version, self.stored_version, self.new_id = version, version, new_id
         self._functions: dict[_Name, list[Function]] | None = None  # made on first use
         self._extensions: dict[int, dict[str, Extension]] | None = None  # by database; likewise
+        self._listed: dict[int, list[CatalogObject]] = {}  # the databases, roles and schemas, by scope; likewise
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
         items = list(objects)
         self.objects = PersistentMap((item.id, item) for item in items)
@@ -241,13 +243,13 @@ class Catalog:
 
     def databases(self) -> list[Database]:
         """Ordered by name, as all lists here are."""
-        return [item for item in self._members(0) if isinstance(item, Database)]
+        return [item for item in self._kept_members(0) if isinstance(item, Database)]
 
     def roles(self) -> list[RoleDefinition]:
-        return [item for item in self._members(_ROLES) if isinstance(item, RoleDefinition)]
+        return [item for item in self._kept_members(_ROLES) if isinstance(item, RoleDefinition)]
 
     def schemas(self, database: int) -> list[Schema]:
-        return [item for item in self._members(database) if isinstance(item, Schema)]
+        return [item for item in self._kept_members(database) if isinstance(item, Schema)]
 
     def relations(self, schema: int) -> list[Relation]:
         return [item for item in self._members(schema) if isinstance(item, (Table, View, SequenceObject))]
@@ -298,6 +300,11 @@ class Catalog:
 
     def composites(self, schema: int) -> list[Composite]:
         return [item for item in self._members(schema) if isinstance(item, Composite)]
+
+    def _kept_members(self, where: int) -> list[CatalogObject]:
+        if where not in self._listed:
+            self._listed[where] = self._members(where)
+        return self._listed[where]
 
     def _members(self, where: int) -> list[CatalogObject]:
         return sorted((item for item in self.objects.values() if scope_of(item) == where), key=lambda item: item.name)
@@ -386,6 +393,7 @@ class Catalog:
         after.new_id, after.rights = self.new_id, {}
         after._functions = None if isinstance(item or old, Function) else self._functions
         after._extensions = None if isinstance(item or old, Extension) else self._extensions
+        after._listed = {} if isinstance(item or old, Database | RoleDefinition | Schema) else self._listed
         after.version = after.stored_version = next_version(self.version)
         after._names, after._users = self._names, self._users
         names, old_names = names_of(item), names_of(old)

@@ -68,6 +68,10 @@ class PersistentMap(Mapping[K, V]):
             buckets[bucket][key] = value
         return after
 
+    def distance(self, other: PersistentMap[K, V]) -> int:
+        """A measure of how much two maps differ: 0 for a map and itself, BUCKET_COUNT if they share nothing."""
+        return sum(map(is_not, self._buckets, other._buckets))
+
     def differences(self, before: PersistentMap[K, V]) -> Iterator[K]:
         """The keys under which the two maps do not hold the same object."""
         for bucket in compress(_BUCKETS, map(is_not, self._buckets, before._buckets)):

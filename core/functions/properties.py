@@ -99,6 +99,7 @@ class Source(StrEnum):
     CLOCK = auto()  # now(), current_date
     TIME_ZONE = auto()  # the session's: date_trunc() of a timestamptz
     USER = auto()  # current_user
+    CATALOG = auto()  # the oid of a name
 
 
 class Digits(StrEnum):

@@ -201,8 +201,8 @@ class _Compiler:
         if overload.volatility is Volatility.IMMUTABLE:
             return self.computed_once(compiled, arguments)
         is_stable_routine = call.operation is Operation.ROUTINE and call.arguments[1] != TRUE  # it may not write
-        is_of_time = overload.volatility is Volatility.STABLE and overload.depends_on in _TIME
-        return self.once_per_run(compiled, arguments) if is_stable_routine or is_of_time else compiled
+        is_steady = overload.volatility is Volatility.STABLE and overload.depends_on in _STEADY
+        return self.once_per_run(compiled, arguments) if is_stable_routine or is_steady else compiled
 
     def computed_once(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
         """`expression`, which is immutable, computed now if its arguments are constant, or once per run if they depend
@@ -212,7 +212,7 @@ class _Compiler:
         return ParameterResult(self.context, expression) if all(map(_is_fixed, arguments)) else expression
 
     def once_per_run(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
-        """The same for one that also depends on the transaction's time or the session's zone."""
+        """The same for one that also depends on the transaction's time, the session's zone or the catalog."""
         is_fixed = self.has_runs and all(map(_is_fixed, arguments))
         return ParameterResult(self.context, expression) if is_fixed else expression
 
@@ -408,7 +408,7 @@ _SPECIAL: dict[Operation, Callable[[_Compiler, Call, int], RowExpression]] = {
 
 
 _MOMENTS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
-_TIME = (Source.CLOCK, Source.TIME_ZONE)
+_STEADY = (Source.CLOCK, Source.TIME_ZONE, Source.CATALOG)  # the same throughout a run
 
 
 def is_immutable_cast(source: Type, target: Type) -> bool:

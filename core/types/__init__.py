@@ -262,7 +262,9 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
 
     @cached_property
     def full_name(self) -> str:
-        """The name with that of the elements, which tells equal types apart in the keys of caches."""
+        """The name with those of the elements or fields, which tells equal types apart in the keys of caches."""
+        if self.composite is not None:
+            return f"{self.name} of ({', '.join([field.full_name for field in self.composite.types])})"
         return self.name if self.element is None else f"{self.name} of {self.element.full_name}"
 
     @property

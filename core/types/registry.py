@@ -21,6 +21,7 @@ _MODULE_OF = {name: module for module, names in MODULES.items() for name in name
 _BY_NAME: dict[str, Definition] = {}
 _BY_OID: dict[int, Definition] = {}  # also by the oid of the array
 _BY_CLASS: dict[str, Definition] = {}
+_FROM_OUTSIDE: list[str] = []  # their names, in the order of registration
 
 
 def register(definition: D) -> D:
@@ -37,6 +38,8 @@ def register(definition: D) -> D:
         raise InvalidArgument(f"cannot register the type {definition.name}: another type has {taken[0]}")
     _BY_NAME.update(dict.fromkeys(names, definition))
     _BY_OID.update(dict.fromkeys(oids, definition))
+    if not is_built_in:
+        _FROM_OUTSIDE.append(definition.name)
     for name in definition.python_classes:
         _BY_CLASS.setdefault(name, definition)
     return definition
@@ -61,6 +64,11 @@ def named(name: str) -> Definition | None:
 def names() -> list[str]:
     """Returns the names of all data types, without loading any."""
     return [*_MODULE_OF, *[name for name in _BY_NAME if name not in _MODULE_OF]]
+
+
+def count_from_outside() -> int:
+    """How often other packages have registered a type."""
+    return len(_FROM_OUTSIDE)
 
 
 def _search(look: Callable[[], Definition | None]) -> Definition | None:

@@ -16,7 +16,9 @@ __all__, __getattr__ = publish(
         ALWAYS_THERE, EXTENSION_OF, EXTENSION_OF_CLASS, EXTENSION_OF_TYPE, EXTENSIONS, extension_used_by,
         extensions_with_function, schemas_of_extensions""",
         "phantomdb.core.catalog.system.lookup": "catalog as current_catalog, name_of, schema_prefix, with_schema",
-        "phantomdb.core.catalog.system.objects": "IndexEntry, directory",
+        "phantomdb.core.catalog.system.members": "IndexEntry",
+        "phantomdb.core.catalog.system.objects": "directory",
+        "phantomdb.core.catalog.system.table": "CTID, XMIN, held_as",
         "phantomdb.frontends.sql.statements": """
         Columns, CopyStream, Cursor, Description, PreparedStatement, Shortcut, Statement, Statements""",
     },

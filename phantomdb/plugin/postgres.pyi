@@ -19,7 +19,9 @@ from phantomdb.core.catalog.extensions import (
     schemas_of_extensions,
 )
 from phantomdb.core.catalog.system.lookup import catalog as current_catalog, name_of, schema_prefix, with_schema
-from phantomdb.core.catalog.system.objects import IndexEntry, directory
+from phantomdb.core.catalog.system.members import IndexEntry
+from phantomdb.core.catalog.system.objects import directory
+from phantomdb.core.catalog.system.table import CTID, XMIN, held_as
 from phantomdb.frontends.sql.statements import (
     Columns,
     CopyStream,
@@ -34,6 +36,7 @@ from phantomdb.frontends.sql.statements import (
 __all__ = [
     "ALWAYS_THERE",
     "ARRAY",
+    "CTID",
     "EXTENSIONS",
     "EXTENSION_OF",
     "EXTENSION_OF_CLASS",
@@ -42,6 +45,7 @@ __all__ = [
     "TYPE",
     "TYPES",
     "VOID_OID",
+    "XMIN",
     "Columns",
     "CopyStream",
     "Cursor",
@@ -60,6 +64,7 @@ __all__ = [
     "extension_used_by",
     "extensions_with_function",
     "find_system_table",
+    "held_as",
     "id_of",
     "name_of",
     "oid",

@@ -28,7 +28,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.system import definitions, written
-from phantomdb.core.catalog.system import objects as o
+from phantomdb.core.catalog.system.objects import directory
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.values import Kind, Type
 
@@ -344,7 +344,7 @@ class ReflectingDialect(PGDialect):
 
     @cache
     def get_schema_names(self, connection: Any, **_options: Any) -> list[str]:
-        schemas = self.read(connection, lambda reader: o.schemas(reader.catalog, reader.database))
+        schemas = self.read(connection, lambda reader: directory(reader.catalog, reader.database).schemas)
         return sorted(["information_schema", *(schema.name for schema in schemas if schema.name != TEMPORARY_SCHEMA)])
 
     @cache

@@ -21,9 +21,9 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.information.tables import named, yes
-from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, HashedOids, hashed_oid, oid
+from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, oid
 from phantomdb.core.catalog.system.ownership import acl_items, current_rights, role_oids
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.context import current
 from phantomdb.core.roles import PUBLIC, Role
 
@@ -123,7 +123,7 @@ def _policies_of(context: VirtualContext) -> Iterator[tuple[str, Table, Policy, 
 
     return (
         (schema.name, item, policy, text(item, policy.using), text(item, policy.check))
-        for schema, item in context.directory.all(Table)
+        for schema, item in context.selected.all(Table)
         for policy in item.policies
     )
 
@@ -132,12 +132,14 @@ def _policies_of(context: VirtualContext) -> Iterator[tuple[str, Table, Policy, 
     "pg_catalog.pg_policy",
     """oid oid, polname name, polrelid oid, polcmd char, polpermissive bool, polroles oid[],
     polqual text, polwithcheck text""",
+    keys=own("polrelid oid"),
 )
 def _policy(context: VirtualContext) -> Iterator[Row]:
-    numbers, hashed = role_oids(context.catalog) | {PUBLIC: 0}, HashedOids()
+    numbers = role_oids(context.catalog) | {PUBLIC: 0}
+    oids = {(one.item.id, name): number for _, one in context.selected.members for number, name in one.policies.items()}
     for _, item, policy, using, check in _policies_of(context):
         yield {
-            "oid": hashed(item.id, policy.name),
+            "oid": oids[item.id, policy.name],
             "polname": policy.name,
             "polrelid": oid(item.id),
             "polcmd": _COMMANDS[policy.command],
@@ -152,6 +154,7 @@ def _policy(context: VirtualContext) -> Iterator[Row]:
     "pg_catalog.pg_policies",
     """schemaname name, tablename name, policyname name, permissive text, roles name[],
     cmd text, qual text, with_check text""",
+    keys=own("tablename"),
 )
 def _policies(context: VirtualContext) -> Iterator[Row]:
     for schema, item, policy, using, check in _policies_of(context):
@@ -210,7 +213,7 @@ def _shown(context: VirtualContext, item: Securable, kind: str, *, has_public: b
 
 
 def _relations(context: VirtualContext) -> Iterator[Table | View]:
-    return (item for _, item in context.directory.members if isinstance(item, Table | View))
+    return (item for _, item in context.selected.objects if isinstance(item, Table | View))
 
 
 def _of_tables(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
@@ -236,7 +239,7 @@ def _of_columns(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
 def _of_routines(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
     return (
         {**named(context, "specific", item, f"{item.name}_{oid(item.id)}"), **named(context, "routine", item), **row}
-        for _, item in context.directory.all(Function)
+        for _, item in context.selected.all(Function)
         for _, row in _shown(context, item, "function", has_public=has_public)
     )
 
@@ -244,7 +247,7 @@ def _of_routines(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
 def _of_sequences(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
     return (
         {**named(context, "object", item), **row}
-        for _, item in context.directory.all(Sequence)
+        for _, item in context.selected.all(Sequence)
         for _, row in _shown(context, item, "sequence", has_public=has_public)
         if row["privilege_type"] == "USAGE"
     )
@@ -266,5 +269,10 @@ for _name, _make, _columns in (
             object_type text=SEQUENCE, {_PRIVILEGE}""",
     ),
 ):
-    table(f"information_schema.{_name}_privileges", f"{_GRANT}, {_columns}")(partial(_make, has_public=True))
-    table(f"information_schema.role_{_name}_grants", f"{_GRANT}, {_columns}")(partial(_make, has_public=False))
+    _keys = own("table_name") if _name in ("table", "column") else None
+    table(f"information_schema.{_name}_privileges", f"{_GRANT}, {_columns}", keys=_keys)(
+        partial(_make, has_public=True)
+    )
+    table(f"information_schema.role_{_name}_grants", f"{_GRANT}, {_columns}", keys=_keys)(
+        partial(_make, has_public=False)
+    )

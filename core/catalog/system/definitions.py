@@ -25,7 +25,7 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.partitions.tree import partition_of
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.expressions import expression_text, next_value_text, string_text, value_text
-from phantomdb.core.catalog.system.objects import Constraint, has_default
+from phantomdb.core.catalog.system.members import Constraint, has_default
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Interval

@@ -21,6 +21,7 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.system import objects, oids
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of, oid
 from phantomdb.core.catalog.system.types import (
+    NAMED_ALONE,
     TYPES,
     UserType,
     format_type,
@@ -119,9 +120,10 @@ def find_relation(text: str) -> int | None:
     where = path(of, schemas[-1:])
     if (item := of.find(where, name) or of.find_composite(where, name)) is not None:
         return oid(item.id)
+    entries = [entry for entry in directory().select(directory().owners(name)).indexes if entry.index.name == name]
     for schema in where:
-        for entry in directory().indexes.values():
-            if entry.index.name == name and entry.table.schema == schema:
+        for entry in entries:
+            if entry.table.schema == schema:
                 return entry.oid
     whole = f"{schemas[-1] if schemas else 'pg_catalog'}.{name}"
     return next((number for number, other in _system_relations() if other == whole), None)
@@ -140,7 +142,7 @@ def relation_name(number: int) -> str:
     of = catalog()
     if (item := relation(number) or of.composite(id_of(number))) is not None:
         return name_of(of, item)
-    if (entry := directory().indexes.get(number)) is not None:
+    if (entry := directory().index(number)) is not None:
         return shortest(of, entry.table.schema, entry.index.name)
     return next(
         (name.removeprefix("pg_catalog.") for other, name in _system_relations() if other == number),
@@ -181,7 +183,11 @@ def find_type(text: str) -> int | None:
     if text.strip().isdecimal():
         return int(text)
     number = oid_of_name(text)
-    if number is not None and TYPES[number].name.removeprefix("_") not in EXTENSION_OF_TYPE:
+    if (
+        number is not None
+        and number not in NAMED_ALONE
+        and TYPES[number].name.removeprefix("_") not in EXTENSION_OF_TYPE
+    ):
         return number
     *schemas, name = parse_ident(text.strip().removesuffix("[]"))
     of = catalog()
@@ -192,7 +198,7 @@ def find_type(text: str) -> int | None:
     extension = EXTENSION_OF_TYPE.get(name.removeprefix("_"))
     if extension is not None and is_in_reach(of, extension, schemas[-1:]):
         return oid_of_name(name + "[]" * text.strip().endswith("[]"))
-    return None
+    return number if number in NAMED_ALONE else None  # a user's type may have such a name
 
 
 def oid_of_type(text: str) -> int:
@@ -204,7 +210,7 @@ def oid_of_type(text: str) -> int:
 
 def type_name(of: Catalog, number: int, modifier: int | None = None) -> str:
     """PostgreSQL's format_type()."""
-    item = None if number in TYPES else user_type(of, number)
+    item = user_type(of, number)
     if item is None:
         name = format_type(number, modifier) or ""
         return schema_prefix(of, EXTENSION_OF_TYPE.get(name.removesuffix("[]"), "")) + name

@@ -1,298 +1,220 @@
 """The objects of one database, as the system tables list them.
 
-`Directory` has what takes a pass over the catalog: indexes, constraints, triggers and defaults with their oids. It
-shows a partition as the table that it is in PostgreSQL (core/catalog/partitions/shown.py).
+    directory(catalog, "main").owners("item_pkey")      the ids of the objects that have this name, or such a part
+
+A directory is made when a statement first reads the system tables of a catalog, so DDL does not pay for it. It is made
+from that of a similar catalog, and shares the members (members.py) of all objects that have not changed. So a question
+between the statements of a migration costs what these have changed, however large the catalog is.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from functools import cached_property, lru_cache
-from typing import TypeVar
+from collections import defaultdict
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
+from functools import cached_property
+from typing import Any, TypeVar
 
-from msgspec import Struct
-
-from phantomdb.core.catalog.catalog import Catalog, Relation
-from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.objects import (
-    Check,
-    Column,
-    Domain,
-    ForeignKey,
-    Index,
-    IndexColumn,
-    Partition,
-    Schema,
-    SchemaObject,
-    Sequence,
-    Table,
-    Trigger,
-    View,
-)
-from phantomdb.core.catalog.partitions import shown, tree
-from phantomdb.core.catalog.system.oids import OWNER, PRIMARY_INDEX, HashedOids, hashed_oid, id_of, oid
-from phantomdb.core.catalog.triggers import table_for
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.maps import PersistentMap
+from phantomdb.core.catalog.objects import Column, Domain, Partition, RoleDefinition, Schema, SchemaObject, Table, View
+from phantomdb.core.catalog.partitions import tree
+from phantomdb.core.catalog.system.members import Constraint, IndexEntry, Member, TriggerEntry
+from phantomdb.core.catalog.system.oids import FIRST, HASHED, PARTS, HashedOids
 from phantomdb.core.types import Collation, Composite, Type
 
-__all__ = [
-    "OWNER",
-    "Constraint",
-    "Directory",
-    "IndexEntry",
-    "TriggerEntry",
-    "directory",
-    "hashed_oid",
-    "id_of",
-    "oid",
-    "relations",
-    "schemas",
-    "tables",
-]
-
 T = TypeVar("T")
-
-
-class IndexEntry(Struct, frozen=True):
-    """An index; that of a primary key is described as one, too. `parent`: the oid of the partitioned table's index
-    that it is part of."""
-
-    oid: int
-    table: Table
-    index: Index
-    parent: int = 0
-
-
-class Constraint(Struct, frozen=True):
-    """Any constraint of a table or domain. `kind`: as in pg_constraint.contype. `index`: the oid of the index behind
-    it. `parent`: the oid of the partitioned table's constraint that it is inherited from."""
-
-    oid: int
-    owner: Table | Domain
-    kind: str
-    columns: tuple[int, ...]
-    definition: Index | Check | ForeignKey | Trigger
-    index: int = 0
-    parent: int = 0
-
-    @property
-    def name(self) -> str:
-        return self.definition.name
-
-    @property
-    def timing(self) -> tuple[bool, bool]:
-        """(deferrable, initially deferred)"""
-        item = self.definition
-        return (False, False) if isinstance(item, Check) else (item.is_deferrable, item.is_deferred)
-
-
-class TriggerEntry(Struct, frozen=True):
-    oid: int
-    table: Table
-    trigger: Trigger
-    parent: int = 0
+K = TypeVar("K", bound=Hashable)
+Members = PersistentMap[int, Member]  # by the ids of their objects
+KEPT_DIRECTORIES = 8  # sessions see different catalogs, inside transactions and with temporary tables
 
 
 class Directory:
-    """One database in one catalog."""
+    """One database in one catalog. `before`: the directory of the same database in another catalog."""
 
-    def __init__(self, catalog: Catalog, database: str) -> None:
+    def __init__(self, catalog: Catalog, database: str, before: Directory | None = None) -> None:
         self.catalog, self.database = catalog, catalog.database(database)
         self.schemas = [] if self.database is None else catalog.schemas(self.database.id)
+        self._schemas = {schema.id: schema for schema in self.schemas}
+        changed = set(catalog.objects.differences(before.catalog.objects)) if before else set()
+        # any row may name a role
+        if before is None or any(
+            isinstance(catalog.get(one) or before.catalog.get(one), RoleDefinition) for one in changed
+        ):
+            before, changed = None, set(catalog.objects)
+        self._members: Members = before._members if before else PersistentMap()
+        self._indexes: dict[object, tuple[Members, PersistentMap[Any, frozenset[int]]]] = (
+            dict(before._indexes) if before else {}
+        )
+        self._renew(self.with_dependents(changed))
+
+    def _renew(self, numbers: set[int]) -> None:
+        catalog, taken = self.catalog, self.index_by(_identifiers)
+        hashed = HashedOids(lambda number: not numbers.issuperset(taken.get(number, ())))
+        made: dict[int, Member] = {}
+
+        def member(number: int) -> Member | None:
+            return made.get(number) if number in numbers else self._members.get(number)
+
+        def parent(number: int) -> Member | None:
+            partition = tree.partition_of(catalog, number)
+            return None if partition is None else member(partition.parent)
+
+        for number in sorted(numbers, key=lambda number: (len(tree.ancestors(catalog, number)), number)):
+            if isinstance(item := catalog.get(number), SchemaObject) and item.schema in self._schemas:
+                made[number] = Member(catalog, item, parent(number), hashed)
+        for number, new in made.items():
+            new.add_constraints(parent(number), member, hashed)
+        self._members = self._members.changed([number for number in numbers if number in self._members], made.items())
+
+    def with_dependents(self, numbers: Collection[int]) -> set[int]:
+        """The ids, and those of the objects whose rows may tell of them."""
+        found = {*numbers, *(user.id for number in numbers for user in self.catalog.users(number))}
+        return found.union(*[tree.descendants(self.catalog, number) for number in found])
+
+    def index_by(self, keys_of: Callable[[Directory, Member], Iterable[K]]) -> Mapping[K, frozenset[int]]:
+        """For each key that the function gives for some member, the ids of these members. It is called once for each
+        member, also across directories, so its keys must depend on nothing but the object and those that it uses."""
+        indexed, index = self._indexes.get(keys_of) or (PersistentMap(), PersistentMap())
+        if indexed is self._members:
+            return index
+        left: defaultdict[K, set[int]] = defaultdict(set)
+        come: defaultdict[K, set[int]] = defaultdict(set)
+        for number in self._members.differences(indexed):
+            old, new = indexed.get(number), self._members.get(number)
+            if new is not None and keys_of not in new.kept:
+                new.kept[keys_of] = tuple(keys_of(self, new))
+            for member, ids in ((old, left), (new, come)):
+                for key in member.kept[keys_of] if member else ():
+                    ids[key].add(number)
+        now = {key: index.get(key, frozenset()) - left[key] | come[key] for key in {*left, *come}}
+        index = index.changed([key for key in now if key in index], [pair for pair in now.items() if pair[1]])
+        self._indexes[keys_of] = self._members, index
+        return index
+
+    # ---------------------------------------------------------------- one object or part
+
+    def member(self, number: int) -> Member | None:
+        """By the id of its object."""
+        return self._members.get(number)
+
+    def owners(self, identifier: int | str) -> Collection[int]:
+        """The ids of the objects that have this oid or name, themselves or in one of their parts."""
+        if isinstance(identifier, int) and FIRST <= identifier < HASHED:
+            number = (identifier - FIRST) // PARTS
+            if number in self._members:
+                return (number,)
+        return self.index_by(_identifiers).get(identifier, ())
+
+    def _owner(self, number: int) -> Member | None:
+        return next(map(self.member, self.owners(number)), None)
+
+    def table(self, number: int) -> Table | None:
+        """By its id."""
+        member = self.member(number)
+        return member.item if member and isinstance(member.item, Table) else None
+
+    def index(self, number: int) -> IndexEntry | None:
+        """By its oid, as the next three."""
+        return member.indexes.get(number) if (member := self._owner(number)) else None
+
+    def constraint(self, number: int) -> Constraint | None:
+        return member.constraints.get(number) if (member := self._owner(number)) else None
+
+    def trigger(self, number: int) -> TriggerEntry | None:
+        return member.triggers.get(number) if (member := self._owner(number)) else None
+
+    def default(self, number: int) -> tuple[Table, Column] | None:
+        return member.defaults.get(number) if (member := self._owner(number)) else None
+
+    def indexes_of(self, table: Table) -> Iterable[IndexEntry]:
+        return self._members[table.id].indexes.values()
+
+    def partition(self, table: Table) -> Partition | None:
+        return tree.partition_of(self.catalog, table.id)
+
+    # ---------------------------------------------------------------- many
+
+    def select(self, numbers: Iterable[int]) -> Selection:
+        """The members with these ids; other ids are passed over."""
+        found = [(self._schemas[member.item.schema], member) for member in map(self.member, numbers) if member]
+        found.sort(key=lambda pair: (pair[0].name, pair[1].item.name, pair[1].item.id))
+        return Selection(found)
 
     @cached_property
-    def members(self) -> list[tuple[Schema, SchemaObject]]:
-        """Everything in its schemas, by the names of schema and object."""
-        by_id = {schema.id: schema for schema in self.schemas}
-        found = [
-            (by_id[item.schema], shown.as_table(self.catalog, item) if isinstance(item, Table | View) else item)
-            for item in self.catalog.objects.values()
-            if isinstance(item, SchemaObject) and item.schema in by_id
-        ]
-        return sorted(found, key=lambda pair: (pair[0].name, pair[1].name, pair[1].id))
-
-    def all(self, kind: type[T]) -> Iterator[tuple[Schema, T]]:
-        return ((schema, item) for schema, item in self.members if isinstance(item, kind))
+    def everything(self) -> Selection:
+        return self.select(self._members)
 
     @cached_property
     def collations(self) -> list[Collation]:
         """Its own collations, and those of ICU's hundreds of built-in ones that a column or a type has."""
-        types: list[Type] = []
-        for _, item in self.members:
-            if isinstance(item, Table):
-                types += [column.type for column in item.columns]
-                types += [
-                    part.expression.bound.type for index in item.indexes for part in index.columns if part.expression
-                ]
-            elif isinstance(item, Domain):
-                types.append(item.type)
-            elif isinstance(item, View | Composite):
-                types += item.column_types if isinstance(item, View) else item.types
-        used = [collation for type_ in types if (collation := type_.innermost.collation) and not collation.id]
         always = [Collation(0, 0, name, "und") for name in ("und-x-icu", "unicode")]
-        return [*dict.fromkeys(always + used), *(collation for _, collation in self.all(Collation))]
-
-    @cached_property
-    def tables(self) -> dict[int, Table]:
-        """By id."""
-        return {table.id: table for _, table in self.all(Table)}
-
-    def partition(self, table: Table) -> Partition | None:
-        stored = self.catalog.get(table.id)
-        return stored.partition if isinstance(stored, View) else None
-
-    @cached_property
-    def _from_the_top(self) -> list[Table]:
-        """Each partitioned table comes before its partitions."""
-        return sorted(self.tables.values(), key=lambda table: len(tree.ancestors(self.catalog, table.id)))
-
-    def _above(self, table: Table, item: Index | Check | ForeignKey | Trigger) -> int:
-        """The id of the table from which a partition has inherited the item; 0: it is its own."""
-        partition = self.partition(table)
-        return 0 if partition is None or item.partition == table.id else partition.parent
-
-    @cached_property
-    def indexes(self) -> dict[int, IndexEntry]:
-        entries: dict[int, IndexEntry] = {}
-        oids: dict[tuple[int, int], int] = {}  # by the ids of table and index
-        hashed = HashedOids()
-        for table in self._from_the_top:
-            for index in indexes_of(table):
-                above = self._above(table, index)
-                number = oids[table.id, index.id] = (
-                    hashed(table.id, index.id) if above else oid(index.id) if index.id else oid(table.id, PRIMARY_INDEX)
-                )
-                entries[number] = IndexEntry(number, table, index, oids.get((above, index.id), 0))
-        return entries
-
-    @cached_property
-    def indexes_by_table(self) -> dict[int, list[IndexEntry]]:
-        found: dict[int, list[IndexEntry]] = {table.id: [] for table in self._from_the_top}
-        for entry in self.indexes.values():
-            found[entry.table.id].append(entry)
-        return found
-
-    def index_behind(self, key: ForeignKey) -> IndexEntry | None:
-        """The index that enforces the key which a foreign key references."""
-        return next(
-            (
-                entry
-                for entry in self.indexes_by_table[key.target]
-                if entry.index.is_unique
-                and entry.index.predicate is None
-                and {part.column for part in entry.index.columns} == set(key.target_columns)
-            ),
-            None,
-        )
-
-    @cached_property
-    def constraints(self) -> dict[int, Constraint]:
-        found: list[Constraint] = []
-        oids: dict[tuple[int, str | int], int] = {}  # by the table's id, and the name or the index's oid
-        hashed = HashedOids()
-        for table in self._from_the_top:
-            for entry in self.indexes_by_table[table.id]:
-                if (index := entry.index).is_constraint:
-                    number = oids[0, entry.oid] = hashed(table.id, index.name)
-                    found.append(
-                        Constraint(
-                            number,
-                            table,
-                            "p" if index.is_primary else "x" if index.is_exclusion else "u",
-                            tuple([part.column or 0 for part in index.columns]),
-                            index,
-                            entry.oid,
-                            oids.get((0, entry.parent), 0),
-                        )
-                    )
-            items: list[Check | ForeignKey] = [*table.own_checks, *table.foreign_keys]
-            for item in items:
-                number = oids[table.id, item.name] = hashed(table.id, item.name)
-                parent = oids.get((self._above(table, item), item.name), 0)
-                if isinstance(item, Check):
-                    found.append(
-                        Constraint(number, table, "c", tuple(sorted(columns_of(item.condition))), item, 0, parent)
-                    )
-                else:
-                    behind = self.index_behind(item)
-                    found.append(
-                        Constraint(number, table, "f", item.columns, item, behind.oid if behind else 0, parent)
-                    )
-            for trigger in (trigger for trigger in table.triggers if trigger.is_constraint):
-                found.append(Constraint(hashed(table.id, trigger.name), table, "t", (), trigger))
-        found += [
-            Constraint(hashed(domain.id, check.name), domain, "c", (), check)
-            for _, domain in self.all(Domain)
-            for check in domain.checks
-        ]
-        return {item.oid: item for item in found}
-
-    @cached_property
-    def triggers(self) -> dict[int, TriggerEntry]:
-        entries: dict[int, TriggerEntry] = {}
-        oids: dict[tuple[int, str], int] = {}
-        hashed = HashedOids()
-        views = [table_for(view) for _, view in self.all(View) if view.triggers]
-        for table in (*self._from_the_top, *views):
-            for trigger in table.triggers:
-                number = oids[table.id, trigger.name] = hashed(table.id, trigger.name)
-                entries[number] = TriggerEntry(
-                    number, table, trigger, oids.get((self._above(table, trigger), trigger.name), 0)
-                )
-        return entries
-
-    @cached_property
-    def defaults(self) -> dict[int, tuple[Table, Column]]:
-        """The columns that have a default or are generated, by the oids of pg_attrdef."""
-        hashed = HashedOids()
-        return {
-            hashed(table.id, column.id): (table, column)
-            for table in self._from_the_top
-            for column in table.columns
-            if has_default(self.catalog, column)
-        }
+        found = sorted(self.index_by(_collations), key=lambda collation: (bool(collation.id), collation.name))
+        # collations are equal whatever their comments, so the key may be an earlier state of one
+        current = [member.item if (member := self.member(one.id)) else one for one in found]
+        return [item for item in dict.fromkeys([*always, *current]) if isinstance(item, Collation)]
 
 
-@lru_cache(maxsize=4)
+class Selection:
+    """Members of a directory with their schemas, in the order of the names of schema and object."""
+
+    def __init__(self, members: list[tuple[Schema, Member]]) -> None:
+        self.members = members
+
+    def all(self, kind: type[T]) -> Iterator[tuple[Schema, T]]:
+        return ((schema, member.item) for schema, member in self.members if isinstance(member.item, kind))
+
+    @property
+    def objects(self) -> Iterator[tuple[Schema, SchemaObject]]:
+        return ((schema, member.item) for schema, member in self.members)
+
+    @property
+    def indexes(self) -> Iterator[IndexEntry]:
+        return (entry for _, member in self.members for entry in member.indexes.values())
+
+    @property
+    def constraints(self) -> Iterator[Constraint]:
+        return (entry for _, member in self.members for entry in member.constraints.values())
+
+    @property
+    def triggers(self) -> Iterator[TriggerEntry]:
+        return (entry for _, member in self.members for entry in member.triggers.values())
+
+    @property
+    def defaults(self) -> Iterator[tuple[int, Table, Column]]:
+        """Each with its oid."""
+        return ((number, *pair) for _, member in self.members for number, pair in member.defaults.items())
+
+
+def _identifiers(_directory: Directory, member: Member) -> Iterator[int | str]:
+    return member.identifiers()
+
+
+def _collations(_directory: Directory, member: Member) -> list[Collation]:
+    item = member.item
+    types: list[Type] = []
+    if isinstance(item, Collation):
+        return [item]
+    if isinstance(item, Table):
+        types += [column.type for column in item.columns]
+        types += [part.expression.bound.type for index in item.indexes for part in index.columns if part.expression]
+    elif isinstance(item, Domain):
+        types.append(item.type)
+    elif isinstance(item, View | Composite):
+        types += item.column_types if isinstance(item, View) else item.types
+    return [collation for type_ in types if (collation := type_.innermost.collation) and not collation.id]
+
+
+_recent: list[tuple[str, Directory]] = []  # with the names of their databases, the newest first
+
+
 def directory(catalog: Catalog, database: str) -> Directory:
-    return Directory(catalog, database)
-
-
-def has_default(catalog: Catalog, column: Column) -> bool:
-    """Identity columns have none. Nor has a column whose domain gives it one."""
-    if column.default is not None:
-        return column.domain is None or column.default != catalog.domain(column.domain).default
-    return column.generated is not None or (column.sequence is not None and not column.identity)
-
-
-def indexes_of(table: Table) -> tuple[Index, ...]:
-    """With that of the primary key, whose id is 0."""
-    if table.has_hidden_key:
-        return table.indexes
-    return (
-        Index(
-            0,
-            table.primary_key_name,
-            tuple(map(IndexColumn, table.primary_key)),
-            is_unique=True,
-            is_constraint=True,
-            is_primary=True,
-        ),
-        *table.indexes,
-    )
-
-
-def schemas(catalog: Catalog, database: str) -> list[Schema]:
-    return directory(catalog, database).schemas
-
-
-def relations(catalog: Catalog, database: str) -> Iterator[tuple[Schema, Relation]]:
-    """All tables, views and sequences of a database."""
-    return (
-        (schema, item)
-        for schema, item in directory(catalog, database).members
-        if isinstance(item, Table | View | Sequence)
-    )
-
-
-def tables(catalog: Catalog, database: str) -> Iterator[tuple[Schema, Table]]:
-    return directory(catalog, database).all(Table)
+    recent = _recent[:]
+    for name, known in recent:
+        if known.catalog is catalog and name == database:
+            return known
+    own = catalog.database(database)
+    similar = [known for _, known in recent if own and known.database and known.database.id == own.id]
+    before = min(similar, key=lambda known: catalog.objects.distance(known.catalog.objects), default=None)
+    made = Directory(catalog, database, before)
+    _recent[:] = [(database, made), *recent[: KEPT_DIRECTORIES - 1]]
+    return made

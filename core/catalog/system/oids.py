@@ -7,16 +7,19 @@ above           a hash of the name, for what has no id: constraints, triggers, d
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from zlib import crc32
 
 FIRST, HASHED = 16384, 1 << 30
 TYPE, ARRAY, PRIMARY_INDEX = 1, 2, 3  # the parts of an object
+PARTS = 4  # with the object itself
 PG_CATALOG, INFORMATION_SCHEMA = 11, 13000
 OWNER, HEAP, PLPGSQL_EXTENSION, DEFAULT_TABLESPACE = 10, 2, 13001, 1663
 OWNER_NAME = "phantomdb"  # of all objects, whoever has created them
 COLLATIONS = {"default": 100, "C": 950, "POSIX": 951, "ucs_basic": 962}
 LANGUAGES = {"internal": 12, "sql": 14, "plpgsql": 13002}
 METHODS = {"btree": 403, "hash": 405, "gist": 783, "gin": 2742, "spgist": 4000, "brin": 3580}
+INDEX_HANDLERS = {name: {"btree": "bt", "spgist": "spg"}.get(name, name) + "handler" for name in METHODS}
 SYSTEM_SCHEMAS = {"pg_catalog": PG_CATALOG, "information_schema": INFORMATION_SCHEMA}
 SYSTEM_TABLES = {
     f"pg_{name}": int(number)
@@ -39,12 +42,12 @@ SYSTEM_TABLES = {
 
 def oid(number: int, part: int = 0) -> int:
     """The oid of the object with this id in the catalog, or of a part of it."""
-    return FIRST + 4 * number + part
+    return FIRST + PARTS * number + part
 
 
 def id_of(number: int, part: int = 0) -> int:
     """The inverse of oid(); 0, which no object has, for any other number."""
-    whole, rest = divmod(number - FIRST, 4)
+    whole, rest = divmod(number - FIRST, PARTS)
     return whole if FIRST <= number < HASHED and rest == part else 0
 
 
@@ -58,14 +61,16 @@ def hashed_oid(*parts: object) -> int:
 
 
 class HashedOids:
-    """The oids of the rows of one system table. Where two hashes collide, the later row gets the next free number."""
+    """Gives distinct oids. Where two hashes collide, the later gets the next free number. `is_taken`: whether an
+    oid has been given elsewhere."""
 
-    def __init__(self) -> None:
+    def __init__(self, is_taken: Callable[[int], bool] = lambda _number: False) -> None:
         self._taken: set[int] = set()
+        self._is_taken = is_taken
 
     def __call__(self, *parts: object) -> int:
         number = hashed_oid(*parts)
-        while number in self._taken:
+        while number in self._taken or self._is_taken(number):
             number += 1
         self._taken.add(number)
         return number

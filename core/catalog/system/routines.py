@@ -2,28 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from functools import cache
 from typing import NamedTuple
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, StoredExpression
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.expressions import expression_text, string_text
-from phantomdb.core.catalog.system.oids import HashedOids
 from phantomdb.core.catalog.system.types import (
-    ANY_OID,
     RECORD_OID,
     TRIGGER_OID,
-    TYPES,
     VOID_OID,
-    conversion_function,
-    type_oid,
 )
 from phantomdb.core.errors.statements import WrongObjectType
-from phantomdb.core.functions.registry import Overload, all_overloads
 from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.values import Type
 
 MODES = {"i": "IN", "o": "OUT", "b": "INOUT", "v": "VARIADIC", "t": "OUT"}
 
@@ -129,47 +120,3 @@ def definition(catalog: Catalog, function: Function) -> str:
     while quote in body:
         quote += "x"
     return "".join(f"{line}\n" for line in (*lines, f"AS {quote}${body}{quote}$") if line)
-
-
-# -------------------------------------------------------------------- built-in functions
-
-
-class BuiltIn(NamedTuple):
-    overload: Overload
-    arguments: list[int]
-    result: int
-
-
-@cache
-def built_in() -> dict[int, BuiltIn]:
-    """By oid. Operators and parts of the language are left out."""
-
-    def oid_of(pattern: object) -> int:
-        return type_oid(pattern) if isinstance(pattern, Type) else ANY_OID
-
-    hashed = HashedOids()
-    found = [
-        BuiltIn(overload, list(map(oid_of, overload.arguments)), oid_of(overload.result))
-        for overload in all_overloads()
-        if overload.name.isidentifier() and not overload.is_internal
-    ]
-    return {hashed(item.overload.name, *item.arguments): item for item in found}
-
-
-def named_by_system_tables() -> Iterator[str]:
-    """The functions in pg_type.typinput and similar columns. They exist as names alone."""
-    for direction in ("in", "out", "recv", "send"):
-        yield from (conversion_function(row, direction) for row in TYPES.values())
-        yield from (f"{kind}_{direction}" for kind in ("enum", "domain"))
-    yield from (
-        "array_subscript_handler",
-        "heap_tableam_handler",
-        "bthandler",
-        "hashhandler",
-        "gisthandler",
-        "ginhandler",
-        "spghandler",
-        "brinhandler",
-        "plpgsql_call_handler",
-        "suppress_redundant_updates_trigger",
-    )

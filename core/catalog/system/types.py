@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import NamedTuple
+from collections import ChainMap
+from collections.abc import Callable, Iterator, Mapping
+from functools import lru_cache, wraps
+from typing import NamedTuple, ParamSpec, TypeVar
 
 from phantomdb.core import values as v
 from phantomdb.core.catalog.objects import Domain, Table, View
@@ -11,6 +13,8 @@ from phantomdb.core.catalog.system.oids import ARRAY, FIRST, TYPE, oid
 from phantomdb.core.types import UserRange, registry
 from phantomdb.core.values import Composite, Enumeration, Kind, Type
 
+P = ParamSpec("P")
+T = TypeVar("T")
 UserType = Enumeration | Composite | UserRange | Domain | Table | View
 
 
@@ -53,9 +57,38 @@ class _Types(Mapping[int, TypeRow]):
 
 _ROWS: dict[int, TypeRow] = {}
 TYPES = _Types()
+
+
+def _named_alone() -> Iterator[TypeRow]:
+    for line in """tid 27 1010 6 U, cid 29 1012 4 U, xml 142 143 -1 U, pg_node_tree 194 0 -1 Z, point 600 1017 16 G,
+        lseg 601 1018 32 G, path 602 1019 -1 G, box 603 1020 32 G, polygon 604 1027 -1 G, line 628 629 24 G,
+        circle 718 719 24 G, pg_lsn 3220 3221 8 U, tsvector 3614 3643 -1 U, tsquery 3615 3645 -1 U,
+        regconfig 3734 3735 4 N, cstring 2275 1263 -2 P, internal 2281 0 8 P, event_trigger 3838 0 4 P,
+        language_handler 2280 0 4 P, fdw_handler 3115 0 4 P, index_am_handler 325 0 4 P, table_am_handler 269 0 4 P,
+        tsm_handler 3310 0 4 P""".split(","):
+        name, number, array, length, category = line.split()
+        yield (row := TypeRow(int(number), name, int(array), int(length), category, name))
+        if row.array:
+            yield array_row(row)
+
+
 # The words of the standard, which PostgreSQL's parser maps to its own names.
 _SPELLINGS = {"int": "int4", "decimal": "numeric", "char": "bpchar", "float": "float8"}
-ANY_OID, RECORD_OID, VOID_OID, TRIGGER_OID = 2276, 2249, 2278, 2279
+ANY_OID, BOOL_OID, RECORD_OID, VOID_OID, TRIGGER_OID = 2276, 16, 2249, 2278, 2279
+
+
+def per_registered_types(make: Callable[P, T]) -> Callable[P, T]:
+    """Caches what follows from the registries, until another package registers a type."""
+
+    @lru_cache(maxsize=4)
+    def cached(_count: int, /, *arguments: P.args, **keywords: P.kwargs) -> T:
+        return make(*arguments, **keywords)
+
+    @wraps(make)
+    def current(*arguments: P.args, **keywords: P.kwargs) -> T:
+        return cached(registry.count_from_outside(), *arguments, **keywords)  # type: ignore[arg-type]
+
+    return current
 
 
 def type_oid(type_: Type) -> int:
@@ -82,6 +115,11 @@ def array_row(element: TypeRow) -> TypeRow:
     return TypeRow(element.array, f"_{element.name}", 0, -1, "A", f"{element.shown}[]", element.oid)
 
 
+# Types of PostgreSQL that no value has here. Tools name them in their queries, and functions in pg_proc take some.
+NAMED_ALONE = {row.oid: row for row in _named_alone()}
+LISTED_TYPES: Mapping[int, TypeRow] = ChainMap(NAMED_ALONE, TYPES)  # type: ignore[arg-type]
+
+
 def type_modifier(type_: Type) -> int:
     """atttypmod: length, or precision and scale, or digits of seconds; -1 for none."""
     return type_.data_type.typmod
@@ -91,40 +129,58 @@ def format_type(oid: int | None, modifier: int | None) -> str | None:
     """The SQL name of a built-in type: character varying(20)."""
     if oid is None:
         return None
-    row = TYPES.get(oid)
+    row = LISTED_TYPES.get(oid)
     if row is None:
         return "-" if oid == 0 else "???"
     if row.element:
         return f"{format_type(row.element, modifier)}[]"
     definition = registry.named(row.name)
-    assert definition is not None
-    return definition.spell(modifier)
+    return row.shown if definition is None else definition.spell(modifier)
 
 
 def oid_of_name(name: str) -> int | None:
-    """Accepts both names of a registered type, quoted or not, with [] for an array."""
+    """Accepts both names of a built-in type, quoted or not, with [] for an array."""
     before, _, rest = name.strip().lower().partition("(")
     text = " ".join((before + rest.partition(")")[2]).split())
     if text.endswith("[]"):
         element = oid_of_name(text[:-2])
-        return (element if TYPES[element].element else TYPES[element].array or None) if element else None
+        return (element if LISTED_TYPES[element].element else LISTED_TYPES[element].array or None) if element else None
     text = text.removeprefix("pg_catalog.").removeprefix('"pg_catalog".')
     own_name = _SPELLINGS.get(text, text.strip('"'))
     if (definition := registry.named(own_name)) is not None:
         return definition.oid
     if own_name.startswith("_") and (definition := registry.named(own_name[1:])) is not None:
         return definition.array_oid or None
-    return next((each.oid for each in registry.all_types() if each.sql_name == text), None)
+    spelled = next((each.oid for each in registry.all_types() if each.sql_name == text), None)
+    return spelled or next((row.oid for row in NAMED_ALONE.values() if row.name == own_name), None)
 
 
-def conversion_function(row: TypeRow, direction: str) -> str:
-    """The name of the function that reads or writes values of a type in PostgreSQL; drivers tell kinds of types by
-    it. `direction`: "in", "out", "recv" or "send"."""
-    if row.element or row.oid not in TYPES:
-        kind = {"A": "array", "E": "enum", "R": "range"}.get(row.category, "record")
-        return f"{'array' if row.element else kind}_{direction}"
-    is_joined = row.oid < 100 or row.name.startswith(("reg", "float", "acl", "unknown", "bpchar", "varchar"))
-    return f"{row.name}{'' if is_joined else '_'}{direction}"
+_STEMS = {"money": "cash_", "polygon": "poly_", "refcursor": "text"}
+_WITHOUT_BINARY_FORM = ("aclitem", "any", "trigger", "event_trigger", "internal")
+_WITH_MODIFIERS = "bpchar varchar time timetz timestamp timestamptz interval bit varbit numeric".split()
+
+
+def conversion_functions(row: TypeRow, typtype: str = "") -> tuple[str, ...]:
+    """The names of PostgreSQL's functions that read and write the text of a type, its binary form and its modifiers;
+    empty for none. Drivers tell kinds of types by them. `typtype`: of a user's type."""
+    definition = None if typtype else registry.named(row.name)
+    kinds = {"e": "enum_", "c": "record_", "r": "range_", "m": "multirange_"}
+    stem = "array_" if row.element else kinds.get(definition.typtype if definition else typtype)
+    is_joined = row.oid < 100 or row.name.startswith(
+        ("reg", "float", "acl", "unknown", "bpchar", "varchar", "tsv", "tsq")
+    )
+    stem = stem or _STEMS.get(row.name) or row.name + "_" * (not is_joined)
+    is_pseudo = row.category == "P" and row.name.startswith("any") and not row.name.endswith(("anyarray", "blearray"))
+    has_binary_form = row.oid >= FIRST or not (
+        is_pseudo or row.name in _WITHOUT_BINARY_FORM or row.name.endswith("_handler")
+    )
+    sized = row.name.removeprefix("_") if row.oid < FIRST else ""
+    return (
+        f"{stem}in",
+        f"{stem}out",
+        *(f"{stem}{direction}" * has_binary_form for direction in ("recv", "send")),
+        *(f"{sized}typmod{direction}" * (sized in _WITH_MODIFIERS) for direction in ("in", "out")),
+    )
 
 
 # The types of the columns of system tables, by the names in their definitions.

@@ -84,6 +84,8 @@ def document_of(value: Any, type_: Type) -> Any:
             return written if ":" in written[-3:] or written.endswith("infinity") else written + ":00"
         case Kind.TEXT if (row := type_.composite) is not None:
             return dict(zip(row.names, map(document_of, fields_of(value, row), row.types), strict=True))
+        case Kind.INT if type_.name == "oid":  # it is no number to PostgreSQL
+            return str(value)
         case Kind.JSON | Kind.BOOL | Kind.INT | Kind.TEXT:
             return value
     return writer(type_)(value)

@@ -35,9 +35,13 @@ Writer = Callable[[Any], str]
 _LINE_FEED = ",\n "
 
 
-@lru_cache(maxsize=1024)
 def _writer(type_: Type) -> Writer:
     """Returns the function from a value of the type, or NULL, to its json."""
+    return _named_writer(type_, type_.full_name)
+
+
+@lru_cache(maxsize=1024)
+def _named_writer(type_: Type, _full_name: str) -> Writer:
     write = _writer_of_values(type_)
     return lambda value: "null" if value is None else write(value)
 
@@ -51,7 +55,7 @@ def _writer_of_values(type_: Type) -> Writer:
         return _row_writer(type_.composite, ",")
     if type_.is_text:
         return encode_basestring
-    if type_.is_primitive and type_.kind in (Kind.INT, Kind.BOOL):
+    if type_.is_primitive and type_.kind in (Kind.INT, Kind.BOOL) and type_.name != "oid":
         return writer(type_)
     if type_.is_primitive and type_.kind in (Kind.FLOAT, Kind.DECIMAL):
         return partial(_number, writer(type_), type_)

@@ -17,11 +17,13 @@ from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.objects import Function, IndexColumn, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.partitions import bounds, tree
-from phantomdb.core.catalog.system import definitions, lookup, oids, routines
+from phantomdb.core.catalog.system import built_ins, definitions, lookup, oids, routines
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.lookup import catalog as _catalog
 from phantomdb.core.catalog.system.lookup import relation as _relation
 from phantomdb.core.catalog.system.lookup import relation_oid as _regclass
+from phantomdb.core.catalog.system.table import changes_of
+from phantomdb.core.catalog.views import is_updatable, shown_rows, view_below
 from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
@@ -35,7 +37,7 @@ from phantomdb.core.values import OID as _OID
 
 
 def _table(number: int) -> Table | None:
-    return lookup.directory().tables.get(oids.id_of(number))
+    return lookup.directory().table(oids.id_of(number))
 
 
 def _expression(text: str, relation: int, is_pretty: bool = False) -> str:
@@ -48,7 +50,7 @@ def _expression(text: str, relation: int, is_pretty: bool = False) -> str:
 
 
 def _index_definition(number: int, column: int = 0, is_pretty: bool = False) -> str | None:
-    if (entry := lookup.directory().indexes.get(number)) is None:
+    if (entry := lookup.directory().index(number)) is None:
         return None
     if column == 0:
         return definitions.index_definition(_catalog(), entry.table, entry.index, is_pretty=is_pretty)
@@ -61,14 +63,14 @@ def _index_definition(number: int, column: int = 0, is_pretty: bool = False) -> 
 
 
 def _constraint_definition(number: int, is_pretty: bool = False) -> str | None:
-    constraint = lookup.directory().constraints.get(number)
+    constraint = lookup.directory().constraint(number)
     return (
         None if constraint is None else definitions.constraint_definition(_catalog(), constraint, is_pretty=is_pretty)
     )
 
 
 def _trigger_definition(number: int, is_pretty: bool = False) -> str | None:
-    entry = lookup.directory().triggers.get(number)
+    entry = lookup.directory().trigger(number)
     return (
         None
         if entry is None
@@ -118,14 +120,27 @@ def _serial_sequence(table_name: str, column_name: str) -> str | None:
 
 def _of_function(
     text_of: Callable[[Catalog, Function], str | None],
-    built_in: Callable[[routines.BuiltIn], list[int]] | None,
+    of_built_in: Callable[[built_ins.BuiltIn], str] | None,
     number: int,
 ) -> str | None:
-    """`built_in`: the types that describe a built-in function."""
     if (function := lookup.function(number)) is not None:
         return text_of(_catalog(), function)
-    item = built_in and routines.built_in().get(number)
-    return ", ".join(lookup.type_name(_catalog(), type_) for type_ in built_in(item)) if built_in and item else None
+    item = of_built_in and built_ins.with_oid(lookup.directory(), number)
+    return of_built_in(item) if of_built_in and item else None
+
+
+def _built_in_parameters(item: built_ins.BuiltIn) -> str:
+    written = [lookup.type_name(_catalog(), type_) for type_ in item.arguments]
+    if item.overload is not None:
+        written[-1:] = ["VARIADIC " * item.overload.is_variadic + last for last in written[-1:]]
+        columns = built_ins.result_columns(item.overload)
+        written += [f"OUT {name} {lookup.type_name(_catalog(), type_)}" for name, type_ in columns]
+    return ", ".join(written)
+
+
+def _built_in_result(item: built_ins.BuiltIn) -> str:
+    is_set = item.overload is not None and item.overload.kind is FunctionKind.TABLE
+    return "SETOF " * is_set + lookup.type_name(_catalog(), item.result)
 
 
 _define("pg_get_expr", (TEXT, _OID, BOOL), TEXT, _expression, "an expression as text", optional=1)
@@ -153,15 +168,15 @@ for _name, _of, _what in (
     ("def", partial(_of_function, routines.definition, None), "the CREATE FUNCTION statement"),
     (
         "_arguments",
-        partial(_of_function, routines.arguments_text, lambda item: item.arguments),
+        partial(_of_function, routines.arguments_text, _built_in_parameters),
         "the parameters of a function",
     ),
     (
         "_identity_arguments",
-        partial(_of_function, partial(routines.arguments_text, has_defaults=False), lambda item: item.arguments),
+        partial(_of_function, partial(routines.arguments_text, has_defaults=False), _built_in_parameters),
         "the parameters without their defaults",
     ),
-    ("_result", partial(_of_function, routines.result_text, lambda item: [item.result]), "what follows RETURNS"),
+    ("_result", partial(_of_function, routines.result_text, _built_in_result), "what follows RETURNS"),
 ):
     _define(f"pg_get_function{_name}", (_OID,), TEXT, _of, _what)
 _define("pg_get_function_sqlbody", (_OID,), TEXT, lambda _number: None, "NULL: the body of a function is a text")
@@ -170,13 +185,53 @@ for _name in ("pg_get_statisticsobjdef", "pg_get_statisticsobjdef_columns"):
 _define("pg_tablespace_location", (_OID,), TEXT, lambda _number: "", "empty, as for PostgreSQL's default tablespace")
 
 
+def _argument_default(number: int, position: int) -> str | None:
+    function = lookup.function(number)
+    found = routines.parameters(function)[max(position, 1) - 1 : max(position, 0)] if function else []
+    return routines.default_text(_catalog(), function, found[0]) if function and found else None
+
+
+_define("pg_get_function_arg_default", (_OID, INT), TEXT, _argument_default, "the default of a function's parameter")
+
+
+# -------------------------------------------------------------------- what can be changed
+
+_EVENTS = {"UPDATE": 4, "INSERT": 8, "DELETE": 16}  # their bits
+
+
+def _events(number: int, with_triggers: bool, column: int | None = None) -> int:
+    """The changes that a relation takes; with `column`, those that may assign to it."""
+    item = _table(number) or _relation(number)
+    if not isinstance(item, View):
+        return sum(_EVENTS.values()) * (isinstance(item, Table) and item.materialized is None)
+    events = sum(bit for name, bit in _EVENTS.items() if with_triggers and item.has_trigger_instead(name))
+    if not is_updatable(item.query):
+        return events
+    rows = shown_rows(item)
+    stored = {scanned.column for scanned in rows.scan.columns}
+    shown = rows.columns if column is None else rows.columns[column - 1 : column]
+    below = _events(oids.oid((view_below(_catalog(), item) or _catalog().table(rows.scan.table)).id), with_triggers)
+    return events | (below if any(value in stored for value in shown) else below & _EVENTS["DELETE"])
+
+
+def _is_updatable_column(number: int, column: int, with_triggers: bool) -> bool:
+    needed = _EVENTS["UPDATE"] | _EVENTS["DELETE"]
+    return column > 0 and _events(number, with_triggers, column) & needed == needed
+
+
+_define("pg_relation_is_updatable", (_OID, BOOL), INT, _events, "the sum of 4 for UPDATE, 8 for INSERT, 16 for DELETE")
+_define(
+    "pg_column_is_updatable", (_OID, INT, BOOL), BOOL, _is_updatable_column, "whether UPDATE can assign to a column"
+)
+
+
 # -------------------------------------------------------------------- comments
 
 
 def _comment(number: int, system_table: str = "", column: int = 0) -> str | None:
     from phantomdb.core.catalog.system.pg.dependencies import comments
 
-    known = comments(lookup.directory())
+    known = comments(lookup.directory(), number)
     tables = [oids.SYSTEM_TABLES.get(system_table, 0)] if system_table else oids.SYSTEM_TABLES.values()
     return next(filter(None, (known.get((table, number, column)) for table in tables)), None)
 
@@ -223,15 +278,15 @@ def _description(system_table: int, number: int, column: int) -> str | None:
         return describe(whole)
     if kind == "pg_class" and isinstance(item, Composite):
         return f"composite type {item.name}"
-    if kind == "pg_proc" and number in routines.built_in():
+    if kind == "pg_proc" and built_ins.with_oid(directory, number):
         return f"function {function_name(number, has_types=True)}"
     if kind == "pg_extension":
         return next((f"extension {name}" for name, other in installed(directory).items() if other.oid == number), None)
-    if kind == "pg_constraint" and (constraint := directory.constraints.get(number)):
+    if kind == "pg_constraint" and (constraint := directory.constraint(number)):
         return f"constraint {constraint.name} on {describe(constraint.owner)}"
-    if kind == "pg_trigger" and (entry := directory.triggers.get(number)):
+    if kind == "pg_trigger" and (entry := directory.trigger(number)):
         return f"trigger {entry.trigger.name} on {describe(entry.table)}"
-    if kind == "pg_attrdef" and (default := directory.defaults.get(number)):
+    if kind == "pg_attrdef" and (default := directory.default(number)):
         return f"default value for column {default[1].name} of {describe(default[0])}"
     if kind == "pg_rewrite" and item is not None:
         return f"rule _RETURN on {describe(item)}"
@@ -267,13 +322,6 @@ _rows(
     "a row for each name=value",
     columns=(("option_name", TEXT), ("option_value", TEXT)),
 )
-_rows(
-    "_pg_expandarray",
-    (Like.ARRAY,),
-    lambda items: [(item, place) for place, item in enumerate(items, 1)],
-    "a row for each element, with its position; in information_schema",
-    columns_of=lambda types: (("x", types[0].element), ("n", INT)),
-)
 _define(
     "pg_relation_is_publishable",
     (_OID,),
@@ -288,6 +336,15 @@ _define(
     _OID,
     lambda: lookup.find_schema("pg_temp") or 0,
     "the schema of the session's temporary objects, or 0",
+)
+_define("pg_encoding_max_length", (INT,), INT, {6: 4}.get, "the most bytes of a character in an encoding")
+_define("pg_get_replica_identity_index", (_OID,), _OID, lambda _number: None, "NULL: the primary key identifies a row")
+_define(
+    "age",
+    (BIGINT,),
+    INT,
+    lambda xmin: max(0, min(changes_of(_catalog()) - xmin, 2**31 - 1)),
+    "the number of changes of the catalog since this xmin of a system table",
 )
 _define("pg_encoding_to_char", (INT,), NAME, lambda number: "UTF8" if number == 6 else "", "the name of an encoding")
 _define(
@@ -307,6 +364,25 @@ def _sequence_name(oid: int) -> str:
     if not isinstance(sequence, SequenceObject):
         raise UndefinedTable(f"sequence {oid} does not exist")
     return lookup.with_schema(_catalog(), sequence.schema, sequence.name)
+
+
+def _last_value(oid: int) -> int | None:
+    from phantomdb.core.catalog.system.pg.views import last_value
+
+    if not isinstance(sequence := _relation(oid), SequenceObject):
+        raise UndefinedTable(f"sequence {oid} does not exist")
+    return last_value(_catalog(), sequence)
+
+
+scalar(
+    "pg_sequence_last_value",
+    (_OID,),
+    BIGINT,
+    _last_value,
+    None,
+    "the last number that a sequence has given, or NULL",
+    volatility=Volatility.VOLATILE,
+)
 
 
 def _by_name(function: str, sequence: int | str, *more: Any) -> int:

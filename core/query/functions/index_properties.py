@@ -8,7 +8,7 @@ of that kind of object.
 from __future__ import annotations
 
 from phantomdb.core.catalog.system import lookup, oids
-from phantomdb.core.catalog.system.objects import IndexEntry
+from phantomdb.core.catalog.system.members import IndexEntry
 from phantomdb.core.query.functions.object_names import define
 from phantomdb.core.values import BOOL, INT, OID, TEXT
 
@@ -46,7 +46,7 @@ def _of_method(number: int, name: str) -> bool | None:
 
 
 def _entry(index: int | str) -> IndexEntry | None:
-    return lookup.directory().indexes.get(lookup.relation_oid(index) if isinstance(index, str) else index)
+    return lookup.directory().index(lookup.relation_oid(index) if isinstance(index, str) else index)
 
 
 def _of_index(relation: int | str, name: str) -> bool | None:

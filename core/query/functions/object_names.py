@@ -6,14 +6,15 @@ A cast to regclass calls the function of that name twice: from the text to the o
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cache, partial
+from functools import partial
 from typing import Any
 
 from phantomdb.core.catalog.extensions import ALWAYS_THERE
 from phantomdb.core.catalog.objects import Function
-from phantomdb.core.catalog.system import lookup, oids, routines
-from phantomdb.core.catalog.system.types import TYPES
+from phantomdb.core.catalog.system import built_ins, lookup, oids, routines
+from phantomdb.core.catalog.system.types import LISTED_TYPES
 from phantomdb.core.errors.statements import AmbiguousFunction, UndefinedFunction, UndefinedObject
+from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import Pattern, Volatility, scalar
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type
@@ -29,11 +30,6 @@ def define(
 # -------------------------------------------------------------------- functions
 
 
-@cache
-def _names_alone() -> dict[int, str]:
-    return {oids.hashed_oid(name): name for name in routines.named_by_system_tables()}
-
-
 def _functions(text: str) -> list[int]:
     """The oids of the functions with this name, and with the types in parentheses if there are any."""
     written, has_types, rest = text.partition("(")
@@ -45,8 +41,6 @@ def _functions(text: str) -> list[int]:
         for item in catalog.functions(schema, name)
     ]
     is_system = schemas in ([], ["pg_catalog"])
-    if is_system and oids.hashed_oid(name) in _names_alone():
-        return [oids.hashed_oid(name)]
 
     def is_reached(extension: str) -> bool:
         if is_system and extension in ("", *ALWAYS_THERE):
@@ -55,8 +49,8 @@ def _functions(text: str) -> list[int]:
 
     found = found or [
         (number, item.arguments)
-        for number, item in routines.built_in().items()
-        if item.overload.name == name and is_reached(item.overload.extension)
+        for number, item in built_ins.with_name(lookup.directory(), name).items()
+        if is_reached(item.extension)
     ]
     types = [lookup.oid_of_type(part) for part in rest.strip().removesuffix(")").split(",") if part.strip()]
     return [number for number, arguments in found if not has_types or arguments == types]
@@ -79,14 +73,14 @@ def function_oid(text: str) -> int:
 
 
 def function_name(number: int, *, has_types: bool) -> str:
-    if number == 0 or number in _names_alone():
-        return _names_alone().get(number, "-")
+    if number == 0:
+        return "-"
     catalog = lookup.catalog()
     if (function := lookup.function(number)) is not None:
         name, types = lookup.name_of(catalog, function), routines.argument_oids(function)
-    elif (item := routines.built_in().get(number)) is not None:
-        schema = lookup.schema_prefix(catalog, item.overload.extension)
-        name, types = schema + quote_ident(item.overload.name), item.arguments
+    elif (item := built_ins.with_oid(lookup.directory(), number)) is not None:
+        schema = lookup.schema_prefix(catalog, item.extension)
+        name, types = schema + quote_ident(item.name), item.arguments
     else:
         return str(number)
     return name + f"({','.join(lookup.type_name(catalog, type_) for type_ in types)})" * has_types
@@ -100,7 +94,7 @@ def _roles() -> dict[str, int]:
     from phantomdb.core.catalog import system
 
     rows = system.all_tables()["pg_catalog.pg_roles"].make(
-        system.VirtualContext(lookup.catalog(), context.current().database)
+        system.VirtualContext(lookup.catalog(), context.current().database, context.current().user)
     )
     return {row["rolname"]: row.get("oid", oids.OWNER) for row in rows}
 
@@ -131,8 +125,9 @@ for _form, _what, _to_oid, _to_name, _find in (
     ("regproc", "function", function_oid, partial(function_name, has_types=False), _find_function),
     ("regprocedure", "function with its types", function_oid, partial(function_name, has_types=True), _find_function),
 ):
-    define(_form, (TEXT,), OID, _to_oid, f"the oid of a {_what}", names_relation=_form == "regclass")
-    define(_form, (OID,), Type(Kind.TEXT, name=_form), _to_name, f"the name of a {_what}")
+    _look_up = partial(define, _form, depends_on=Source.CATALOG)
+    _look_up((TEXT,), OID, _to_oid, f"the oid of a {_what}", names_relation=_form == "regclass")
+    _look_up((OID,), Type(Kind.TEXT, name=_form), _to_name, f"the name of a {_what}")
     define(f"to_{_form}", (TEXT,), OID, _find, f"a {_what} by its name, NULL if it does not exist")
 define("format_type", (OID, INT), TEXT, _format_type, "the name of a type as SQL writes it", is_strict=False)
 
@@ -144,13 +139,15 @@ def _is_visible_relation(number: int) -> bool | None:
     catalog = lookup.catalog()
     if (item := lookup.relation(number) or catalog.composite(oids.id_of(number))) is not None:
         return lookup.is_visible(catalog, item.schema, item.name)
-    entry = lookup.directory().indexes.get(number)
+    entry = lookup.directory().index(number)
     return None if entry is None else lookup.is_visible(catalog, entry.table.schema, entry.index.name)
 
 
 def _is_visible_type(number: int) -> bool | None:
     item = lookup.user_type(lookup.catalog(), number)
-    return number in TYPES or (None if item is None else lookup.is_visible(lookup.catalog(), item.schema, item.name))
+    return number in LISTED_TYPES or (
+        None if item is None else lookup.is_visible(lookup.catalog(), item.schema, item.name)
+    )
 
 
 def _is_visible_function(number: int) -> bool:

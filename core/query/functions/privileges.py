@@ -133,6 +133,11 @@ def _has_column(rights: Rights, relation: int | str, column: int | str, text: st
     )
 
 
+def _has_parameter(rights: Rights, _name: str, text: str) -> bool:
+    """As in PostgreSQL, this is about more than every role may set. Nobody can grant that here."""
+    return bool(_asked(rights, text, ("set", "alter system"))) and rights.role is Role.ADMIN
+
+
 def _called(has: Callable[..., bool | None], has_user: bool, *arguments: Any) -> bool | None:
     return has(_rights(arguments[0] if has_user else None), *arguments[has_user:])
 
@@ -162,6 +167,8 @@ for _column in (TEXT, SMALLINT):
     _define("has_column_privilege", _has_column, _column)
 _define("has_type_privilege", lambda rights, _type, text: bool(_asked(rights, text, ("usage",))))
 _define("has_tablespace_privilege", lambda rights, _space, _text: rights.role is Role.ADMIN)
+_define("has_language_privilege", lambda rights, _language, text: bool(_asked(rights, text, ("usage",))))
+_define("has_parameter_privilege", _has_parameter)
 _define("pg_has_role", _has_role)
 
 

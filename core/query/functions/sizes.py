@@ -48,7 +48,7 @@ def _measured(choose: Callable[[int, int], int]) -> Callable[[int], int | None]:
         entry = lookup.relation(oid)
         if isinstance(entry, Table):
             return choose(*_bytes(entry))
-        if entry is None and (index := lookup.directory().indexes.get(oid)) is not None:
+        if entry is None and (index := lookup.directory().index(oid)) is not None:
             table = lookup.catalog().get(index.table.id)  # the rows themselves are the index of the primary key
             return (
                 choose(_bytes(table)[1] // len(table.indexes), 0) if isinstance(table, Table) and index.index.id else 0
@@ -89,6 +89,15 @@ for _type in (TEXT, BIGINT):
         _database,
         None,
         "the estimated size of all tables in bytes",
+        volatility=Volatility.VOLATILE,
+    )
+    scalar(
+        "pg_tablespace_size",
+        (_type,),
+        BIGINT,
+        _database,
+        None,
+        "the same as pg_database_size(), since there is one tablespace",
         volatility=Volatility.VOLATILE,
     )
 

@@ -320,7 +320,7 @@ class _Preparer:
             case plan.VirtualTable():
                 from phantomdb.core.query.rows import functions
 
-                return functions.virtual_table(self, node)
+                return functions.virtual_table(self, node, ())
             case plan.RowsByKey():
                 from phantomdb.core.query.rows import scans
 
@@ -398,10 +398,10 @@ class _Preparer:
             from phantomdb.core.query.rows import scans
 
             below = scans.scan(self, node.input, conditions, wanted)
-        elif isinstance(node.input, plan.VirtualTable) and self.is_repeated:
+        elif isinstance(node.input, plan.VirtualTable):
             from phantomdb.core.query.rows import functions
 
-            below = self.filtered(functions.virtual_table(self, node.input, conditions), conditions)
+            below = functions.virtual_table(self, node.input, conditions)
         elif isinstance(node.input, plan.CommonScan) and not self._is_beside_writes:
             below = self.common_scan(node.input, conditions, wanted)
         else:

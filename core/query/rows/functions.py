@@ -8,7 +8,6 @@ from functools import partial
 from itertools import tee, zip_longest
 from typing import Any
 
-from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator
 from phantomdb.core.errors.statements import DatetimeOutOfRange, QueryError
 from phantomdb.core.functions.properties import Operation
@@ -17,10 +16,8 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.plans.rewrite import outputs
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preference, Preparer
-from phantomdb.core.values import TEXT, Kind
 
 UNKNOWN_ROWS = 10.0  # assumed for a function
-CATALOG_ROWS = 100.0  # ... and for a table of the catalog
 
 
 Row = tuple[Any, ...]
@@ -124,62 +121,13 @@ def _name(preparer: Preparer, function: plan.TableFunction) -> str:
     return plan.shown_name(function) if routine is None else routine.name
 
 
-def _lookup(columns: Sequence[plan.Column], conditions: Sequence[plan.Expression]) -> tuple[int, plan.Column] | None:
-    """(position of a column, the column of an outer query that a condition requires it to equal)"""
-    for condition in conditions:
-        if isinstance(condition, plan.Call) and condition.operation is Operation.EQUAL:
-            for own, outer in (condition.arguments, condition.arguments[::-1]):
-                if (
-                    own in columns
-                    and isinstance(outer, plan.Column)
-                    and outer not in columns
-                    and (own.type.kind is Kind.INT or own.type == TEXT)
-                ):
-                    return columns.index(own), outer
-    return None
-
-
-def virtual_table(
-    preparer: Preparer, node: plan.VirtualTable, conditions: Sequence[plan.Expression] = ()
-) -> PhysicalNode:
-    """A table of pg_catalog or information_schema. It may leave out rows for which one of `conditions` is not true:
-    clients ask for the columns or the comment of each table in a subquery."""
+def virtual_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequence[plan.Expression]) -> PhysicalNode:
+    """The rows that meet the conditions, of a data frame, a file or a system table."""
     if isinstance(node, plan.FrameScan):
-        return _frame_scan(node)
-    from phantomdb.core.catalog import system
+        return preparer.filtered(_frame_scan(node), conditions)
+    from phantomdb.core.query.rows.system_tables import system_table
 
-    schema, _, name = node.name.rpartition(".")
-    table, columns = system.find(schema, name), tuple([item.column for item in node.columns])
-    assert table is not None
-
-    def make(assembly: Assembly) -> Operator:
-        assembly.needs_rows, evaluation, key = True, assembly.context, object()
-
-        def call(_frame: Sequence[Any]) -> Any:
-            if key not in evaluation.kept:
-                fields = partial(preparer.engine.fields.columns, rows=evaluation.rows)
-                evaluation.kept[key] = list(
-                    table.rows(
-                        system.VirtualContext(preparer.catalog, context.current().database, columns=fields),
-                        [item.stored for item in node.columns],
-                    )
-                )
-            return evaluation.kept[key]
-
-        if (lookup := _lookup(columns, conditions)) is None:
-            return FunctionRows(call, assembly.block(columns))
-        position, (outer,), by_value = lookup[0], assembly.expressions(lookup[1:]), object()
-
-        def look_up(frame: Sequence[Any]) -> Any:
-            if by_value not in evaluation.kept:
-                groups = evaluation.kept[by_value] = {}
-                for row in call(frame):
-                    groups.setdefault(row[position], []).append(row)
-            return evaluation.kept[by_value].get(outer(frame), ())
-
-        return FunctionRows(look_up, assembly.block(columns))
-
-    return PhysicalNode(f"Catalog Scan on {node.name}", make, columns, CATALOG_ROWS, ROW_COST * CATALOG_ROWS)
+    return system_table(preparer, node, conditions)
 
 
 def _frame_scan(node: plan.FrameScan) -> PhysicalNode:

@@ -163,12 +163,10 @@ class TransactionSource:
         schema, _, name = node.name.rpartition(".")
         table = system.find(schema, name)
         assert table is not None
-        rows = list(
-            table.rows(
-                system.VirtualContext(
-                    self.rows.catalog, self.database, columns=partial(self.engine.fields.columns, rows=self.rows)
-                )
-            )
+        fields = partial(self.engine.fields.columns, rows=self.rows)
+        rows = table.rows(
+            system.VirtualContext(self.rows.catalog, self.database, context.current().user, fields),
+            [item.stored for item in node.columns],
         )
         if not node.columns:
             return table_of(["nothing"], [BYTES], [(b"",)] * len(rows))
@@ -176,7 +174,7 @@ class TransactionSource:
         return table_of(
             [str(position) for position in range(len(types))],
             types,
-            [tuple([row[item.stored] for item in node.columns]) for row in rows],
+            rows,
         )
 
     def _past(self, as_of: plan.Expression) -> RowTransaction:

@@ -11,7 +11,7 @@ from phantomdb.plugin.plans import extensions_with_overload
 from phantomdb.plugin.postgres import EXTENSION_OF_TYPE, extensions_with_function
 
 # Functions that PostgreSQL has elsewhere than in pg_catalog, or there as well.
-_OF_INFORMATION_SCHEMA = ("_pg_expandarray",)
+_OF_INFORMATION_SCHEMA = "_pg_"  # begins their names
 _ALSO_IN_PGCRYPTO = ("gen_random_uuid",)
 
 
@@ -24,7 +24,7 @@ def is_reached(names: Names, path: Sequence[str]) -> bool:
     if not owners and schema in ("", "pg_catalog"):
         return True
     if schema == "information_schema":
-        return name in _OF_INFORMATION_SCHEMA
+        return name.startswith(_OF_INFORMATION_SCHEMA)
     owners = owners or (["pgcrypto"] if name in _ALSO_IN_PGCRYPTO else extensions_with_overload(name))
     return any(names.finds_in_extension(owner, schema) for owner in owners)
 

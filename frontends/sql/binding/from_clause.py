@@ -30,7 +30,7 @@ from phantomdb.plugin.errors import (
 )
 from phantomdb.plugin.plans import ROUTINE, facts, outputs, plan, renumbered, transform
 from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, row
+from phantomdb.plugin.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Type, row
 
 _JOINS = {
     "JOIN_INNER": plan.JoinKind.INNER,
@@ -341,11 +341,21 @@ class FromBinder:
             raise UndefinedTable(
                 f'relation "{schema + "." if schema else ""}{name}" does not exist', position=position, table=name
             )
-        columns = [(column, self.builder.column(type_, column)) for column, type_ in table.columns]
-        node = plan.VirtualTable(
-            table.name, tuple(plan.ScanColumn(column, index) for index, (_, column) in enumerate(columns))
-        )
-        relation = Relation(name, list(columns), schema, system=[("tableoid", plan.Literal(OID, table.oid))])
+        from phantomdb.plugin.postgres import CTID, XMIN, held_as
+
+        scanned: list[plan.ScanColumn] = []
+
+        def read(column: str, type_: Type, place: int) -> tuple[str, plan.Expression]:
+            held = self.builder.column(held_as(type_), column)
+            scanned.append(plan.ScanColumn(held, place))
+            return column, held if held.type is type_ else self.builder.cast(held, type_, is_explicit=True)
+
+        columns = [read(column, type_, place) for place, (column, type_) in enumerate(table.columns)]
+        system: list[tuple[str, plan.Expression]] = [("tableoid", plan.Literal(OID, table.oid))]
+        if table.is_catalog:
+            system += [read("ctid", BYTES, CTID), read("xmin", BIGINT, XMIN)]
+            system += [(column, plan.Literal(BIGINT, 0)) for column in ("xmax", "cmin", "cmax")]
+        node, relation = plan.VirtualTable(table.name, tuple(scanned)), Relation(name, columns, schema, system=system)
         return FromItem(node, Scope([relation], self.outer))
 
     def _sample(self, body: Node, before: Scope) -> FromItem:

@@ -167,7 +167,8 @@ def _follow_json(work: Work, parent: int, number: int) -> None:
 
 
 def _index(names: Names, name: QualifiedName) -> IndexEntry:
-    entries = directory(names.catalog, names.database.name).indexes.values()
+    known = directory(names.catalog, names.database.name)
+    entries = list(known.select(known.owners(name.name)).indexes)
     found = (
         entry
         for schema in names.path(name.schema)

@@ -38,7 +38,7 @@ Node = dict[str, Any]
 
 _WORD = re.compile(r"[A-Za-z_]+")
 _PARAMETER_LIST = re.compile(rb"IN\s*\((\s*\$\d+(?:\s*,\s*\$\d+)+)\s*\)", re.IGNORECASE)
-_SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax|tableoid)\b", re.IGNORECASE)
+_SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax|cmin|cmax|tableoid)\b", re.IGNORECASE)
 MAX_TEXT_CHARACTERS = 64 << 20
 # libpg_query writes its tree recursively and never looks at the stack. A level of the tree takes at least two
 # characters ("+1") and about a hundred bytes of stack; a short text fits into the stack of any thread.

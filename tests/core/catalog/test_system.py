@@ -10,6 +10,7 @@ import phantomdb
 from phantomdb.core import context
 from phantomdb.core.catalog import system
 from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.catalog.system.table import held_as
 from phantomdb.core.catalog.system.types import TYPES, format_type, oid_of_name, type_modifier, type_oid
 from phantomdb.core.errors.statements import QueryError, UndefinedColumn, UndefinedTable
 from phantomdb.core.functions.registry import resolve
@@ -93,7 +94,7 @@ def test_every_table_gives_values_of_its_types(sql: Sql) -> None:
         for row in table.rows(system.VirtualContext(sql.catalog, "main")):
             assert len(row) == len(table.columns)
             for (column, type_), value in zip(table.columns, row, strict=True):
-                assert value is None or type(value) is classes[type_.kind], (name, column, value)
+                assert value is None or type(value) is classes[held_as(type_).kind], (name, column, value)
 
 
 def test_a_system_table_is_found_only_in_its_schema() -> None:

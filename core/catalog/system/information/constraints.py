@@ -10,9 +10,8 @@ from phantomdb.core.catalog.objects import Check, Column, Domain, ForeignKey, In
 from phantomdb.core.catalog.system import definitions
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.information.tables import named, yes
-from phantomdb.core.catalog.system.objects import Constraint
-from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.members import Constraint, not_null_name
+from phantomdb.core.catalog.system.table import Row, VirtualContext, own, referring, table
 from phantomdb.core.functions.text.quoting import quote_ident
 
 _KINDS = {"p": "PRIMARY KEY", "u": "UNIQUE", "c": "CHECK", "f": "FOREIGN KEY"}
@@ -24,20 +23,19 @@ _TRIGGER = """trigger_catalog name, trigger_schema name, trigger_name name, {}ev
 
 def _of_tables(context: VirtualContext) -> Iterator[tuple[Table, Constraint, dict[str, object]]]:
     """Each with the columns that name it."""
-    for item in context.directory.constraints.values():
+    for item in context.selected.constraints:
         if isinstance(item.owner, Table) and item.kind in _KINDS:  # the standard has no exclusion constraints
             yield item.owner, item, named(context, "constraint", item.owner, item.name)
 
 
 def _not_null(context: VirtualContext) -> Iterator[tuple[Table, Column, dict[str, object]]]:
-    """The standard represents NOT NULL as a check; its name is formed as in PostgreSQL."""
-    for _, of in context.directory.all(Table):
+    for _, of in context.selected.all(Table):
         for column in of.columns:
             if not column.is_nullable:
                 yield (
                     of,
                     column,
-                    named(context, "constraint", of, f"{oid(of.schema)}_{oid(of.id)}_{column.id}_not_null"),
+                    named(context, "constraint", of, not_null_name(of, column)),
                 )
 
 
@@ -49,6 +47,7 @@ def _timing(constraint: Constraint) -> dict[str, object]:
     "information_schema.table_constraints",
     f"""{_CONSTRAINT}, {_TABLE}, constraint_type text, is_deferrable text=NO,
     initially_deferred text=NO, enforced text=YES, nulls_distinct text""",
+    keys=own("table_name constraint_name"),
 )
 def _table_constraints(context: VirtualContext) -> Iterator[Row]:
     for of, constraint, names in _of_tables(context):
@@ -62,7 +61,7 @@ def _table_constraints(context: VirtualContext) -> Iterator[Row]:
                 "nulls_distinct": yes(item.nulls_distinct) if isinstance(item, Index) and not item.is_primary else None,
             }
         )
-    for _, of in context.directory.all(Table):
+    for _, of in context.selected.all(Table):
         for reference in of.references:
             yield (
                 named(context, "constraint", of, reference.name)
@@ -77,13 +76,14 @@ def _table_constraints(context: VirtualContext) -> Iterator[Row]:
     "information_schema.key_column_usage",
     f"""{_CONSTRAINT}, {_TABLE}, column_name name, ordinal_position int,
     position_in_unique_constraint int""",
+    keys=own("table_name constraint_name"),
 )
 def _key_columns(context: VirtualContext) -> Iterator[Row]:
     for of, constraint, names in _of_tables(context):
         key = constraint.definition
         for position, number in enumerate(() if isinstance(key, Check) else constraint.columns):
             there = None
-            if isinstance(key, ForeignKey) and (behind := context.directory.indexes.get(constraint.index)):
+            if isinstance(key, ForeignKey) and (behind := context.directory.index(constraint.index)):
                 there = [part.column for part in behind.index.columns].index(key.target_columns[position]) + 1
             yield (
                 names
@@ -106,7 +106,11 @@ def _used(context: VirtualContext, of: Table, constraint: Constraint) -> tuple[T
     )
 
 
-@table("information_schema.constraint_column_usage", f"{_TABLE}, column_name name, {_CONSTRAINT}")
+@table(
+    "information_schema.constraint_column_usage",
+    f"{_TABLE}, column_name name, {_CONSTRAINT}",
+    keys=own("constraint_name") | referring("table_name"),
+)
 def _column_usage(context: VirtualContext) -> Iterator[Row]:
     for of, constraint, names in _of_tables(context):
         used, columns = _used(context, of, constraint)
@@ -114,7 +118,11 @@ def _column_usage(context: VirtualContext) -> Iterator[Row]:
             yield names | named(context, "table", used) | {"column_name": used.column_by_id(number).name}
 
 
-@table("information_schema.constraint_table_usage", f"{_TABLE}, {_CONSTRAINT}")
+@table(
+    "information_schema.constraint_table_usage",
+    f"{_TABLE}, {_CONSTRAINT}",
+    keys=own("constraint_name") | referring("table_name"),
+)
 def _table_usage(context: VirtualContext) -> Iterator[Row]:
     return (
         names | named(context, "table", _used(context, of, constraint)[0])
@@ -128,11 +136,12 @@ def _table_usage(context: VirtualContext) -> Iterator[Row]:
     f"""{_CONSTRAINT}, unique_constraint_catalog name,
     unique_constraint_schema name, unique_constraint_name name, match_option text, update_rule text, delete_rule
     text""",
+    keys=own("constraint_name") | referring("unique_constraint_name"),
 )
 def _references(context: VirtualContext) -> Iterator[Row]:
     for _, constraint, names in _of_tables(context):
         if isinstance(key := constraint.definition, ForeignKey):
-            if (behind := context.directory.indexes.get(constraint.index)) and behind.index.is_constraint:
+            if (behind := context.directory.index(constraint.index)) and behind.index.is_constraint:
                 names |= named(context, "unique_constraint", behind.table, behind.index.name)
             yield names | {
                 "match_option": "FULL" if key.is_match_full else "NONE",
@@ -141,9 +150,9 @@ def _references(context: VirtualContext) -> Iterator[Row]:
             }
 
 
-@table("information_schema.check_constraints", f"{_CONSTRAINT}, check_clause text")
+@table("information_schema.check_constraints", f"{_CONSTRAINT}, check_clause text", keys=own("constraint_name"))
 def _checks(context: VirtualContext) -> Iterator[Row]:
-    for item in context.directory.constraints.values():
+    for item in context.selected.constraints:
         if isinstance(check := item.definition, Check):
             yield named(context, "constraint", item.owner, item.name) | {
                 "check_clause": f"({expression_text(context.catalog, item.owner, check.condition)})"
@@ -160,7 +169,7 @@ def _checks(context: VirtualContext) -> Iterator[Row]:
 def _domain_constraints(context: VirtualContext) -> Iterator[Row]:
     return (
         named(context, "constraint", item.owner, item.name) | named(context, "domain", item.owner)
-        for item in context.directory.constraints.values()
+        for item in context.selected.constraints
         if isinstance(item.owner, Domain)
     )
 
@@ -184,10 +193,11 @@ def _trigger_names(context: VirtualContext, of: Table, name: str) -> dict[str, o
     action_condition text, action_statement text, action_orientation text, action_timing text,
     action_reference_old_table name, action_reference_new_table name, action_reference_old_row name,
     action_reference_new_row name, created timestamptz""",
+    keys=own("event_object_table trigger_name"),
 )
 def _triggers(context: VirtualContext) -> Iterator[Row]:
     order: Counter[tuple[object, ...]] = Counter()
-    for entry in sorted(context.directory.triggers.values(), key=lambda entry: entry.trigger.name):
+    for entry in sorted(context.selected.triggers, key=lambda entry: entry.trigger.name):
         of, trigger = entry.table, entry.trigger
         events = {"INSERT": trigger.on_insert, "DELETE": trigger.on_delete, "UPDATE": trigger.on_update}
         for event in [name for name, is_meant in events.items() if is_meant]:
@@ -204,11 +214,15 @@ def _triggers(context: VirtualContext) -> Iterator[Row]:
             }
 
 
-@table("information_schema.triggered_update_columns", _TRIGGER.format("") + ", event_object_column name")
+@table(
+    "information_schema.triggered_update_columns",
+    _TRIGGER.format("") + ", event_object_column name",
+    keys=own("event_object_table trigger_name"),
+)
 def _trigger_columns(context: VirtualContext) -> Iterator[Row]:
     return (
         _trigger_names(context, entry.table, entry.trigger.name)
         | {"event_object_column": entry.table.column_by_id(number).name}
-        for entry in context.directory.triggers.values()
+        for entry in context.selected.triggers
         for number in entry.trigger.columns
     )

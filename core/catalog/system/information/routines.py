@@ -8,7 +8,7 @@ from phantomdb.core.catalog.objects import Function
 from phantomdb.core.catalog.system import routines
 from phantomdb.core.catalog.system.information.tables import named, type_names, yes
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 
 _SPECIFIC = "specific_catalog name, specific_schema name, specific_name name"
 _SIZES = """character_maximum_length int, character_octet_length int, numeric_precision int, numeric_precision_radix
@@ -27,9 +27,10 @@ def _specific(context: VirtualContext, function: Function) -> dict[str, object]:
     text, is_deterministic text, security_type text, type_udt_catalog name, type_udt_schema name, {_SIZES},
     external_name text, parameter_style text=GENERAL, sql_data_access text=MODIFIES, is_null_call text, created
     timestamptz, last_altered timestamptz""",
+    keys=own("routine_name"),
 )
 def _routines(context: VirtualContext) -> Iterator[Row]:
-    for _, item in context.directory.all(Function):
+    for _, item in context.selected.all(Function):
         language = routines.language_of(item).upper()
         row = (
             _specific(context, item)
@@ -59,7 +60,7 @@ def _routines(context: VirtualContext) -> Iterator[Row]:
     dtd_identifier text, parameter_default text""",
 )
 def _parameters(context: VirtualContext) -> Iterator[Row]:
-    for _, function in context.directory.all(Function):
+    for _, function in context.selected.all(Function):
         for position, item in enumerate(routines.parameters(function), 1):
             yield (
                 _specific(context, function)

@@ -11,7 +11,7 @@ from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Column, Domain, Fun
 from phantomdb.core.catalog.system import definitions, lookup, oids
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.table import Row, VirtualContext, own, referring, table
 from phantomdb.core.catalog.system.types import TYPES, UserType, type_oid
 from phantomdb.core.catalog.views import is_updatable
 from phantomdb.core.types import Collation
@@ -114,7 +114,7 @@ def _relations(context: VirtualContext) -> Iterator[tuple[str, Table | View]]:
     rights = current_rights(context.catalog)
     return (
         (schema.name, item)
-        for schema, item in context.directory.members
+        for schema, item in context.selected.objects
         if (isinstance(item, View) or (isinstance(item, Table) and item.materialized is None))
         and isinstance(stored := context.catalog.get(item.id), Table | View)  # a partition is a view
         and any(rights.may_any(name, stored) for name in PRIVILEGES["table"])
@@ -126,6 +126,7 @@ def _relations(context: VirtualContext) -> Iterator[tuple[str, Table | View]]:
     f"""{_TABLE}, table_type text, self_referencing_column_name name,
     reference_generation text, user_defined_type_catalog name, user_defined_type_schema name, user_defined_type_name
     name, is_insertable_into text, is_typed text=NO, commit_action text""",
+    keys=own("table_name"),
 )
 def _tables(context: VirtualContext) -> Iterator[Row]:
     for schema, item in _relations(context):
@@ -144,6 +145,7 @@ def _tables(context: VirtualContext) -> Iterator[Row]:
     is_identity text=NO, identity_generation text, identity_start text, identity_increment text, identity_maximum text,
     identity_minimum text, identity_cycle text=NO, is_generated text=NEVER, generation_expression text, is_updatable
     text""",
+    keys=own("table_name"),
 )
 def _columns(context: VirtualContext) -> Iterator[Row]:
     rights = current_rights(context.catalog)
@@ -203,9 +205,10 @@ def _properties(context: VirtualContext, of: Table, column: Column) -> dict[str,
     f"""{_TABLE}, view_definition text, check_option text, is_updatable text,
     is_insertable_into text, is_trigger_updatable text=NO, is_trigger_deletable text=NO, is_trigger_insertable_into
     text=NO""",
+    keys=own("table_name"),
 )
 def _views(context: VirtualContext) -> Iterator[Row]:
-    for _, item in context.directory.all(View):
+    for _, item in context.selected.all(View):
         can_change = yes(is_updatable(item.query))
         yield named(context, "table", item) | {
             "view_definition": partial(definitions.view_definition, item),
@@ -219,18 +222,22 @@ def _views(context: VirtualContext) -> Iterator[Row]:
 
 
 def _used_by_views(context: VirtualContext) -> Iterator[tuple[View, Table | View, dict[str, object]]]:
-    for _, view in context.directory.all(View):
+    for _, view in context.selected.all(View):
         for used in map(context.catalog.get, view.depends_on):
             if isinstance(used, Table | View):
                 yield view, used, named(context, "view", view) | named(context, "table", used)
 
 
-@table("information_schema.view_table_usage", f"{_VIEW}, {_TABLE}")
+@table("information_schema.view_table_usage", f"{_VIEW}, {_TABLE}", keys=own("view_name") | referring("table_name"))
 def _view_tables(context: VirtualContext) -> Iterator[Row]:
     return (names for _, _, names in _used_by_views(context))
 
 
-@table("information_schema.view_column_usage", f"{_VIEW}, {_TABLE}, column_name name")
+@table(
+    "information_schema.view_column_usage",
+    f"{_VIEW}, {_TABLE}, column_name name",
+    keys=own("view_name") | referring("table_name"),
+)
 def _view_columns(context: VirtualContext) -> Iterator[Row]:
     return (
         names | {"column_name": column.name}
@@ -246,12 +253,13 @@ def _view_columns(context: VirtualContext) -> Iterator[Row]:
     """sequence_catalog name, sequence_schema name, sequence_name name, data_type
     text, numeric_precision int, numeric_precision_radix int=2, numeric_scale int=0, start_value text, minimum_value
     text, maximum_value text, increment text, cycle_option text""",
+    keys=own("sequence_name"),
 )
 def _sequences(context: VirtualContext) -> Iterator[Row]:
     """Without those of identity columns, which the standard counts as parts of their columns."""
-    internal = {column.sequence for _, of in context.directory.all(Table) for column in of.columns if column.identity}
-    for _, item in context.directory.all(Sequence):
-        if item.id not in internal:
+    for _, item in context.selected.all(Sequence):
+        columns = (column for of in context.catalog.sequence_users(item.id) for column in of.columns)
+        if not any(column.identity and column.sequence == item.id for column in columns):
             yield named(context, "sequence", item) | {
                 "data_type": str(Type(Kind.INT, item.bits)),
                 "numeric_precision": item.bits,
@@ -270,9 +278,10 @@ def _sequences(context: VirtualContext) -> Iterator[Row]:
     "information_schema.domains",
     f"""{_DOMAIN}, {_TYPE}, domain_default text, udt_catalog name, udt_schema name,
     udt_name name""",
+    keys=own("domain_name"),
 )
 def _domains(context: VirtualContext) -> Iterator[Row]:
-    for _, item in context.directory.all(Domain):
+    for _, item in context.selected.all(Domain):
         yield (
             named(context, "domain", item)
             | _typed(context, item.type)
@@ -280,13 +289,13 @@ def _domains(context: VirtualContext) -> Iterator[Row]:
         )
 
 
-@table("information_schema.column_domain_usage", f"{_DOMAIN}, {_TABLE}, column_name name")
+@table("information_schema.column_domain_usage", f"{_DOMAIN}, {_TABLE}, column_name name", keys=own("table_name"))
 def _domain_columns(context: VirtualContext) -> Iterator[Row]:
     return (
         named(context, "domain", context.catalog.domain(column.domain))
         | named(context, "table", of)
         | {"column_name": column.name}
-        for _, of in context.directory.all(Table)
+        for _, of in context.selected.all(Table)
         for column in of.columns
         if column.domain is not None
     )
@@ -298,7 +307,7 @@ def _domain_columns(context: VirtualContext) -> Iterator[Row]:
     user_defined_type_name name, user_defined_type_category text=STRUCTURED, is_instantiable text=YES""",
 )
 def _composites(context: VirtualContext) -> Iterator[Row]:
-    return (named(context, "user_defined_type", item) for _, item in context.directory.all(Composite))
+    return (named(context, "user_defined_type", item) for _, item in context.selected.all(Composite))
 
 
 @table(
@@ -306,9 +315,10 @@ def _composites(context: VirtualContext) -> Iterator[Row]:
     f"""udt_catalog name, udt_schema name, udt_name name, attribute_name name,
     ordinal_position int, attribute_default text, is_nullable text=YES, {_TYPE}, attribute_udt_catalog name,
     attribute_udt_schema name, attribute_udt_name name""",
+    keys=own("udt_name"),
 )
 def _attributes(context: VirtualContext) -> Iterator[Row]:
-    for _, item in context.directory.all(Composite):
+    for _, item in context.selected.all(Composite):
         for position, (name, type_) in enumerate(zip(item.names, item.types, strict=True), 1):
             yield (
                 named(context, "udt", item)
@@ -321,10 +331,11 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
     "information_schema.element_types",
     f"""object_catalog name, object_schema name, object_name name, object_type
     text=TABLE, collection_type_identifier text, {_TYPE}, udt_catalog name, udt_schema name, udt_name name""",
+    keys=own("object_name"),
 )
 def _element_types(context: VirtualContext) -> Iterator[Row]:
     """Of the columns that are arrays."""
-    for _, of in context.directory.all(Table):
+    for _, of in context.selected.all(Table):
         for column in of.columns:
             if column.type.element is not None:
                 yield (

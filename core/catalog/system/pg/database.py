@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
 from phantomdb.core.catalog.collations import collation_oid
-from phantomdb.core.catalog.extensions import EXTENSION_OF, EXTENSIONS
+from phantomdb.core.catalog.extensions import ALWAYS_THERE, EXTENSION_OF, EXTENSIONS
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, Domain, Function, Table, View
 from phantomdb.core.catalog.system import oids
+from phantomdb.core.catalog.system.built_ins import oid_of_name_alone
 from phantomdb.core.catalog.system.definitions import expressions_of
+from phantomdb.core.catalog.system.members import Member
 from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import acl_of, owned
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, table
+from phantomdb.core.catalog.system.types import per_registered_types
 
 
 @table("pg_catalog.pg_namespace", "oid oid, nspname name, nspowner oid=10, nspacl text[]")
@@ -41,10 +44,14 @@ def _databases(context: VirtualContext) -> Iterator[Row]:
 @table("pg_catalog.pg_am", "oid oid, amname name, amhandler regproc, amtype char=i")
 def _access_methods(context: VirtualContext) -> Iterator[Row]:
     """The built-in methods, and those from other packages that an index uses."""
-    yield {"oid": oids.HEAP, "amname": "heap", "amhandler": "heap_tableam_handler", "amtype": "t"}
-    for name in dict.fromkeys([*oids.METHODS, *(entry.index.method for entry in context.directory.indexes.values())]):
-        number = oids.method_oid(name)
-        yield {"oid": number, "amname": name, "amhandler": {"btree": "bt", "spgist": "spg"}.get(name, name) + "handler"}
+    yield {"oid": oids.HEAP, "amname": "heap", "amhandler": oid_of_name_alone("heap_tableam_handler"), "amtype": "t"}
+    for name in dict.fromkeys([*oids.METHODS, *sorted(context.directory.index_by(_methods))]):
+        handler = oid_of_name_alone(oids.INDEX_HANDLERS.get(name, ""))
+        yield {"oid": oids.method_oid(name), "amname": name, "amhandler": handler}
+
+
+def _methods(_directory: Directory, member: Member) -> set[str]:
+    return {entry.index.method for entry in member.indexes.values()}
 
 
 @table(
@@ -86,7 +93,7 @@ def _languages(_context: VirtualContext) -> Iterator[Row]:
             "lanname": name,
             "lanispl": name == "plpgsql",
             "lanpltrusted": name != "internal",
-            "lanplcallfoid": oids.hashed_oid("plpgsql_call_handler") * (name == "plpgsql"),
+            "lanplcallfoid": oid_of_name_alone("plpgsql_call_handler") * (name == "plpgsql"),
         }
 
 
@@ -123,21 +130,47 @@ def stored_extensions(directory: Directory) -> dict[str, Installed]:
     }
 
 
+Homes = Mapping[str, int]  # the oids of the schemas of stored extensions, by their names
+
+
+def per_extensions(make: Callable[[Homes], Iterable[Row]]) -> Callable[[Directory], CommonRows]:
+    """For rows of built-in objects, which differ between databases only by their extensions."""
+
+    @per_registered_types
+    def rows(homes: tuple[tuple[str, int], ...]) -> CommonRows:
+        return CommonRows(make(dict(homes)))
+
+    return lambda directory: rows(tuple([(name, one.namespace) for name, one in stored_extensions(directory).items()]))
+
+
+def in_homes(homes: Homes, extension: str, row: Row, namespace: str) -> Iterator[Row]:
+    """The row of a built-in object with its schema in the column `namespace`; none if its extension is missing."""
+    if extension in homes:
+        yield {**row, namespace: homes[extension]}
+    elif not extension or extension in ALWAYS_THERE:
+        yield row
+
+
 def _called_extensions(directory: Directory) -> set[str]:
     """Those whose functions a definition calls, which needs no CREATE EXTENSION here. A dump must create them."""
-    texts: list[str] = []
-    for _, item in directory.members:
-        if isinstance(item, Table):
-            texts += [stored.text for stored in expressions_of(item)]
-            texts += [item.materialized.text] if item.materialized else []
-        elif isinstance(item, View | Function):
-            texts.append(item.text)
-        elif isinstance(item, Domain) and item.default is not None:
-            texts.append(item.default.text)
-    called = set(re.findall(r"(\w+)\s*\(", "\n".join(texts).lower())) - {
-        item.name for _, item in directory.all(Function)
+    return {
+        EXTENSION_OF[name]
+        for name in directory.index_by(_calls_of_extensions)
+        if not any(directory.select(directory.owners(name)).all(Function))
     }
-    return {EXTENSION_OF[name] for name in called if name in EXTENSION_OF}
+
+
+def _calls_of_extensions(_directory: Directory, member: Member) -> set[str]:
+    item, texts = member.item, []
+    if isinstance(item, Table):
+        texts = [stored.text for stored in expressions_of(item)] + (
+            [item.materialized.text] if item.materialized else []
+        )
+    elif isinstance(item, View | Function):
+        texts = [item.text]
+    elif isinstance(item, Domain) and item.default is not None:
+        texts = [item.default.text]
+    return EXTENSION_OF.keys() & re.findall(r"(\w+)\s*\(", "\n".join(texts).lower())
 
 
 @table(

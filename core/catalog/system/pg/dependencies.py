@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
 from phantomdb.core.catalog.catalog import Catalog
@@ -20,12 +20,14 @@ from phantomdb.core.catalog.objects import (
     Table,
     View,
 )
-from phantomdb.core.catalog.system import oids, routines
+from phantomdb.core.catalog.system import built_ins, oids
 from phantomdb.core.catalog.system.lookup import declared_oid
-from phantomdb.core.catalog.system.objects import Directory
+from phantomdb.core.catalog.system.members import Member
+from phantomdb.core.catalog.system.objects import Directory, Selection
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
 from phantomdb.core.catalog.system.pg.database import installed, stored_extensions
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.pg.operators import operators
+from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, own, table
 from phantomdb.core.catalog.system.types import TYPES, UserType
 from phantomdb.core.plans import plan
 from phantomdb.core.types import UserRange
@@ -66,44 +68,47 @@ def used_by(directory: Directory, definition: object) -> set[Address]:
     return {address_of(catalog.objects[number]) for number in used}
 
 
-def _of_objects(directory: Directory) -> Iterator[Dependency]:
+def _of_objects(directory: Directory, selected: Selection) -> Iterator[Dependency]:
     catalog = directory.catalog
-    for schema, item in directory.members:
-        own = address_of(item)
-        yield own, address_of(schema), "n"
+    for schema, item in selected.objects:
+        itself = address_of(item)
+        yield itself, address_of(schema), "n"
         if isinstance(item, UserType):
             yield address("type", oid(item.id, ARRAY)), address("type", oid(item.id, TYPE)), "i"
         if isinstance(item, Table | View):
-            yield address("type", oid(item.id, TYPE)), own, "i"
+            yield address("type", oid(item.id, TYPE)), itself, "i"
             yield from _of_relation(directory, item)
         elif isinstance(item, Sequence) and item.owner is not None:
             is_identity = any(
                 column.sequence == item.id and column.identity for column in catalog.table(item.owner[0]).columns
             )
-            yield own, _relation(*item.owner), "i" if is_identity else "a"
+            yield itself, _relation(*item.owner), "i" if is_identity else "a"
         elif isinstance(item, UserRange):
             if item.is_multirange:
-                yield own, address("type", oid(item.partner, TYPE)), "i"
-            yield from ((own, used, "n") for used in used_by(directory, item.subtype))
+                yield itself, address("type", oid(item.partner, TYPE)), "i"
+            yield from ((itself, used, "n") for used in used_by(directory, item.subtype))
         else:
-            yield from ((own, used, "n") for used in _needed_by(directory, item))
+            yield from ((itself, used, "n") for used in _needed_by(directory, item))
         if isinstance(item, Composite):
-            yield _relation(item.id), own, "i"
+            yield _relation(item.id), itself, "i"
 
 
 def _of_extensions(directory: Directory) -> Iterator[Dependency]:
     """Their members, which pg_dump leaves to CREATE EXTENSION."""
     yield address("language", oids.LANGUAGES["plpgsql"]), address("extension", oids.PLPGSQL_EXTENSION), "e"
     for name, extension in stored_extensions(directory).items():
-        own = address("extension", extension.oid)
+        itself = address("extension", extension.oid)
         if extension.namespace != oids.PG_CATALOG:
-            yield own, address("namespace", extension.namespace), "n"
+            yield itself, address("namespace", extension.namespace), "n"
         for row in TYPES.values():
             if row.name.removeprefix("_") in EXTENSIONS[name].types:
-                yield address("type", row.oid), own, "e"
-        for number, function in routines.built_in().items():
-            if function.overload.extension == name:
-                yield address("proc", number), own, "e"
+                yield address("type", row.oid), itself, "e"
+        for number, function in built_ins.registered().items():
+            if function.extension == name:
+                yield address("proc", number), itself, "e"
+        for number, (operator, _) in operators().items():
+            if operator.extension == name:
+                yield address("operator", number), itself, "e"
 
 
 def _needed_by(directory: Directory, item: CatalogObject) -> Iterator[Address]:
@@ -144,11 +149,7 @@ def _of_view(directory: Directory, view: View) -> Iterator[Dependency]:
         ):
             used = used - {_relation(of.id)} | {_relation(of.id, column.id) for column in columns}
     if grouped := _grouped_by_key(catalog, view):
-        used |= {
-            address("constraint", item.oid)
-            for item in directory.constraints.values()
-            if item.kind == "p" and item.owner.id in grouped
-        }
+        used |= {address("constraint", item.oid) for item in directory.select(grouped).constraints if item.kind == "p"}
     yield from ((rule, other, "n") for other in used)
 
 
@@ -171,103 +172,124 @@ def _grouped_by_key(catalog: Catalog, view: View) -> set[int]:
     }
 
 
-def _of_parts(directory: Directory) -> Iterator[Dependency]:
-    for number, (of, column) in directory.defaults.items():
-        own = address("attrdef", number)
-        yield own, _relation(of.id, column.id), "i" if column.generated else "a"
-        yield from ((own, used, "n") for used in used_by(directory, (column.default, column.generated)))
+def _of_parts(directory: Directory, selected: Selection) -> Iterator[Dependency]:
+    for number, of, column in selected.defaults:
+        itself = address("attrdef", number)
+        yield itself, _relation(of.id, column.id), "i" if column.generated else "a"
+        yield from ((itself, used, "n") for used in used_by(directory, (column.default, column.generated)))
         if column.sequence is not None:
-            yield own, _relation(column.sequence), "n"
-    for entry in directory.indexes.values():
-        own = address("class", entry.oid)
+            yield itself, _relation(column.sequence), "n"
+    for entry in selected.indexes:
+        itself = address("class", entry.oid)
         if not entry.index.is_constraint:
             yield from (
-                (own, _relation(entry.table.id, number), "a") for number in index_columns_of(entry.index) or (0,)
+                (itself, _relation(entry.table.id, number), "a") for number in index_columns_of(entry.index) or (0,)
             )
-        yield from ((own, used, "n") for used in used_by(directory, entry.index))
+        yield from ((itself, used, "n") for used in used_by(directory, entry.index))
         if entry.parent:
-            yield own, address("class", entry.parent), "P"
-    for constraint in directory.constraints.values():
-        own, owner, item = address("constraint", constraint.oid), constraint.owner, constraint.definition
+            yield itself, address("class", entry.parent), "P"
+    for constraint in selected.constraints:
+        itself, owner, item = address("constraint", constraint.oid), constraint.owner, constraint.definition
         if isinstance(owner, Domain):
-            yield own, address("type", oid(owner.id, TYPE)), "a"
+            yield itself, address("type", oid(owner.id, TYPE)), "a"
         else:
-            yield from ((own, _relation(owner.id, number), "a") for number in constraint.columns or (0,))
-        yield from ((own, used, "n") for used in used_by(directory, item))
+            yield from ((itself, _relation(owner.id, number), "a") for number in constraint.columns or (0,))
+        yield from ((itself, used, "n") for used in used_by(directory, item))
         if isinstance(item, ForeignKey):
-            yield from ((own, _relation(item.target, number), "n") for number in item.target_columns)
-            yield own, address("class", constraint.index), "n"
+            yield from ((itself, _relation(item.target, number), "n") for number in item.target_columns)
+            yield itself, address("class", constraint.index), "n"
         elif constraint.index:
-            yield address("class", constraint.index), own, "i"
+            yield address("class", constraint.index), itself, "i"
         if constraint.parent and constraint.index:
-            yield own, address("constraint", constraint.parent), "P"
-    for trigger in directory.triggers.values():
-        own = address("trigger", trigger.oid)
-        yield own, _relation(trigger.table.id), "a"
+            yield itself, address("constraint", constraint.parent), "P"
+    for trigger in selected.triggers:
+        itself = address("trigger", trigger.oid)
+        yield itself, _relation(trigger.table.id), "a"
         if trigger.trigger.function:
-            yield own, address("proc", oid(trigger.trigger.function)), "n"
-        yield from ((own, used, "n") for used in used_by(directory, trigger.trigger.condition))
+            yield itself, address("proc", oid(trigger.trigger.function)), "n"
+        yield from ((itself, used, "n") for used in used_by(directory, trigger.trigger.condition))
 
 
-@lru_cache(maxsize=1)
-def _dependencies_in(directory: Directory) -> list[Row]:
+def _of_member(directory: Directory, member: Member) -> list[Dependency]:
+    if _of_member not in member.kept:
+        selected = directory.select([member.item.id])
+        member.kept[_of_member] = [*_of_objects(directory, selected), *_of_parts(directory, selected)]
+    found: list[Dependency] = member.kept[_of_member]
+    return found
+
+
+def _referenced(directory: Directory, member: Member) -> set[int]:
+    return {other[1] for _, other, _ in _of_member(directory, member)}
+
+
+def _rows(dependencies: Iterable[Dependency]) -> Iterator[Row]:
     names = ("classid", "objid", "objsubid", "refclassid", "refobjid", "refobjsubid", "deptype")
-    return [
-        dict(zip(names, (*own, *other, kind), strict=True))
-        for own, other, kind in (*_of_extensions(directory), *_of_objects(directory), *_of_parts(directory))
-    ]
+    return (dict(zip(names, (*one, *other, kind), strict=True)) for one, other, kind in dependencies)
 
 
 @table(
     "pg_catalog.pg_depend",
-    """classid oid, objid oid, objsubid int, refclassid oid, refobjid oid, refobjsubid int,
-    deptype char""",
+    "classid oid, objid oid, objsubid int, refclassid oid, refobjid oid, refobjsubid int, deptype char",
+    keys=own("objid") | {"refobjid": lambda directory, number: directory.index_by(_referenced).get(number, ())},
+    common=lru_cache(maxsize=1)(lambda directory: CommonRows(_rows(_of_extensions(directory)))),
+    is_kept=True,
 )
-def _dependencies(context: VirtualContext) -> list[Row]:
-    return _dependencies_in(context.directory)
+def _dependencies(context: VirtualContext) -> Iterator[Row]:
+    for _, member in context.selected.members:
+        yield from _rows(_of_member(context.directory, member))
 
 
 # -------------------------------------------------------------------- comments
 
 
-@lru_cache(maxsize=1)
-def comments(directory: Directory) -> dict[Address, str]:
-    found = {
-        address("namespace", oid(schema.id)): schema.comment or "standard public schema" * (schema.name == "public")
-        for schema in directory.schemas
-    }
-    for _, item in directory.members:
-        found[address_of(item)] = item.comment
-        columns = (
-            [(column.id, column.comment) for column in item.columns]
-            if isinstance(item, Table)
-            else (item.column_comments if isinstance(item, View) else ())
-        )
-        found |= {_relation(item.id, number): text for number, text in columns if text}
-    found |= {
-        address("class", entry.oid): entry.index.comment
-        for entry in directory.indexes.values()
-        if not entry.index.is_constraint and not entry.parent
-    }
-    found |= {
-        address("constraint", item.oid): item.definition.comment
-        for item in directory.constraints.values()
-        if not item.parent
-    }
-    found |= {
-        address("trigger", entry.oid): entry.trigger.comment
-        for entry in directory.triggers.values()
-        if not entry.parent
-    }
-    found |= {address("extension", item.oid): item.comment for item in installed(directory).values()}
-    found[address("language", oids.LANGUAGES["plpgsql"])] = EXTENSIONS["plpgsql"].summary
-    return {key: text for key, text in found.items() if text}
+def _comments_of(member: Member) -> Iterator[tuple[Address, str]]:
+    item = member.item
+    yield address_of(item), item.comment
+    if isinstance(item, Table):
+        yield from ((_relation(item.id, column.id), column.comment) for column in item.columns)
+    elif isinstance(item, View):
+        yield from ((_relation(item.id, number), text) for number, text in item.column_comments)
+    for number, index in member.indexes.items():
+        if not index.index.is_constraint and not index.parent:
+            yield address("class", number), index.index.comment
+    for number, constraint in member.constraints.items():
+        if not constraint.parent:
+            yield address("constraint", number), constraint.definition.comment
+    for number, trigger in member.triggers.items():
+        if not trigger.parent:
+            yield address("trigger", number), trigger.trigger.comment
 
 
-@table("pg_catalog.pg_description", "objoid oid, classoid oid, objsubid int, description text")
+def _common_comments(directory: Directory) -> Iterator[tuple[Address, str]]:
+    for schema in directory.schemas:
+        yield address_of(schema), schema.comment or "standard public schema" * (schema.name == "public")
+    yield from ((address("extension", item.oid), item.comment) for item in installed(directory).values())
+    yield address("language", oids.LANGUAGES["plpgsql"]), EXTENSIONS["plpgsql"].summary
+
+
+def comments(directory: Directory, number: int) -> dict[Address, str]:
+    """At least those on the object with this oid, and on its columns."""
+    members = directory.select(directory.owners(number)).members
+    found = _comments_of(members[0][1]) if members else _common_comments(directory)
+    return {place: text for place, text in found if text}
+
+
+def _described(found: Iterable[tuple[Address, str]]) -> Iterator[Row]:
+    for (system_table, number, column), text in found:
+        if text:
+            yield {"objoid": number, "classoid": system_table, "objsubid": column, "description": text}
+
+
+@table(
+    "pg_catalog.pg_description",
+    "objoid oid, classoid oid, objsubid int, description text",
+    keys=own("objoid"),
+    common=lru_cache(maxsize=1)(lambda directory: CommonRows(_described(_common_comments(directory)))),
+    is_kept=True,
+)
 def _descriptions(context: VirtualContext) -> Iterator[Row]:
-    for (system_table, number, column), text in comments(context.directory).items():
-        yield {"objoid": number, "classoid": system_table, "objsubid": column, "description": text}
+    for _, member in context.selected.members:
+        yield from _described(_comments_of(member))
 
 
 @table("pg_catalog.pg_shdescription", "objoid oid, classoid oid=1262, description text")

@@ -9,7 +9,6 @@ for _name, _definition in {
         amopopr oid, amopmethod oid, amopsortfamily oid""",
     "pg_amproc": """oid oid, amprocfamily oid, amproclefttype oid, amprocrighttype oid, amprocnum smallint, amproc
         regproc""",
-    "pg_cast": "oid oid, castsource oid, casttarget oid, castfunc oid, castcontext char, castmethod char",
     "pg_conversion": """oid oid, conname name, connamespace oid, conowner oid, conforencoding int, contoencoding int,
         conproc regproc, condefault bool""",
     "pg_db_role_setting": "setdatabase oid, setrole oid, setconfig text[]",
@@ -23,10 +22,6 @@ for _name, _definition in {
     "pg_init_privs": "objoid oid, classoid oid, objsubid int, privtype char, initprivs text[]",
     "pg_largeobject": "loid oid, pageno int, data bytea",
     "pg_largeobject_metadata": "oid oid, lomowner oid, lomacl text[]",
-    "pg_operator": """oid oid, oprname name, oprnamespace oid, oprowner oid, oprkind char, oprcanmerge bool, oprcanhash
-        bool, oprleft oid, oprright oid, oprresult oid, oprcom oid, oprnegate oid, oprcode regproc, oprrest regproc,
-        oprjoin regproc""",
-    "pg_opfamily": "oid oid, opfmethod oid, opfname name, opfnamespace oid, opfowner oid",
     "pg_parameter_acl": "oid oid, parname text, paracl text[]",
     "pg_prepared_xacts": "transaction bigint, gid text, prepared timestamptz, owner name, database name",
     "pg_publication": """oid oid, pubname name, pubowner oid, puballtables bool, pubinsert bool, pubupdate bool,

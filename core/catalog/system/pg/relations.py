@@ -25,15 +25,16 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.partitions import tree
 from phantomdb.core.catalog.system import definitions, oids
 from phantomdb.core.catalog.system.expressions import expression_text
-from phantomdb.core.catalog.system.objects import IndexEntry, has_default
+from phantomdb.core.catalog.system.members import IndexEntry, has_default
 from phantomdb.core.catalog.system.oids import TYPE, oid
+from phantomdb.core.catalog.system.origins import node_tree
 from phantomdb.core.catalog.system.ownership import acl_of, owned
-from phantomdb.core.catalog.system.pg.ranges import subtype_classes
+from phantomdb.core.catalog.system.pg.operators import class_oid, part_type
 from phantomdb.core.catalog.system.pg.types import alignment_of, collation_of, collation_of_type, storage_of
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
-from phantomdb.core.catalog.system.types import ANY_OID, TYPES, TypeRow, type_modifier, type_row
+from phantomdb.core.catalog.system.table import Row, VirtualContext, own, referring, table
+from phantomdb.core.catalog.system.types import ANY_OID, TypeRow, type_modifier, type_row
 from phantomdb.core.plans import plan
-from phantomdb.core.values import ANY, BIGINT, BOOL, TEXT, Composite, Type
+from phantomdb.core.values import BIGINT, BOOL, TEXT, Composite, Type
 
 _ACTIONS = {
     Action.NO_ACTION: "a",
@@ -55,9 +56,11 @@ INTEGER_OIDS = {16: 21, 32: 23, 64: 20}  # by bits
     smallint=0, relchecks smallint=0, relhasrules bool=f, relhastriggers bool=f, relhassubclass bool=f, relrowsecurity
     bool=f, relforcerowsecurity bool=f, relispopulated bool=t, relreplident char=n, relispartition bool=f, relrewrite
     oid=0, relfrozenxid bigint=0, relminmxid bigint=0, relacl text[], reloptions text[], relpartbound text""",
+    keys=own("oid relname reltype"),
+    is_kept=True,
 )
 def _classes(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in context.directory.members:
+    for schema, item in context.selected.objects:
         if not isinstance(item, Table | View | Sequence | Composite):
             continue
         shared = {
@@ -85,7 +88,7 @@ def _classes(context: VirtualContext) -> Iterator[Row]:
             yield row | {"relkind": "c", "relnatts": len(item.names)}
         else:
             yield row | _table(context, item)
-            for entry in context.directory.indexes_by_table[item.id]:
+            for entry in context.directory.indexes_of(item):
                 yield shared | _index(entry)
 
 
@@ -101,7 +104,7 @@ def _table(context: VirtualContext, item: Table) -> dict[str, object]:
     partition, is_divided = context.directory.partition(item), item.partitioning is not None
     return {
         "relkind": "p" if is_divided else "r" if item.materialized is None else "m",
-        "relnatts": lambda: len(_columns(context, item)),
+        "relnatts": (lambda: len(_columns(context, item))) if item.is_flexible else item.next_column_id - 1,
         "relam": 0 if is_divided else oids.HEAP,
         "relfilenode": 0 if is_divided else oid(item.id),
         "relchecks": len(item.own_checks),
@@ -110,7 +113,7 @@ def _table(context: VirtualContext, item: Table) -> dict[str, object]:
         "relispopulated": item.is_populated,
         "relhastriggers": partial(has_triggers, context, item),
         "relhasrules": item.materialized is not None,
-        "relhassubclass": is_divided and bool(tree.children(context.catalog, item.id)),
+        "relhassubclass": is_divided and (lambda: bool(tree.children(context.catalog, item.id))),
         "relispartition": partition is not None,
         "relrowsecurity": item.has_row_security,
         "relforcerowsecurity": item.forces_row_security,
@@ -150,9 +153,11 @@ def _columns(context: VirtualContext, item: Table) -> list[Column | None]:
     char=i, attstorage char=p, attcompression char=, attnotnull bool=f, atthasdef bool=f, atthasmissing bool=f,
     attidentity char=, attgenerated char=, attisdropped bool=f, attislocal bool=t, attinhcount int=0, attcollation
     oid=0, attacl text[], attoptions text[], attfdwoptions text[], attmissingval text""",
+    keys=own("attrelid"),
+    is_kept=True,
 )
 def _attributes(context: VirtualContext) -> Iterator[Row]:
-    for _, item in context.directory.members:
+    for _, item in context.selected.objects:
         if isinstance(item, Table):
             inherited = {"attislocal": False, "attinhcount": 1} if context.directory.partition(item) else {}
             for number, column in enumerate(_columns(context, item), 1):
@@ -163,7 +168,7 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
                     **_column(context, number, column),
                     "attacl": partial(acl_of, context.catalog, item, number),
                 }
-            for entry in context.directory.indexes_by_table[item.id]:
+            for entry in context.directory.indexes_of(item):
                 yield from _fields(entry.oid, _index_fields(context.catalog, item, entry.index))
         elif isinstance(item, View):
             for number, row in enumerate(_fields(oid(item.id), zip(item.column_names, item.column_types, strict=True))):
@@ -222,21 +227,15 @@ def _column(context: VirtualContext, number: int, column: Column | None) -> dict
     return row
 
 
-def _part_type(of: Table, part: IndexColumn) -> Type:
-    return (
-        part.expression.bound.type if part.expression else ANY if part.path else of.column_by_id(part.column or 0).type
-    )
-
-
 def _index_fields(catalog: Catalog, of: Table, index: Index) -> Iterator[tuple[str, Type]]:
     parts = (*index.columns, *map(IndexColumn, index.included))
     for part, name in zip(parts, index_columns(of, parts, catalog), strict=True):
-        yield str(part.path[-1]) if part.path else name, _part_type(of, part)
+        yield str(part.path[-1]) if part.path else name, part_type(of, part)
 
 
-@table("pg_catalog.pg_attrdef", "oid oid, adrelid oid, adnum smallint, adbin text")
+@table("pg_catalog.pg_attrdef", "oid oid, adrelid oid, adnum smallint, adbin text", keys=own("adrelid oid"))
 def _defaults(context: VirtualContext) -> Iterator[Row]:
-    for number, (item, column) in context.directory.defaults.items():
+    for number, item, column in context.selected.defaults:
         yield {
             "oid": number,
             "adrelid": oid(item.id),
@@ -248,55 +247,17 @@ def _defaults(context: VirtualContext) -> Iterator[Row]:
 # -------------------------------------------------------------------- indexes and constraints
 
 
-def _operator_class(of: Table, index: Index, part: IndexColumn) -> tuple[int, str]:
-    """(oid, name): the declared class, or the default one of the type."""
-    row = type_row(_part_type(of, part))
-    name = (
-        part.operator_class
-        or (
-            "array"
-            if row.element
-            else "enum"
-            if row.oid not in TYPES
-            else "text"
-            if row.name == "varchar"
-            else row.name
-        )
-        + "_ops"
-    )
-    return oids.hashed_oid(index.method, name), name
-
-
-@table(
-    "pg_catalog.pg_opclass",
-    """oid oid, opcmethod oid, opcname name, opcnamespace oid=11, opcowner oid=10,
-    opcfamily oid=0, opcintype oid, opcdefault bool, opckeytype oid=0""",
-)
-def _operator_classes(context: VirtualContext) -> Iterator[Row]:
-    """Those that indexes name or imply, and those of ranges."""
-    rows = {row["oid"]: row for row in subtype_classes(context)}
-    for entry in context.directory.indexes.values():
-        for part in entry.index.columns:
-            number, name = _operator_class(entry.table, entry.index, part)
-            rows[number] = {
-                "oid": number,
-                "opcmethod": oids.method_oid(entry.index.method),
-                "opcname": name,
-                "opcdefault": not part.operator_class,
-                "opcintype": type_row(_part_type(entry.table, part)).oid,
-            }
-    yield from rows.values()
-
-
 @table(
     "pg_catalog.pg_index",
     """indexrelid oid, indrelid oid, indnatts smallint, indnkeyatts smallint, indisunique
     bool, indnullsnotdistinct bool, indisprimary bool, indisexclusion bool, indimmediate bool, indisclustered bool=f,
     indisvalid bool, indcheckxmin bool=f, indisready bool=t, indislive bool=t, indisreplident bool=f, indkey
     int2vector, indcollation oidvector, indclass oidvector, indoption int2vector, indexprs text, indpred text""",
+    keys=own("indexrelid indrelid"),
+    is_kept=True,
 )
 def _indexes(context: VirtualContext) -> Iterator[Row]:
-    return (_index_row(context, entry) for entry in context.directory.indexes.values())
+    return (_index_row(context, entry) for entry in context.selected.indexes)
 
 
 def _index_row(context: VirtualContext, entry: IndexEntry) -> Row:
@@ -315,8 +276,8 @@ def _index_row(context: VirtualContext, entry: IndexEntry) -> Row:
         "indisvalid": index.state is IndexState.PUBLIC,
         "indkey": [*keys, *index.included],
         "indoption": [_DESCENDING * part.is_descending + _NULLS_FIRST * part.nulls_first for part in parts],
-        "indcollation": lambda: [collation_of_type(_part_type(of, part)) for part in parts],
-        "indclass": lambda: [_operator_class(of, index, part)[0] for part in parts],
+        "indcollation": lambda: [collation_of_type(part_type(of, part)) for part in parts],
+        "indclass": lambda: [class_oid(index.method, part_type(of, part), part.operator_class or "") for part in parts],
         "indexprs": lambda: (
             ", ".join(
                 expression_text(context.catalog, of, part.expression)
@@ -338,9 +299,11 @@ def _index_row(context: VirtualContext, entry: IndexEntry) -> Row:
     oid=0, confupdtype char, confdeltype char, confmatchtype char, conislocal bool, coninhcount int, connoinherit bool,
     conkey smallint[], confkey smallint[], conpfeqop oid[], conppeqop oid[], conffeqop oid[], confdelsetcols
     smallint[], conexclop oid[], conbin text""",
+    keys=own("oid conrelid conname contypid") | referring("confrelid conindid"),
+    is_kept=True,
 )
 def _constraints(context: VirtualContext) -> Iterator[Row]:
-    for constraint in context.directory.constraints.values():
+    for constraint in context.selected.constraints:
         owner, item = constraint.owner, constraint.definition
         row: dict[str, object] = {
             "oid": constraint.oid,
@@ -386,9 +349,10 @@ def _constraints(context: VirtualContext) -> Iterator[Row]:
     "pg_catalog.pg_sequence",
     """seqrelid oid, seqtypid oid, seqstart bigint, seqincrement bigint, seqmax bigint,
     seqmin bigint, seqcache bigint, seqcycle bool""",
+    keys=own("seqrelid"),
 )
 def _sequences(context: VirtualContext) -> Iterator[Row]:
-    for _, item in context.directory.all(Sequence):
+    for _, item in context.selected.all(Sequence):
         yield {
             "seqrelid": oid(item.id),
             "seqtypid": INTEGER_OIDS[item.bits],
@@ -403,7 +367,7 @@ def _sequences(context: VirtualContext) -> Iterator[Row]:
 
 def views(context: VirtualContext) -> Iterator[View]:
     """With the queries of materialized ones."""
-    found = (item.materialized if isinstance(item, Table) else item for _, item in context.directory.members)
+    found = (item.materialized if isinstance(item, Table) else item for _, item in context.selected.objects)
     return (item for item in found if isinstance(item, View))
 
 
@@ -411,21 +375,26 @@ def views(context: VirtualContext) -> Iterator[View]:
     "pg_catalog.pg_rewrite",
     """oid oid, rulename name=_RETURN, ev_class oid, ev_type char=1, ev_enabled char=O,
     is_instead bool=t, ev_qual text=<>, ev_action text""",
+    keys=own("oid ev_class"),
 )
 def _rules(context: VirtualContext) -> Iterator[Row]:
     """The query of a view is a rule in PostgreSQL. Here the rule has the oid of its view."""
     for view in views(context):
-        yield {"oid": oid(view.id), "ev_class": oid(view.id), "ev_action": view.text}
+        yield {"oid": oid(view.id), "ev_class": oid(view.id), "ev_action": partial(node_tree, view)}
 
 
-@table("pg_catalog.pg_inherits", "inhrelid oid, inhparent oid, inhseqno int=1, inhdetachpending bool=f")
+@table(
+    "pg_catalog.pg_inherits",
+    "inhrelid oid, inhparent oid, inhseqno int=1, inhdetachpending bool=f",
+    keys=own("inhrelid") | referring("inhparent"),
+)
 def _inheritance(context: VirtualContext) -> Iterator[Row]:
-    for _, item in context.directory.all(Table):
+    for _, item in context.selected.all(Table):
         if (partition := context.directory.partition(item)) is not None:
             yield {"inhrelid": oid(item.id), "inhparent": oid(partition.parent)}
             yield from (
                 {"inhrelid": entry.oid, "inhparent": entry.parent}
-                for entry in context.directory.indexes_by_table[item.id]
+                for entry in context.directory.indexes_of(item)
                 if entry.parent
             )
 
@@ -434,15 +403,13 @@ def _inheritance(context: VirtualContext) -> Iterator[Row]:
     "pg_catalog.pg_partitioned_table",
     """partrelid oid, partstrat char, partnatts smallint, partdefid oid,
     partattrs int2vector, partclass oidvector, partcollation oidvector, partexprs text""",
+    keys=own("partrelid"),
 )
 def _partitioned_tables(context: VirtualContext) -> Iterator[Row]:
-    for _, item in context.directory.all(Table):
+    for _, item in context.selected.all(Table):
         if item.partitioning is None:
             continue
-        key, index = (
-            item.partitioning.key,
-            Index(0, "", (), method="hash" if item.partitioning.strategy == "hash" else "btree"),
-        )
+        key, method = item.partitioning.key, "hash" if item.partitioning.strategy == "hash" else "btree"
         yield {
             "partrelid": oid(item.id),
             "partstrat": item.partitioning.strategy[0],
@@ -456,7 +423,7 @@ def _partitioned_tables(context: VirtualContext) -> Iterator[Row]:
                 0,
             ),
             "partattrs": [part.bound.id if isinstance(part.bound, plan.Column) else 0 for part in key],
-            "partclass": [_operator_class(item, index, IndexColumn(expression=part))[0] for part in key],
+            "partclass": [class_oid(method, part.bound.type) for part in key],
             "partcollation": [collation_of_type(part.bound.type) for part in key],
             "partexprs": ", ".join(
                 expression_text(context.catalog, item, part) for part in key if not isinstance(part.bound, plan.Column)

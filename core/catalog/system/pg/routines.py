@@ -3,40 +3,87 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import cache, partial
+from functools import lru_cache, partial
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.extensions import ALWAYS_THERE
 from phantomdb.core.catalog.objects import Function, Support, Transition
-from phantomdb.core.catalog.system import lookup, oids, routines
+from phantomdb.core.catalog.system import built_ins, lookup, oids, routines
+from phantomdb.core.catalog.system.built_ins import BuiltIn
 from phantomdb.core.catalog.system.definitions import trigger_condition
+from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import owned
-from phantomdb.core.catalog.system.pg.database import stored_extensions
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.pg.database import Homes, in_homes, per_extensions
+from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, own, table
 from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.functions.registry import FunctionKind
 from phantomdb.core.types.polymorphic import variadic_element
 
+_OF_AN_ORDER = ("mode", "percentile_cont", "percentile_disc")  # their last argument is that of WITHIN GROUP
+
+
+def _built_in(number: int, item: BuiltIn) -> Row:
+    row: dict[str, object] = {
+        "oid": number,
+        "proname": item.name,
+        "prosrc": item.name,
+        "pronargs": len(item.arguments),
+        "prorettype": item.result,
+        "proargtypes": item.arguments,
+    }
+    if (overload := item.overload) is None:
+        return row
+    if item.name.startswith("_pg_"):
+        row["pronamespace"] = oids.INFORMATION_SCHEMA
+    columns = built_ins.result_columns(overload)
+    modes = ["i"] * (len(item.arguments) - overload.is_variadic) + ["v"] * overload.is_variadic + ["o"] * len(columns)
+    if columns or overload.is_variadic:
+        row |= {"proargmodes": modes, "proallargtypes": item.arguments + [type_ for _, type_ in columns]}
+    return row | {
+        "prokind": {FunctionKind.AGGREGATE: "a", FunctionKind.WINDOW: "w"}.get(overload.kind, "f"),
+        "proisstrict": overload.is_strict,
+        "proleakproof": overload.is_leakproof,
+        "proretset": overload.kind is FunctionKind.TABLE,
+        "prorows": 1000.0 * (overload.kind is FunctionKind.TABLE),
+        "provolatile": overload.volatility.value[0],
+        "pronargdefaults": overload.optional,
+        "provariadic": item.arguments[-1] if overload.is_variadic else 0,
+        "proargnames": [""] * len(item.arguments) + [name for name, _ in columns] if columns else None,
+    }
+
+
+def _built_ins(homes: Homes) -> Iterator[Row]:
+    for number, item in (built_ins.names_alone() | built_ins.registered()).items():
+        yield from in_homes(homes, item.extension, _built_in(number, item), "pronamespace")
+
+
+_with_extensions = per_extensions(_built_ins)
+
+
+@lru_cache(maxsize=4)
+def _with_supports(rows: CommonRows, supports: tuple[tuple[int, str, int], ...]) -> CommonRows:
+    more = [_built_in(number, BuiltIn(name, [state], state)) for number, name, state in supports]
+    return CommonRows([*rows.rows, *more]) if more else rows
+
+
+def _common_functions(directory: Directory) -> CommonRows:
+    supports = [(number, item.name, item.result) for number, item in built_ins.of_aggregates(directory).items()]
+    return _with_supports(_with_extensions(directory), tuple(supports))
+
 
 @table(
     "pg_catalog.pg_proc",
-    """oid oid, proname name, pronamespace oid=11, proowner oid=10, prolang oid=12,
-    procost real=1, prorows real=0, provariadic oid=0, prosupport regproc=-, prokind char, prosecdef bool=f,
-    proleakproof bool=f, proisstrict bool, proretset bool, provolatile char, proparallel char=s, pronargs smallint,
-    pronargdefaults smallint, prorettype oid, proargtypes oidvector, proallargtypes oid[], proargmodes char[],
-    proargnames text[], proargdefaults text, protrftypes oid[], prosrc text, probin text, prosqlbody text, proconfig
-    text[], proacl text[]""",
+    """oid oid, proname name, pronamespace oid=11, proowner oid=10, prolang oid=12, procost real=1, prorows real=0,
+    provariadic oid=0, prosupport regproc=0, prokind char=f, prosecdef bool=f, proleakproof bool=f, proisstrict bool=t,
+    proretset bool=f, provolatile char=i, proparallel char=s, pronargs smallint, pronargdefaults smallint=0, prorettype
+    oid, proargtypes oidvector, proallargtypes oid[], proargmodes char[], proargnames text[], proargdefaults text,
+    protrftypes oid[], prosrc text, probin text, prosqlbody text, proconfig text[], proacl text[]""",
+    keys=own("oid proname"),
+    common=_common_functions,
 )
 def _functions(context: VirtualContext) -> Iterator[Row]:
-    for _, function in context.directory.all(Function):
+    for _, function in context.selected.all(Function):
         yield _function(context.catalog, function) | owned(context.catalog, function, "pro")
-    stored = stored_extensions(context.directory)
-    for extension, row in _built_in():
-        if extension in stored:
-            yield {**row, "pronamespace": stored[extension].namespace}
-        elif not extension or extension in ALWAYS_THERE:
-            yield row
 
 
 def _function(catalog: Catalog, function: Function) -> dict[str, object]:
@@ -73,51 +120,44 @@ def _function(catalog: Catalog, function: Function) -> dict[str, object]:
     }
 
 
-@cache
-def _built_in() -> list[tuple[str, Row]]:
-    """Each with the name of its extension."""
-    return [
-        (
-            overload.extension,
-            {
-                "oid": number,
-                "proname": overload.name,
-                "prosrc": overload.name,
-                "prokind": {FunctionKind.AGGREGATE: "a", FunctionKind.WINDOW: "w"}.get(overload.kind, "f"),
-                "proisstrict": overload.is_strict,
-                "proretset": overload.kind is FunctionKind.TABLE,
-                "provolatile": overload.volatility.value[0],
-                "pronargs": len(arguments),
-                "pronargdefaults": overload.optional,
-                "prorettype": result,
-                "proargtypes": arguments,
-                "provariadic": arguments[-1] if overload.is_variadic else 0,
-            },
-        )
-        for number, (overload, arguments, result) in routines.built_in().items()
-    ]
+def _built_in_aggregates(homes: Homes) -> Iterator[Row]:
+    """They have no functions for their steps."""
+    for number, item in built_ins.registered().items():
+        if (
+            item.overload is not None
+            and item.overload.kind is FunctionKind.AGGREGATE
+            and item.extension in ("", *homes)
+        ):
+            is_ordered = item.name in _OF_AN_ORDER
+            yield {
+                "aggfnoid": number,
+                "aggkind": "o" if is_ordered else "n",
+                "aggnumdirectargs": (len(item.arguments) - 1) * is_ordered,
+                "aggtranstype": built_ins.type_named("internal"),
+            }
 
 
 @table(
     "pg_catalog.pg_aggregate",
-    """aggfnoid regproc, aggkind char=n, aggnumdirectargs smallint=0, aggtransfn regproc, aggfinalfn regproc,
-    aggcombinefn regproc, aggserialfn regproc=-, aggdeserialfn regproc=-, aggmtransfn regproc=-, aggminvtransfn
-    regproc=-, aggmfinalfn regproc=-, aggfinalextra bool, aggmfinalextra bool=f, aggfinalmodify char, aggmfinalmodify
-    char=r, aggsortop oid=0, aggtranstype oid, aggtransspace int, aggmtranstype oid=0, aggmtransspace int=0, agginitval
-    text, aggminitval text""",
+    """aggfnoid regproc, aggkind char=n, aggnumdirectargs smallint=0, aggtransfn regproc=0, aggfinalfn regproc=0,
+    aggcombinefn regproc=0, aggserialfn regproc=0, aggdeserialfn regproc=0, aggmtransfn regproc=0, aggminvtransfn
+    regproc=0, aggmfinalfn regproc=0, aggfinalextra bool=f, aggmfinalextra bool=f, aggfinalmodify char=r,
+    aggmfinalmodify char=r, aggsortop oid=0, aggtranstype oid, aggtransspace int=0, aggmtranstype oid=0, aggmtransspace
+    int=0, agginitval text, aggminitval text""",
+    keys=own("aggfnoid"),
+    common=per_extensions(_built_in_aggregates),
 )
 def _aggregates(context: VirtualContext) -> Iterator[Row]:
-    catalog = context.catalog
-
-    def name(support: Support | None) -> str:
-        if support is None:
-            return "-"
-        return support.name or lookup.name_of(catalog, catalog.objects[support.function])
+    def number(support: Support | None, transition: Transition) -> int:
+        if support is None or not support.name:
+            return oid(support.function) if support else 0
+        named, state = built_ins.with_name(context.directory, support.name), type_oid(transition.state)
+        return min(named, key=lambda other: named[other].arguments[:1] != [state], default=0)
 
     def columns(prefix: str, transition: Transition) -> dict[str, object]:
         return {
-            f"{prefix}transfn": name(transition.step),
-            f"{prefix}finalfn": name(transition.final),
+            f"{prefix}transfn": number(transition.step, transition),
+            f"{prefix}finalfn": number(transition.final, transition),
             f"{prefix}finalextra": transition.final_takes_arguments,
             f"{prefix}finalmodify": transition.final_modifies,
             f"{prefix}transtype": lookup.declared_oid(transition.state, transition.domain),
@@ -125,16 +165,15 @@ def _aggregates(context: VirtualContext) -> Iterator[Row]:
             f"{prefix}initval": transition.initial,
         }
 
-    for _, function in context.directory.all(Function):
+    for _, function in context.selected.all(Function):
         if (aggregate := function.aggregate) is None:
             continue
         row = columns("agg", aggregate.plain)
         if aggregate.moving is not None:
-            row |= columns("aggm", aggregate.moving) | {"aggminvtransfn": name(aggregate.moving.inverse)}
-        # a regproc is a name, or else a number, which alone tells the functions of one name apart
-        is_overloaded = len(catalog.functions(function.schema, function.name)) > 1
-        own = str(oid(function.id)) if is_overloaded else name(Support(function.id))
-        yield row | {"aggfnoid": own, "aggcombinefn": name(aggregate.combine)}
+            row |= columns("aggm", aggregate.moving) | {
+                "aggminvtransfn": number(aggregate.moving.inverse, aggregate.moving)
+            }
+        yield row | {"aggfnoid": oid(function.id), "aggcombinefn": number(aggregate.combine, aggregate.plain)}
 
 
 @table(
@@ -143,12 +182,11 @@ def _aggregates(context: VirtualContext) -> Iterator[Row]:
     tgenabled char, tgisinternal bool=f, tgconstrrelid oid=0, tgconstrindid oid=0, tgconstraint oid=0, tgdeferrable
     bool=f, tginitdeferred bool=f, tgnargs smallint, tgattr int2vector, tgargs bytea, tgqual text, tgoldtable name,
     tgnewtable name""",
+    keys=own("oid tgrelid tgname tgconstraint"),
 )
 def _triggers(context: VirtualContext) -> Iterator[Row]:
-    has_constraints = any(entry.trigger.is_constraint for entry in context.directory.triggers.values())
-    listed = context.directory.constraints.values() if has_constraints else ()
-    constraints = {(item.owner.id, item.name): item.oid for item in listed if item.kind == "t"}
-    for entry in context.directory.triggers.values():
+    constraints = {(item.owner.id, item.name): item.oid for item in context.selected.constraints if item.kind == "t"}
+    for entry in context.selected.triggers:
         trigger = entry.trigger
         bits = (
             not trigger.for_statement,
@@ -164,7 +202,7 @@ def _triggers(context: VirtualContext) -> Iterator[Row]:
             "tgrelid": oid(entry.table.id),
             "tgparentid": entry.parent,
             "tgname": trigger.name,
-            "tgfoid": oids.hashed_oid(trigger.built_in) if trigger.built_in else oid(trigger.function),
+            "tgfoid": built_ins.oid_of_name_alone(trigger.built_in) if trigger.built_in else oid(trigger.function),
             "tgconstraint": constraints.get((entry.table.id, trigger.name), 0),
             "tgdeferrable": trigger.is_deferrable,
             "tginitdeferred": trigger.is_deferred,

@@ -3,23 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import cache, partial
+from functools import partial
 
 from phantomdb.core.catalog.collations import collation_oid
 from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE
 from phantomdb.core.catalog.objects import Domain
 from phantomdb.core.catalog.system import oids
+from phantomdb.core.catalog.system.built_ins import oid_of_name_alone
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import owned
-from phantomdb.core.catalog.system.pg.database import stored_extensions
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.pg.database import Homes, per_extensions
+from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.catalog.system.types import (
+    LISTED_TYPES,
     TYPES,
     TypeRow,
     UserType,
     array_row,
-    conversion_function,
+    conversion_functions,
     type_modifier,
     type_row,
     user_type_row,
@@ -45,7 +47,18 @@ def collation_of_type(type_: Type) -> int:
     return collation_of(type_row(type_)) if collation is None else collation_oid(collation)
 
 
-def _type(row: TypeRow) -> dict[str, object]:
+def _functions(row: TypeRow, typtype: str = "") -> dict[str, int]:
+    columns = ("typinput", "typoutput", "typreceive", "typsend", "typmodin", "typmodout")
+    return dict(zip(columns, map(oid_of_name_alone, conversion_functions(row, typtype)), strict=True))
+
+
+def _typtype(item: object) -> str:
+    if isinstance(item, UserRange):
+        return "m" if item.is_multirange else "r"
+    return "e" if isinstance(item, Enumeration) else "d" if isinstance(item, Domain) else "c"
+
+
+def _type(row: TypeRow, typtype: str = "") -> dict[str, object]:
     return {
         "oid": row.oid,
         "typname": row.name,
@@ -58,20 +71,22 @@ def _type(row: TypeRow) -> dict[str, object]:
         "typstorage": storage_of(row),
         "typalign": alignment_of(row),
         "typcollation": collation_of(row),
-        "typsubscript": "array_subscript_handler" if row.element else "-",
-        **{
-            f"typ{column}": conversion_function(row, direction)
-            for column, direction in (("input", "in"), ("output", "out"), ("receive", "recv"), ("send", "send"))
-        },
+        "typsubscript": oid_of_name_alone("array_subscript_handler" if row.element else ""),
+        "typtype": typtype or ("p" if row.category == "P" else "b"),
+        **_functions(row, typtype),
     }
 
 
-@cache
-def _built_in(row: TypeRow) -> Row:
+def _built_ins(homes: Homes) -> Iterator[Row]:
     vectors = {"int2vector": {"typelem": 21}, "oidvector": {"typelem": 26}}
-    definition = registry.named(row.name)  # None for an array
-    own = {} if definition is None else {"typtype": definition.typtype, "typispreferred": definition.is_preferred}
-    return _type(row) | own | vectors.get(row.name, {})
+    for row in LISTED_TYPES.values():
+        made = _type(row) | vectors.get(row.name, {})
+        if (definition := registry.named(row.name)) is not None:
+            made |= {"typtype": definition.typtype, "typispreferred": definition.is_preferred}
+        if (extension := EXTENSION_OF_TYPE.get(row.name.removeprefix("_"))) is None:
+            yield made
+        elif extension in homes:
+            yield made | {"typnamespace": homes[extension]}
 
 
 @table(
@@ -79,31 +94,22 @@ def _built_in(row: TypeRow) -> Row:
     """oid oid, typname name, typnamespace oid=11, typowner oid=10, typlen smallint,
     typbyval bool, typtype char=b, typcategory char, typispreferred bool=f, typisdefined bool=t, typdelim char,
     typrelid oid=0, typsubscript regproc, typelem oid, typarray oid, typinput regproc, typoutput regproc, typreceive
-    regproc, typsend regproc, typmodin regproc=-, typmodout regproc=-, typanalyze regproc=-, typalign char, typstorage
+    regproc, typsend regproc, typmodin regproc=0, typmodout regproc=0, typanalyze regproc=0, typalign char, typstorage
     char, typnotnull bool=f, typbasetype oid=0, typtypmod int=-1, typndims int=0, typcollation oid, typdefaultbin text,
     typdefault text, typacl text[]""",
+    keys=own("oid typname typrelid"),
+    common=per_extensions(_built_ins),
+    is_kept=True,
 )
 def _types(context: VirtualContext) -> Iterator[Row]:
-    stored = stored_extensions(context.directory)
-    for row in TYPES.values():
-        if (extension := EXTENSION_OF_TYPE.get(row.name.removeprefix("_"))) is None:
-            yield _built_in(row)
-        elif extension in stored:
-            yield {**_built_in(row), "typnamespace": stored[extension].namespace}
-    for schema, item in context.directory.members:
+    for schema, item in context.selected.objects:
         if isinstance(item, UserType):
             row = user_type_row(item)
             shared = owned(context.catalog, item, "typ") | {"typnamespace": oid(schema.id), "typacl": None}
-            own = (
-                {"typtype": "e"}
-                if isinstance(item, Enumeration)
-                else _domain(context, item)
-                if isinstance(item, Domain)
-                else {"typtype": "m" if item.is_multirange else "r"}
-                if isinstance(item, UserRange)
-                else {"typtype": "c", "typrelid": oid(item.id)}
-            )
-            yield _type(row) | shared | own
+            made = _type(row, _typtype(item)) | shared
+            if isinstance(item, Domain):
+                made |= _domain(context, item)
+            yield made | {"typrelid": oid(item.id)} if made["typtype"] == "c" else made
             yield _type(array_row(row)) | shared
 
 
@@ -111,7 +117,6 @@ def _domain(context: VirtualContext, domain: Domain) -> dict[str, object]:
     base = type_row(domain.type)
     default = domain.default and partial(expression_text, context.catalog, domain, domain.default)
     return {
-        "typtype": "d",
         "typbasetype": base.oid,
         "typcollation": collation_of_type(domain.type),
         "typtypmod": type_modifier(domain.type),
@@ -120,21 +125,21 @@ def _domain(context: VirtualContext, domain: Domain) -> dict[str, object]:
         "typstorage": storage_of(base),
         "typdefault": default,
         "typdefaultbin": default,
-        "typinput": "domain_in",
-        "typreceive": "domain_recv",
-        "typoutput": conversion_function(base, "out"),
-        "typsend": conversion_function(base, "send"),
+        **_functions(base, _typtype(named) if (named := domain.type.user_type) else ""),
+        "typinput": oid_of_name_alone("domain_in"),
+        "typreceive": oid_of_name_alone("domain_recv"),
+        "typmodin": 0,
+        "typmodout": 0,
     }
 
 
-@table("pg_catalog.pg_enum", "oid oid, enumtypid oid, enumsortorder real, enumlabel name")
+@table("pg_catalog.pg_enum", "oid oid, enumtypid oid, enumsortorder real, enumlabel name", keys=own("enumtypid oid"))
 def _labels(context: VirtualContext) -> Iterator[Row]:
-    hashed = oids.HashedOids()
-    for _, item in context.directory.all(Enumeration):
-        for position, label in enumerate(item.labels, 1):
+    for _, member in context.selected.members:
+        for position, (number, label) in enumerate(member.labels.items(), 1):
             yield {
-                "oid": hashed(item.id, label),
-                "enumtypid": oid(item.id, oids.TYPE),
+                "oid": number,
+                "enumtypid": oid(member.item.id, oids.TYPE),
                 "enumsortorder": float(position),
                 "enumlabel": label,
             }

@@ -9,10 +9,9 @@ from functools import partial
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Sequence, Table, View
 from phantomdb.core.catalog.system import definitions
-from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.pg.relations import has_triggers
-from phantomdb.core.catalog.system.table import Row, VirtualContext, table
+from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.context import current
 from phantomdb.core.values import Interval, Kind, Type, time_zones
 
@@ -21,9 +20,10 @@ from phantomdb.core.values import Interval, Kind, Type, time_zones
     "pg_catalog.pg_tables",
     """schemaname name, tablename name, tableowner name, tablespace name, hasindexes bool,
     hasrules bool=f, hastriggers bool, rowsecurity bool""",
+    keys=own("tablename"),
 )
 def _tables(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in context.directory.all(Table):
+    for schema, item in context.selected.all(Table):
         if item.materialized is None:
             yield {
                 "schemaname": schema.name,
@@ -39,9 +39,10 @@ def _tables(context: VirtualContext) -> Iterator[Row]:
     "pg_catalog.pg_matviews",
     """schemaname name, matviewname name, matviewowner name, tablespace name, hasindexes
     bool, ispopulated bool, definition text""",
+    keys=own("matviewname"),
 )
 def _materialized(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in context.directory.all(Table):
+    for schema, item in context.selected.all(Table):
         if item.materialized is not None:
             yield {
                 "schemaname": schema.name,
@@ -53,9 +54,9 @@ def _materialized(context: VirtualContext) -> Iterator[Row]:
             }
 
 
-@table("pg_catalog.pg_views", "schemaname name, viewname name, viewowner name, definition text")
+@table("pg_catalog.pg_views", "schemaname name, viewname name, viewowner name, definition text", keys=own("viewname"))
 def _views(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in context.directory.all(View):
+    for schema, item in context.selected.all(View):
         yield {
             "schemaname": schema.name,
             "viewname": item.name,
@@ -64,10 +65,14 @@ def _views(context: VirtualContext) -> Iterator[Row]:
         }
 
 
-@table("pg_catalog.pg_indexes", "schemaname name, tablename name, indexname name, tablespace name, indexdef text")
+@table(
+    "pg_catalog.pg_indexes",
+    "schemaname name, tablename name, indexname name, tablespace name, indexdef text",
+    keys=own("tablename indexname"),
+)
 def _indexes(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in context.directory.all(Table):
-        for entry in context.directory.indexes_by_table[item.id]:
+    for schema, item in context.selected.all(Table):
+        for entry in context.directory.indexes_of(item):
             yield {
                 "schemaname": schema.name,
                 "tablename": item.name,
@@ -76,7 +81,7 @@ def _indexes(context: VirtualContext) -> Iterator[Row]:
             }
 
 
-def _last_value(catalog: Catalog, sequence: Sequence) -> int | None:
+def last_value(catalog: Catalog, sequence: Sequence) -> int | None:
     if current_rights(catalog).hides_figures_of(sequence):
         return None
     value, _, is_called = current().sequences.state(sequence.id, "usage")
@@ -88,9 +93,10 @@ def _last_value(catalog: Catalog, sequence: Sequence) -> int | None:
     """schemaname name, sequencename name, sequenceowner name, data_type regtype,
     start_value bigint, min_value bigint, max_value bigint, increment_by bigint, cycle bool, cache_size bigint,
     last_value bigint""",
+    keys=own("sequencename"),
 )
 def _sequences(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in context.directory.all(Sequence):
+    for schema, item in context.selected.all(Sequence):
         yield {
             "schemaname": schema.name,
             "sequencename": item.name,
@@ -102,7 +108,7 @@ def _sequences(context: VirtualContext) -> Iterator[Row]:
             "increment_by": item.increment,
             "cycle": item.is_cyclic,
             "cache_size": item.cache,
-            "last_value": partial(_last_value, context.catalog, item),
+            "last_value": partial(last_value, context.catalog, item),
         }
 
 
@@ -188,34 +194,3 @@ def _time_zone_abbreviations(_context: VirtualContext) -> Iterator[Row]:
 
 def _interval(ahead: datetime.timedelta | None) -> Interval:
     return Interval(0, 0, (ahead or datetime.timedelta()) // datetime.timedelta(microseconds=1))
-
-
-@table(
-    "pg_catalog.pg_stat_user_tables",
-    """relid oid, schemaname name, relname name, seq_scan bigint, seq_tup_read
-    bigint, idx_scan bigint, idx_tup_fetch bigint, n_tup_ins bigint, n_tup_upd bigint, n_tup_del bigint, n_tup_hot_upd
-    bigint, n_live_tup bigint, n_dead_tup bigint, n_mod_since_analyze bigint, n_ins_since_vacuum bigint, last_vacuum
-    timestamptz, last_autovacuum timestamptz, last_analyze timestamptz, last_autoanalyze timestamptz, vacuum_count
-    bigint, autovacuum_count bigint, analyze_count bigint, autoanalyze_count bigint""",
-)
-def _table_statistics(context: VirtualContext) -> Iterator[Row]:
-    """One row for each table; NULL for figures that are not collected here."""
-    for schema, item in context.directory.all(Table):
-        yield {"relid": oid(item.id), "schemaname": schema.name, "relname": item.name}
-
-
-@table(
-    "pg_catalog.pg_stat_user_indexes",
-    """relid oid, indexrelid oid, schemaname name, relname name, indexrelname
-    name, idx_scan bigint, idx_tup_read bigint, idx_tup_fetch bigint""",
-)
-def _index_statistics(context: VirtualContext) -> Iterator[Row]:
-    for schema, item in context.directory.all(Table):
-        for entry in context.directory.indexes_by_table[item.id]:
-            yield {
-                "relid": oid(item.id),
-                "indexrelid": entry.oid,
-                "schemaname": schema.name,
-                "relname": item.name,
-                "indexrelname": entry.index.name,
-            }

@@ -168,6 +168,41 @@ def test_information_schema_equals_postgresqls(both: Both, shop: str, view: str,
     both.compare(shop, "SELECT " + " ".join(columns.split()).replace("WHERE", f"FROM information_schema.{view} WHERE"))
 
 
+def test_what_is_built_in_is_listed_as_in_postgresql(both: Both, shop: str) -> None:
+    both.compare(
+        shop,
+        """
+SELECT typname, typinput, typoutput, typsend, typmodin, proname FROM pg_type LEFT JOIN pg_proc p ON p.oid = typreceive
+    WHERE typname IN ('_int4', 'money', 'varchar', 'int4range', 'anyenum', 'xml', 'mood', '_mood', 'code', 'pair')
+SELECT amname, amhandler, prorettype::regtype FROM pg_am JOIN pg_proc p ON p.oid = amhandler
+SELECT aggfnoid::oid::regprocedure, aggkind, aggnumdirectargs FROM pg_aggregate JOIN pg_proc p ON p.oid = aggfnoid
+    WHERE proname IN ('sum', 'count', 'percentile_cont')
+SELECT oprname, oprleft::regtype, oprresult::regtype, oprcom <> 0, oprnegate <> 0 FROM pg_operator
+    WHERE oprright IN ('jsonb'::regtype, 'date'::regtype) AND oprleft = oprright
+SELECT oprkind, oprleft FROM pg_operator WHERE oprname = '-' AND oprright = 23 AND oprleft IN (0, 23)
+SELECT casttarget::regtype, castcontext, castmethod, castfunc::regprocedure FROM pg_cast
+    WHERE castsource = 'int4'::regtype AND casttarget IN (16, 20, 21, 25, 701, 1700)
+SELECT opcname, opcintype::regtype FROM pg_opclass WHERE opcmethod = 403 AND opcdefault AND opcintype IN (23, 25, 2277)
+SELECT pg_get_function_arguments(oid), pg_get_function_result(oid) FROM pg_proc WHERE oid = 'upper(text)'::regprocedure
+SELECT 'xml'::regtype, 'tsvector[]'::regtype::oid, format_type(2281, NULL), current_user::regrole::text = current_user
+SELECT relname, pg_relation_is_updatable(oid, true), pg_column_is_updatable(oid, 1::int2, false) FROM pg_class
+    WHERE relnamespace IN ('public'::regnamespace, 'stock'::regnamespace)
+SELECT attname, information_schema._pg_char_max_length(information_schema._pg_truetypid(a.*, t.*),
+    information_schema._pg_truetypmod(a.*, t.*)), information_schema._pg_char_octet_length(atttypid, atttypmod),
+    information_schema._pg_numeric_precision(atttypid, atttypmod), information_schema._pg_numeric_scale(atttypid,
+    atttypmod), information_schema._pg_datetime_precision(atttypid, atttypmod) FROM pg_attribute a JOIN pg_type t
+    ON t.oid = atttypid WHERE attrelid IN ('customer'::regclass, 'stock.item'::regclass) AND attnum > 0
+SELECT relname, indexrelname FROM pg_statio_all_indexes WHERE relid = 'customer'::regclass
+SELECT count(*) = count(DISTINCT ctid), bool_and(xmin IS NOT NULL) FROM pg_class
+SELECT to_json(23::oid)::text, to_jsonb(ARRAY[23::oid])::text, to_json(23::bigint)::text
+SELECT (SELECT json_agg(r)::text FROM (SELECT 1::oid AS n) r), (SELECT json_agg(r)::text FROM (SELECT 1::bigint AS n) r)
+SELECT ev_class::regclass, array(SELECT origin[1]::oid::regclass || '.' || origin[2]
+    FROM regexp_matches(ev_action::text, ':resorigtbl ([0-9]+) :resorigcol ([0-9]+) :resjunk false', 'g') origin)
+    FROM pg_rewrite WHERE ev_class = 'happy'::regclass
+""",
+    )
+
+
 def test_cursors_and_prepared_statements_are_listed(both: Both, shop: str) -> None:
     both.compare(
         shop,

@@ -1,0 +1,41 @@
+"""Which column of a table each column of a view shows. PostgREST finds the keys and relations of views by it."""
+
+from __future__ import annotations
+
+from phantomdb.core.catalog.dependencies import parts
+from phantomdb.core.catalog.objects import View
+from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.plans import plan
+
+
+def origins(view: View) -> list[tuple[int, int]]:
+    """For each column the oid of a table and the number of its column; zeros for one that is computed."""
+    stored: dict[int, tuple[int, int]] = {}
+    shows: dict[int, int] = {}  # by the ids of the plan's columns
+    nodes = list(parts(view.query))
+    common = {node.id: node for node in nodes if isinstance(node, plan.CommonTable) and node.recursive is None}
+    for node in nodes:
+        if isinstance(node, plan.Scan):
+            columns = [item for item in node.columns if isinstance(item.source, int) and item.source > 0]
+            stored |= {item.column.id: (oid(node.table), item.stored) for item in columns}
+        elif isinstance(node, plan.Item) and isinstance(node.expression, plan.Column):
+            if node.column.id != node.expression.id:
+                shows[node.column.id] = node.expression.id
+        elif isinstance(node, plan.CommonScan) and node.table in common:
+            shows |= {own.id: its.id for own, its in zip(node.columns, common[node.table].outputs, strict=True)}
+
+    def origin(number: int) -> tuple[int, int]:
+        while number in shows:
+            number = shows[number]
+        return stored.get(number, (0, 0))
+
+    return [origin(column.id) for column in view.query.columns]
+
+
+def node_tree(view: View) -> str:
+    """pg_rewrite.ev_action: of PostgreSQL's tree of the query, the list of its columns with their origins."""
+    entries = (
+        f"{{TARGETENTRY :resno {number} :resorigtbl {table} :resorigcol {column} :resjunk false}}"
+        for number, (table, column) in enumerate(origins(view), 1)
+    )
+    return f"({{QUERY :commandType 1 :targetList ({' '.join(entries)}) :override 0}})"

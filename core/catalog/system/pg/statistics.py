@@ -1,0 +1,118 @@
+"""pg_catalog: the views of statistics. They have a row for each object, and NULL for figures that are not collected."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from phantomdb.core.catalog.objects import Sequence, Table
+from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.catalog.system.table import Row, VirtualContext, empty, own, table
+
+
+def _counters(names: str) -> str:
+    return ", ".join(f"{name} bigint" for name in names.split())
+
+
+def _tables(context: VirtualContext) -> Iterator[Row]:
+    for schema, item in context.selected.all(Table):
+        yield {"relid": oid(item.id), "schemaname": schema.name, "relname": item.name}
+
+
+def _sequences(context: VirtualContext) -> Iterator[Row]:
+    for schema, item in context.selected.all(Sequence):
+        yield {"relid": oid(item.id), "schemaname": schema.name, "relname": item.name}
+
+
+def _indexes(context: VirtualContext) -> Iterator[Row]:
+    for schema, item in context.selected.all(Table):
+        for entry in context.directory.indexes_of(item):
+            yield {
+                "relid": oid(item.id),
+                "indexrelid": entry.oid,
+                "schemaname": schema.name,
+                "relname": item.name,
+                "indexrelname": entry.index.name,
+            }
+
+
+_RELATION = "relid oid, schemaname name, relname name"
+_INDEX = "relid oid, indexrelid oid, schemaname name, relname name, indexrelname name"
+_WORK = _counters("seq_scan seq_tup_read idx_scan idx_tup_fetch n_tup_ins n_tup_upd n_tup_del n_tup_hot_upd")
+_UPKEEP = f"""{_counters("n_live_tup n_dead_tup n_mod_since_analyze n_ins_since_vacuum")}, last_vacuum timestamptz,
+    last_autovacuum timestamptz, last_analyze timestamptz, last_autoanalyze timestamptz,
+    {_counters("vacuum_count autovacuum_count analyze_count autoanalyze_count")}"""
+_BLOCKS = ", ".join(_counters(f"{part}_blks_read {part}_blks_hit") for part in ("heap", "idx", "toast", "tidx"))
+
+for _name, _make, _columns in (
+    ("stat_{}_tables", _tables, f"{_RELATION}, {_WORK}, {_UPKEEP}"),
+    ("stat_xact_{}_tables", _tables, f"{_RELATION}, {_WORK}"),
+    ("statio_{}_tables", _tables, f"{_RELATION}, {_BLOCKS}"),
+    ("stat_{}_indexes", _indexes, f"{_INDEX}, {_counters('idx_scan idx_tup_read idx_tup_fetch')}"),
+    ("statio_{}_indexes", _indexes, f"{_INDEX}, {_counters('idx_blks_read idx_blks_hit')}"),
+    ("statio_{}_sequences", _sequences, f"{_RELATION}, {_counters('blks_read blks_hit')}"),
+):
+    _keys = own("relid indexrelid relname indexrelname" if _make is _indexes else "relid relname")
+    table(f"pg_catalog.pg_{_name.format('all')}", _columns, keys=_keys)(_make)
+    table(f"pg_catalog.pg_{_name.format('user')}", _columns, keys=_keys)(_make)
+    empty(f"pg_catalog.pg_{_name.format('sys')}", _columns)  # the system tables are not stored
+
+
+def _databases(context: VirtualContext) -> Iterator[Row]:
+    return ({"datid": oid(item.id), "datname": item.name} for item in context.catalog.databases())
+
+
+table(
+    "pg_catalog.pg_stat_database",
+    f"""datid oid, datname name, numbackends int, {_counters("xact_commit xact_rollback blks_read blks_hit")},
+    {_counters("tup_returned tup_fetched tup_inserted tup_updated tup_deleted conflicts temp_files temp_bytes")},
+    deadlocks bigint, checksum_failures bigint, checksum_last_failure timestamptz, blk_read_time double, blk_write_time
+    double, session_time double, active_time double, idle_in_transaction_time double,
+    {_counters("sessions sessions_abandoned sessions_fatal sessions_killed")}, stats_reset timestamptz""",
+)(_databases)
+table(
+    "pg_catalog.pg_stat_database_conflicts",
+    f"""datid oid, datname name,
+    {_counters("confl_tablespace confl_lock confl_snapshot confl_bufferpin confl_deadlock")}""",
+)(_databases)
+
+# PostgreSQL has one row in each of these.
+for _name, _columns in {
+    "archiver": """archived_count bigint, last_archived_wal text, last_archived_time timestamptz, failed_count bigint,
+        last_failed_wal text, last_failed_time timestamptz""",
+    "bgwriter": f"""checkpoints_timed bigint, checkpoints_req bigint, checkpoint_write_time double, checkpoint_sync_time
+        double, {_counters("buffers_checkpoint buffers_clean maxwritten_clean buffers_backend buffers_backend_fsync")},
+        buffers_alloc bigint""",
+    "wal": f"""{_counters("wal_records wal_fpi wal_bytes wal_buffers_full wal_write wal_sync")}, wal_write_time double,
+        wal_sync_time double""",
+}.items():
+    table(f"pg_catalog.pg_stat_{_name}", f"{_columns}, stats_reset timestamptz")(lambda _context: [{}])
+
+# ... and none in these, unless it tracks functions, has standbys, or is at such work.
+_FUNCTIONS = "funcid oid, schemaname name, funcname name, calls bigint, total_time double, self_time double"
+_PROGRESS = "pid int, datid oid, datname name, relid oid"
+for _name, _columns in {
+    "user_functions": _FUNCTIONS,
+    "xact_user_functions": _FUNCTIONS,
+    "replication": """pid int, usesysid oid, usename name, application_name text, client_addr text, client_hostname
+        text, client_port int, backend_start timestamptz, backend_xmin bigint, state text, sent_lsn text, write_lsn
+        text, flush_lsn text, replay_lsn text, write_lag interval, flush_lag interval, replay_lag interval,
+        sync_priority int, sync_state text, reply_time timestamptz""",
+    "replication_slots": f"""slot_name text, {_counters("spill_txns spill_count spill_bytes stream_txns stream_count")},
+        {_counters("stream_bytes total_txns total_bytes")}, stats_reset timestamptz""",
+    "wal_receiver": """pid int, status text, receive_start_lsn text, receive_start_tli int, written_lsn text,
+        flushed_lsn text, received_tli int, last_msg_send_time timestamptz, last_msg_receipt_time timestamptz,
+        latest_end_lsn text, latest_end_time timestamptz, slot_name text, sender_host text, sender_port int, conninfo
+        text""",
+    "subscription": """subid oid, subname name, pid int, relid oid, received_lsn text, last_msg_send_time timestamptz,
+        last_msg_receipt_time timestamptz, latest_end_lsn text, latest_end_time timestamptz""",
+    "progress_vacuum": f"""{_PROGRESS}, phase text, {_counters("heap_blks_total heap_blks_scanned heap_blks_vacuumed")},
+        {_counters("index_vacuum_count max_dead_tuples num_dead_tuples")}""",
+}.items():
+    empty(f"pg_catalog.pg_stat_{_name}", _columns)
+
+empty(
+    "pg_catalog.pg_stats",
+    """schemaname name, tablename name, attname name, inherited bool, null_frac real, avg_width int, n_distinct real,
+    most_common_vals text[], most_common_freqs real[], histogram_bounds text[], correlation real, most_common_elems
+    text[], most_common_elem_freqs real[], elem_count_histogram real[]""",
+)
