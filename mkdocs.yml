@@ -52,6 +52,7 @@ nav:
       - ranges.md
       - collations.md
       - documents.md
+      - collections.md
       - graphql.md
       - keys.md
       - transactions.md

@@ -43,7 +43,7 @@ def rows() -> Iterator[str]:
         "in updates", ["$", "$[]", "$[name]", "arrayFilters", "pipelines", "$each", "$slice", "$sort", "$position"]
     )
     yield row("projections", ["$", "$elemMatch", "$slice", "expressions"], ["$meta"])
-    yield row("stages", stages.STAGES, stages.UNSUPPORTED)
+    yield row("stages", [*stages.STAGES, stages.STATISTICS], stages.UNSUPPORTED)
     yield row("accumulators", accumulators.ACCUMULATORS, accumulators.UNSUPPORTED_ACCUMULATORS)
     yield row("window functions, beside accumulators", windows.WINDOW_FUNCTIONS, windows.UNSUPPORTED_WINDOW_FUNCTIONS)
     for family, title in FAMILIES.items():

@@ -34,6 +34,7 @@ from phantomdb.core.catalog.objects import (
     ForeignKey,
     Function,
     Index,
+    PipelineView,
     Policy,
     RoleDefinition,
     Schema,
@@ -259,6 +260,9 @@ class Catalog:
 
     def views(self, schema: int) -> list[View]:
         return [item for item in self.relations(schema) if isinstance(item, View)]
+
+    def pipeline_views(self, schema: int) -> list[PipelineView]:
+        return [item for item in self._members(schema) if isinstance(item, PipelineView)]
 
     def sequences(self, schema: int) -> list[SequenceObject]:
         return [item for item in self.relations(schema) if isinstance(item, SequenceObject)]

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.collections import require_cappable
 from phantomdb.core.catalog.dependencies import columns_of, is_key, without_keys_to
 from phantomdb.core.catalog.objects import (
     ROW_ID,
@@ -114,6 +115,7 @@ class IndexDefinition(PublicStruct, frozen=True):
     is_deferrable: bool = False
     is_deferred: bool = False
     collation: str = ""
+    is_hidden: bool = False
 
 
 ConstraintDefinition = KeyDefinition | CheckDefinition | ForeignKeyDefinition | ReferenceDefinition | IndexDefinition
@@ -291,6 +293,7 @@ def _add_foreign_key(catalog: Catalog, table: Table, definition: ForeignKeyDefin
         set_on_delete=_columns_to_set(table, definition),
     )
     after = replace(table, foreign_keys=(*table.foreign_keys, key))
+    require_cappable(after)
     return Change(catalog.with_object(after), (ValidateForeignKey(table.id, name),))
 
 
@@ -381,7 +384,9 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
         included=definition.included,
         method=definition.method,
         collation=definition.collation,
+        is_hidden=definition.is_hidden,
     )
+    require_cappable(of.with_index(index))
     return Change(catalog.with_object(of.with_index(index)), (BuildIndex(of.id, index.id),), index.id)
 
 
@@ -418,7 +423,9 @@ def set_expiry(catalog: Catalog, table: int, index: str, ttl_s: float | None) ->
     if ttl_s is not None and not definition.is_ordered:
         raise InvalidDefinition(f'rows expire only by an ordered index, which "{index}" is not', table=of.name)
     _check_expiry(of, definition.columns, ttl_s)
-    return catalog.with_object(of.with_index(replace(definition, ttl_s=ttl_s)))
+    after = of.with_index(replace(definition, ttl_s=ttl_s))
+    require_cappable(after)
+    return catalog.with_object(after)
 
 
 def set_index_state(catalog: Catalog, table: int, index: int, state: IndexState) -> Catalog:

@@ -19,6 +19,7 @@ from phantomdb.core.catalog.objects import (
     CatalogObject,
     Database,
     Function,
+    PipelineView,
     RoleDefinition,
     Schema,
     Sequence,
@@ -64,6 +65,8 @@ def _locks_of(before: Catalog, old: CatalogObject | None, new: CatalogObject | N
     elif isinstance(old, Schema | Database):
         if new is None:
             yield ("catalog", b"%d" % old.id), Mode.EXCLUSIVE
+    elif isinstance(old, PipelineView):  # no definition depends on it
+        yield ("catalog", f"{old.schema} {old.name}".encode()), Mode.EXCLUSIVE
     elif old is not None and (new is None or not isinstance(old, Function | RoleDefinition)):
         yield _ALL_USED, Mode.EXCLUSIVE
     if isinstance(new, Function):

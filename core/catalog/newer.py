@@ -66,15 +66,15 @@ _FIELDS = {
     }.items()
 }
 
-_CLASSES_5 = frozenset({"Collation", "Extension", "UserRange", "Aggregate", "Support", "Transition"})
+_CLASSES_5 = frozenset("Collation Extension UserRange Aggregate Support Transition Cap PipelineView".split())
 _FIELDS_5 = {
     "Type": frozenset({"collation", "user_ranges"}),
     "Enumeration": frozenset({"positions"}),
     "ForeignKey": frozenset({"is_match_full", "set_on_delete"}),
     "Function": frozenset({"is_generic", "aggregate"}),
     "IndexColumn": frozenset({"exclusion"}),
-    "Index": frozenset({"structure", "key_formats", "collation"}),
-    "Table": frozenset({"key_formats", "skips_foreign_keys"}),
+    "Index": frozenset({"structure", "key_formats", "collation", "is_hidden", "is_prepared_unique"}),
+    "Table": frozenset({"key_formats", "skips_foreign_keys", "validation_level", "validation_action", "cap"}),
     "Trigger": frozenset(
         "role is_instead old_table new_table is_constraint is_deferrable is_deferred built_in".split()
     ),

@@ -1,7 +1,7 @@
 """The objects of the catalog: immutable values with ids that are never reused.
 
     Database --< Schema --< Table --< Column, Index, Check, ForeignKey
-                        --< View, Sequence, Domain, Function; Enumeration, Composite (values.py)
+                        --< View, Sequence, Domain, Function, PipelineView; Enumeration, Composite (values.py)
              --< Extension
     RoleDefinition
 
@@ -176,6 +176,12 @@ class Index(PublicStruct, frozen=True):
     structure: str = ""  # the name of the IndexMethod that keeps its entries; empty: an ordered or multi-key one
     key_formats: tuple[str, ...] = ()  # of its parts in the entries: core/indexes/formats.py
     collation: str = ""  # over fields of a collection: the ICU locale by which it compares their texts
+    is_hidden: bool = False  # writes maintain it and its constraints hold, but no read uses it
+    is_prepared_unique: bool = False  # only shown: it is unique by MongoDB's prepareUnique
+
+    @property
+    def serves_reads(self) -> bool:
+        return self.state is IndexState.PUBLIC and not self.is_hidden
 
     @property
     def is_ordered(self) -> bool:
@@ -315,6 +321,14 @@ class Partition(PublicStruct, frozen=True):
     index_names: tuple[tuple[int, str], ...] = ()  # of its parts of the root's indexes, by their ids; 0: the key
 
 
+class Cap(PublicStruct, frozen=True):
+    """The limits of a capped collection, beyond which an insert removes the oldest documents: core/tables/capped.py."""
+
+    log: int  # the id under which the order of its documents is stored
+    size: int  # bytes of BSON
+    count: int = 0  # documents; 0: any number
+
+
 class Table(PublicStruct, frozen=True):
     """`primary_key`: column ids in key order; (ROW_ID,) if the user declared none. Columns keep their order of
     creation; a record holds, in that order, those that are not in the primary key. `record_columns` gives the column id
@@ -347,12 +361,21 @@ class Table(PublicStruct, frozen=True):
     key_formats: tuple[str, ...] = ()  # of the columns of the primary key: core/indexes/formats.py
     # DISABLE TRIGGER ALL: changes of its rows neither check foreign keys nor start their actions
     skips_foreign_keys: bool = False
+    # Of the validator, with MongoDB's meanings; empty if it was not stated, which means the first.
+    validation_level: str = ""  # "strict", "moderate" or "off"
+    validation_action: str = ""  # "error" or "warn"
+    cap: Cap | None = None
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)
 
     def column_by_id(self, number: int) -> Column:
         return next(column for column in self.columns if column.id == number)
+
+    @property
+    def enforced_validator(self) -> str:
+        """The validator if new documents must match it."""
+        return "" if self.validation_level == "off" or self.validation_action == "warn" else self.validator
 
     @property
     def own_checks(self) -> tuple[Check, ...]:
@@ -402,6 +425,19 @@ class View(PublicStruct, frozen=True):
 
     def has_trigger_instead(self, event: str) -> bool:
         return any(trigger.is_instead and trigger.is_on(event) for trigger in self.triggers)
+
+
+class PipelineView(PublicStruct, frozen=True):
+    """A view of the document frontend: the documents of `source` after a pipeline. As in MongoDB the source is a name,
+    which need not exist. The view takes its name from the relations of its schema, but SQL cannot read it."""
+
+    id: int
+    schema: int
+    name: str
+    source: str
+    pipeline: bytes  # encoded as documents are
+    collation: str = ""  # an ICU locale
+    comment: str = ""
 
 
 class Sequence(PublicStruct, frozen=True):
@@ -532,7 +568,7 @@ class Function(PublicStruct, frozen=True):
 
 Securable = Database | Schema | Table | View | Sequence | Function
 SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | UserRange | Domain | Collation
-CatalogObject = SchemaObject | Database | Schema | Extension | RoleDefinition
+CatalogObject = SchemaObject | PipelineView | Database | Schema | Extension | RoleDefinition
 
 
 class TableStatistics(PublicStruct, frozen=True):

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.collections import require_cappable
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import Change, MoveRows
 from phantomdb.core.errors.statements import DuplicateColumn, FeatureNotSupported, InvalidDefinition, UndefinedColumn
@@ -26,6 +27,7 @@ def set_spread(catalog: Catalog, table: int, columns: Sequence[str]) -> Change:
         numbers.append(column.id)
     after = replace(of, spread_by=tuple(numbers))
     require_in_key(after)
+    require_cappable(after)
     return Change(catalog) if after == of else Change(catalog.with_object(after), (MoveRows(table),))
 
 

@@ -33,6 +33,7 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.Extension: ("id", "database", "schema"),
     objects.Column: ("sequence", "domain"),
     objects.Index: ("id", "partition"),
+    objects.Cap: ("log",),
     objects.Check: ("domain", "partition"),
     objects.ForeignKey: ("target", "partition"),
     objects.Reference: ("target",),
@@ -69,7 +70,8 @@ def copy_database(catalog: Catalog, name: str, template: str) -> Change:
     for index in indexes:
         if index.state is not IndexState.PUBLIC:
             raise FeatureNotSupported(f'a template whose index "{index.name}" is still being built; try again later')
-    old_ids = sorted([*(item.id for item in items), *(index.id for index in indexes)])  # lists keep their order
+    logs = [item.cap.log for item in items if isinstance(item, Table) and item.cap is not None]
+    old_ids = sorted([*(item.id for item in items), *(index.id for index in indexes), *logs])  # lists keep their order
     renumbering = _Renumbering({number: catalog.new_id() for number in old_ids})
     work: list[RowWork] = []
     for item in items:

@@ -38,6 +38,7 @@ class FindOneOptions(TypedDict, total=False):
 
 class FindOptions(FindOneOptions, total=False):
     filter: Filter | None
+    cursor_type: int
 
 
 class AggregateOptions(TypedDict, total=False):
@@ -51,6 +52,7 @@ class IndexOptions(TypedDict, total=False):
     sparse: bool
     partialFilterExpression: Filter
     expireAfterSeconds: float
+    hidden: bool
     background: bool
     commitQuorum: int | str
     maxTimeMS: int
@@ -63,6 +65,7 @@ class Cursor(Protocol):
     def hint(self, index: Any) -> Self: ...
     def collation(self, collation: Any) -> Self: ...
     def max_time_ms(self, max_time_ms: int | None) -> Self: ...
+    def max_await_time_ms(self, max_await_time_ms: int | None) -> Self: ...
     def batch_size(self, batch_size: int) -> Self: ...
     def comment(self, comment: Any) -> Self: ...
     def allow_disk_use(self, allow_disk_use: bool) -> Self: ...

@@ -61,6 +61,9 @@ class Validator(Protocol):
     def check(self, document: Mapping[str, Any]) -> None:
         """PhantomError: the document violates it."""
 
+    def enforce(self, table: Table, document: Mapping[str, Any], old: Mapping[str, Any] | None) -> None:
+        """check() for a write, as the table's level and action of validation want it. `old`: what it replaces."""
+
 
 @overload
 def service(name: Literal["interpreter"]) -> Callable[[Any], Interpreter]: ...

@@ -33,3 +33,6 @@ def unix_s() -> float:
 
 def utc_now() -> datetime:
     return datetime.now(UTC) if _epoch_ns is None else datetime.fromtimestamp(unix_s(), UTC)
+
+
+STARTED = utc_now()  # when this process first needed a database

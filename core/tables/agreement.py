@@ -19,6 +19,7 @@ from phantomdb.core.errors.statements import DatatypeMismatch, NotInThatState, U
 from phantomdb.core.indexes.keys import ID_BYTES
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.indexes.registry import method_of
+from phantomdb.core.tables.capped import CappedLog
 from phantomdb.core.tables.rows import RowTransaction
 
 BATCH_ROWS = 256
@@ -32,11 +33,11 @@ def check_tables(rows: RowTransaction) -> dict[str, int]:
     counts = Counter(row_tables=0, rows=0, index_entries=0)
     for table in rows.catalog.objects.values():
         if isinstance(table, Table):
-            counts.update(_check_table(rows, table))
+            counts.update(check_table(rows, table))
     return dict(counts)
 
 
-def _check_table(rows: RowTransaction, table: Table) -> dict[str, int]:
+def check_table(rows: RowTransaction, table: Table) -> dict[str, int]:
     """The counts for one table, with expired rows and their entries. May raise CorruptionError."""
     layout = rows.layout(table.id)
     expected = {index: 0 for index in layout.indexes if index.index.state is IndexState.PUBLIC}
@@ -59,6 +60,8 @@ def _check_table(rows: RowTransaction, table: Table) -> dict[str, int]:
         there = sum(1 for _ in rows.space.scan(index.keys.start, index.keys.stop))
         if there != number:
             raise _disagreement(table, index, f"has {there} entries, the rows of the table have {number}")
+    if table.cap is not None:
+        CappedLog(rows, table).check()
     counts = {"row_tables": 1, "rows": count, "index_entries": sum(expected.values())}
     return {**counts, "unchecked_indexes": unchecked} if unchecked else counts
 

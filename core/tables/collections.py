@@ -3,15 +3,16 @@
 _id        if missing, a new object id; one that a key does not preserve exactly (1.5, an object) is also stored
            among the fields
 validator  MongoDB's: a filter, with or without $jsonSchema. A frontend checks it, and is loaded only
-           when needed. Existing documents are not checked.
+           when needed. Existing documents are not checked. It is told the document that a write replaces, which
+           matters at the level "moderate".
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
@@ -20,6 +21,9 @@ from phantomdb.core.errors.statements import CheckViolation
 from phantomdb.core.values import JSON_NULL, Kind
 from phantomdb.core.values.dynamic_types import is_small_long
 from phantomdb.core.values.object_ids import new_object_id
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontends.services import Validator
 
 _KEYS = KeyCodec([(int(Kind.ANY), False, False)])
 
@@ -31,16 +35,20 @@ def is_exact_in_keys(identity: object) -> bool:
 
 
 def validator_document(text: str) -> dict[str, Any]:
-    """MongoDB's form of a validator, from the JSON in the catalog, which may also be a bare JSON Schema."""
+    """MongoDB's form of a validator, which the catalog has, from JSON that may also be a bare JSON Schema."""
     document: dict[str, Any] = json.loads(text)
     return document if any(name.startswith("$") for name in document) else {"$jsonSchema": document}
 
 
 def compile_validator(text: str) -> Callable[[Mapping[str, Any]], None]:
     """The function that checks a document. PhantomError: the validator is invalid."""
+    return _validator(validator_document(text)).check
+
+
+def _validator(document: Mapping[str, Any]) -> Validator:
     from phantomdb.core.frontends.services import service
 
-    return service("validator")(validator_document(text)).check
+    return service("validator")(document)
 
 
 class CollectionRules:
@@ -48,10 +56,13 @@ class CollectionRules:
 
     def __init__(self, table: Table) -> None:
         self.table = table
-        self._check: Callable[[Mapping[str, Any]], None] | None = None
+        self._validator: Validator | None = None
 
-    def completed(self, identity: Any, fields: Any, *, validates: bool = True) -> tuple[Any, dict[str, Any]]:
-        """The row of a document as it is stored. CheckViolation, whose cause names the violated rule."""
+    def completed(
+        self, identity: Any, fields: Any, old: Sequence[Any] | None = None, *, validates: bool = True
+    ) -> tuple[Any, dict[str, Any]]:
+        """The row of a document as it is stored in place of the row `old`. CheckViolation, whose cause names the
+        violated rule."""
         if identity is None:
             identity = new_object_id()
         stored: dict[str, Any] = fields or {}
@@ -65,14 +76,16 @@ class CollectionRules:
         if not is_exact_in_keys(written):
             stored = {FLEXIBLE_KEY: written, **stored}  # first, because documents/index.pyx looks only there
         if self.table.validator and validates:
-            self._validate({FLEXIBLE_KEY: None if identity is JSON_NULL else identity, **stored})
+            self._validate(_document(identity, stored), None if old is None else _document(*old))
         return identity, stored
 
-    def _validate(self, document: dict[str, Any]) -> None:
-        if self._check is None:
-            self._check = compile_validator(self.table.validator)
+    def _validate(self, document: dict[str, Any], old: dict[str, Any] | None) -> None:
+        if self._validator is None:
+            from bson.json_util import loads
+
+            self._validator = _validator(loads(self.table.validator))
         try:
-            self._check(document)
+            self._validator.enforce(self.table, document, old)
         except (PhantomError, OverflowError) as error:  # OverflowError: a number that MongoDB does not have
             raise CheckViolation(
                 f'a document of "{self.table.name}" violates its validator',
@@ -80,6 +93,10 @@ class CollectionRules:
                 constraint="validator",
                 detail=_broken(error),
             ) from error
+
+
+def _document(identity: object, fields: Mapping[str, Any]) -> dict[str, Any]:
+    return {FLEXIBLE_KEY: None if identity is JSON_NULL else identity, **fields}
 
 
 def _broken(error: Exception) -> str:

@@ -163,6 +163,8 @@ class TableLayout:
         names = [column.name for column in table.columns]
         if not table.is_flexible or names != [FLEXIBLE_KEY, FLEXIBLE_FIELDS] or table.checks or table.foreign_keys:
             return None
+        if table.cap is not None:
+            return None
         indexes = []
         for index in self.indexes:
             converted = index.document_index()

@@ -22,7 +22,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.keys import ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key
-from phantomdb.core.errors.statements import ObjectInUse, StatementTooComplex
+from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, StatementTooComplex
 from phantomdb.core.storage.locks import Mode, RowMode
 from phantomdb.core.storage.locks.holder import LockAwaited, RowLock
 from phantomdb.core.storage.transactions import FIRST_PAUSE_S
@@ -87,6 +87,15 @@ def cover_validated(keys: TransactionKeySpace, start: bytes, stop: bytes) -> Non
     """Ensures that no key between `start` and `stop` is added, removed or changed before the commit, under any
     isolation level. Used for the children that a deleted parent must not have."""
     keys.cover(start, stop, True)
+
+
+def require_uncapped(table: Table) -> None:
+    """Refuses a writer that would not keep the log of a capped collection: capped.py."""
+    if table.cap is not None:
+        raise FeatureNotSupported(
+            f'the capped collection "{table.name}" is changed only by calls of documents, such as insert_one()',
+            table=table.name,
+        )
 
 
 def await_visible(core: TransactionCore, start: bytes, stop: bytes) -> None:
@@ -365,6 +374,7 @@ class RowTransaction(RowsFields):
 
     def clear(self, layout: TableLayout) -> None:
         """Removes all rows and index entries (TRUNCATE). The caller handles foreign keys that reference the table."""
+        require_uncapped(layout.table)
         self.require_no_deferred_triggers(layout.table.id.__eq__)
         self.fence(layout.table.id)
         self.delete_ranges([layout.range(), *((index.keys.start, index.keys.stop) for index in layout.indexes)])

@@ -16,6 +16,7 @@ from phantomdb.core._ext.rows.row_writer import Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.errors.statements import WrongObjectType
+from phantomdb.core.tables.rows import require_uncapped
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.tables.writer import TableWriter
 
@@ -33,14 +34,15 @@ class RowStatement:
         self._writers: dict[int, TableWriter] = {}
         self._unfinished = Unfinished()
 
-    def writer(self, table: int, *, is_upkeep: bool = False) -> TableWriter:
+    def writer(self, table: int, *, is_upkeep: bool = False, keeps_log: bool = False) -> TableWriter:
         """The statement's writer for the table, always the same. `is_upkeep`: the database itself rewrites or expires
-        rows, which fires no triggers. UndefinedTable; WrongObjectType: a materialized view, unless it is upkeep."""
+        rows, which fires no triggers. `keeps_log`: the caller tells the log of a capped collection of each change.
+        UndefinedTable; the errors of require_changeable(), unless it is upkeep."""
         writer = self._writers.get(table)
         if writer is None:
             rules = rules_of(self.rows.layouts, self.rows.catalog, table, fires_triggers=not is_upkeep)
             if not is_upkeep:
-                require_changeable(rules.table)
+                require_changeable(rules.table, keeps_log=keeps_log)
                 self.rows.use_for_writing(table)
             writer = self._writers[table] = (self.rows.writer_class() or TableWriter)(
                 rules, self.rows, self._unfinished
@@ -60,6 +62,9 @@ class RowStatement:
             finish(next(iter(self._writers.values())))
 
 
-def require_changeable(table: Table) -> None:
+def require_changeable(table: Table, *, keeps_log: bool = False) -> None:
+    """WrongObjectType: a materialized view. FeatureNotSupported: a capped collection."""
+    if not keeps_log:
+        require_uncapped(table)
     if table.materialized is not None:
         raise WrongObjectType(f'cannot change materialized view "{table.name}"', table=table.name)

@@ -27,6 +27,8 @@ def copy_rows(rows: RowTransaction, item: CopyRows) -> None:
     _copy_keys(rows, original.id, copy.id)
     for source, target in zip(original.indexes, copy.indexes, strict=True):
         _copy_keys(rows, source.id, target.id)
+    if original.cap is not None and copy.cap is not None:
+        _copy_keys(rows, original.cap.log, copy.cap.log)
     if original.has_hidden_key:
         rows.sequences.copy_row_ids(rows.catalog_space, original.id, copy.id)
     if (statistics := load_statistics(rows.catalog_space, original.id)) is not None:

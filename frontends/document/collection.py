@@ -34,6 +34,7 @@ from phantomdb.frontends.document.cursor import (
     sort_pairs,
 )
 from phantomdb.frontends.document.errors import (
+    CommandNotSupportedOnView,
     DuplicateKey,
     IndexNotFound,
     InvalidOptions,
@@ -44,11 +45,12 @@ from phantomdb.frontends.document.filters.compiler import TRUE, compile_filter
 from phantomdb.frontends.document.hints import COLLECTION
 from phantomdb.frontends.document.indexes.definitions import definition, described, existing
 from phantomdb.frontends.document.indexes.names import ID_INDEX, generated_name
-from phantomdb.frontends.document.pipelines import Aggregation, writes
+from phantomdb.frontends.document.pipelines import Aggregation, find_as_pipeline, locale_of_source, writes
 from phantomdb.frontends.document.sorting import Empty, path_values
 from phantomdb.frontends.document.stages.compiler import Pipeline
-from phantomdb.frontends.document.storage.names import check_name, find, is_listed, renamed, table_in
-from phantomdb.frontends.document.storage.tables import ID, default_locale, document_table, is_of_id
+from phantomdb.frontends.document.storage.names import check_name, find, find_view, is_listed, renamed, table_in
+from phantomdb.frontends.document.storage.tables import ID, document_table, is_of_id
+from phantomdb.frontends.document.tailing import Batch, read_on
 from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 from phantomdb.frontends.document.watching import ChangeStream
@@ -93,6 +95,15 @@ def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Conc
         )
 
     return run
+
+
+def _distinct_values(documents: Iterable[Document], path: tuple[str, ...]) -> list[Any]:
+    by_key: dict[Any, Any] = {}
+    for document in documents:
+        for value in path_values(document, path):
+            if value is not MISSING and not isinstance(value, Empty):
+                by_key.setdefault(order_key(value), value)
+    return [by_key[order] for order in sorted(by_key)]
 
 
 class Collection:
@@ -164,6 +175,10 @@ class Collection:
         """A cursor. Arguments as in PyMongo: filter, projection, skip, limit, sort, hint, session, ..."""
         return Cursor(self, *arguments, **named)
 
+    def _read_on(self, query: Mapping[str, Any], place: Sequence[int], count: int, wait_s: float) -> Batch:
+        """The next batch of a tailable cursor."""
+        return read_on(self._runner, query, place, count, wait_s)
+
     def find_one(self, filter: Any = None, *arguments: Any, **named: Any) -> Document | None:
         """The first document that matches, or None. A filter that is not a mapping is an _id."""
         wanted = filter if filter is None or isinstance(filter, (dict, Mapping)) else {ID: filter}
@@ -191,15 +206,22 @@ class Collection:
         collation: Any = None,
         maxTimeMS: int | None = None,  # noqa: N803
     ) -> int:
-        with self._runner.read(session, maxTimeMS) as documents, collated(locale_for(collation, documents)):
-            compiled = compile_filter(filter)
-            count = 0 if documents is None else documents.count(compiled, hint)
+        try:
+            with self._runner.read(session, maxTimeMS) as documents, collated(locale_for(collation, documents)):
+                compiled = compile_filter(filter)
+                count = 0 if documents is None else documents.count(compiled, hint)
+        except CommandNotSupportedOnView:
+            stages = [*find_as_pipeline(filter, (), 0, 0), {"$count": "n"}]
+            counts = self.aggregate(stages, session, hint=hint, collation=collation, maxTimeMS=maxTimeMS)
+            count = sum(document["n"] for document in counts)
         count = max(count - skip, 0)
         return min(count, limit) if limit else count
 
     def estimated_document_count(self, comment: Any = None, *, maxTimeMS: int | None = None) -> int:  # noqa: N803
         """The number of documents. For a large collection it is the last count, if few documents have changed since."""
         core = self._runner.session(None)
+        if find_view(core, core.catalog, self.name) is not None:
+            return self.count_documents({}, maxTimeMS=maxTimeMS)
         table = find(core, core.catalog, self.name)
         if table is not None and (rights := core.limits(core.catalog)) is not None and not rights.sees_all(table):
             return self.count_documents({}, maxTimeMS=maxTimeMS)  # the last count includes hidden documents
@@ -220,19 +242,20 @@ class Collection:
         if not isinstance(key, str):
             raise TypeError(f"key must be an instance of str, not {type(key).__name__}")
         path = tuple(key.split("."))
-        by_key: dict[Any, Any] = {}
-        with self._runner.read(session) as documents, collated(locale_for(collation, documents)):
+        try:
+            reading = self._runner.read(session)
+        except CommandNotSupportedOnView:
+            found = self.aggregate(find_as_pipeline(filter, (), 0, 0), session, hint=hint, collation=collation)
+            with found, collated(locale_of_source(self._runner.session(session), self.name)):
+                return _distinct_values(found, path)
+        with reading as documents, collated(locale_for(collation, documents)):
             compiled = compile_filter(filter)
             sources: Iterable[Document] | None = () if documents is None else None
             if documents is not None and compiled.tree == TRUE and not compiled.locale:
                 sources = one_of_each(documents, key)
             if documents is not None and sources is None:
                 sources = (match.document for match in documents.find(compiled, hint=hint))
-            for document in sources or ():
-                for value in path_values(document, path):
-                    if value is not MISSING and not isinstance(value, Empty):
-                        by_key.setdefault(order_key(value), value)
-        return [by_key[order] for order in sorted(by_key)]
+            return _distinct_values(sources or (), path)
 
     @_statement
     def aggregate(
@@ -252,7 +275,7 @@ class Collection:
         refuse_others("aggregate", others)
         core = self._runner.session(session)
         if (locale := locale_of(collation)) is None:
-            locale = "" if (table := find(core, core.catalog, self.name)) is None else default_locale(table)
+            locale = locale_of_source(core, self.name)
         aggregation = Aggregation(core, self.name, pipeline, let, maxTimeMS, locale)
         if writes(pipeline):
             try:
@@ -594,7 +617,7 @@ class Collection:
 
     def create_index(self, keys: Any, session: Transaction | None = None, comment: Any = None, **options: Any) -> str:
         """Creates an index and returns its name. Options: name, unique, sparse, partialFilterExpression,
-        expireAfterSeconds, collation."""
+        expireAfterSeconds, collation, hidden."""
         return self.create_indexes([IndexModel(keys, **options)], session)[0]
 
     @_statement
@@ -694,6 +717,8 @@ class Collection:
         check_name(new_name)
 
         def work(core: Session, rows: RowTransaction, table: Table) -> bool:
+            if find_view(core, rows.catalog, new_name) is not None:
+                raise NamespaceExists(f"a view already exists with that name: {new_name}")
             taken = table_in(core, rows, new_name)
             if taken is not None:
                 if not dropTarget or taken is table:
@@ -708,13 +733,15 @@ class Collection:
 
     @_statement
     def drop(self, session: Transaction | None = None, comment: Any = None, encrypted_fields: Any = None) -> None:
-        """Drops the collection; has no effect if it does not exist."""
-        self._runner.define(
-            session,
-            lambda core, rows, table: core.define(
-                rows, lambda catalog: drop_objects(catalog, [table.id], cascade=False)
-            ),
-        )
+        """Drops the collection or view; has no effect if it does not exist."""
+        core = self._runner.session(session)
+
+        def work(rows: RowTransaction) -> None:
+            doomed = find_view(core, rows.catalog, self.name) or table_in(core, rows, self.name)
+            if doomed is not None:
+                core.define(rows, lambda catalog: drop_objects(catalog, [doomed.id], cascade=False))
+
+        core.run(work)
 
 
 add_hints(Collection, COLLECTION)

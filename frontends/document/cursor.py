@@ -1,24 +1,35 @@
 """Cursors, which find() returns. A cursor reads nothing before its first document is requested.
 
 It reads one snapshot, which it keeps open until its end, so that it can read documents one by one, however many there
-are. Inside a transaction it reads the transaction's snapshot, with the writes made before the cursor started."""
+are. Inside a transaction it reads the transaction's snapshot, with the writes made before the cursor started.
+
+Over a view it runs a pipeline. A tailable cursor reads a new snapshot for each batch: tailing.py."""
 
 from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, Self
 
+from pymongo.cursor import CursorType
 from pymongo.errors import InvalidOperation
 
 from phantomdb.frontends.document.collation import collated, document_of, each_collated, locale_of
-from phantomdb.frontends.document.errors import CommandNotSupported
+from phantomdb.frontends.document.errors import (
+    BadValue,
+    CommandNotSupported,
+    CommandNotSupportedOnView,
+    OperationNotSupportedInTransaction,
+)
 from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
 from phantomdb.frontends.document.hints import CURSOR
+from phantomdb.frontends.document.indexes.access import NATURAL
+from phantomdb.frontends.document.pipelines import find_as_pipeline
 from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.projections import Projection, compile_projection
-from phantomdb.frontends.document.storage.tables import ID
+from phantomdb.frontends.document.tailing import AWAIT_S, Batch, Tail
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin.frontend import add_hints
 
@@ -44,8 +55,8 @@ _WITHOUT_EFFECT = {
 
 
 def sort_pairs(key: SortArgument, direction: Any = None) -> list[tuple[str, Any]]:
-    """A sort in any of PyMongo's forms: a name with a direction, names, pairs, a mapping. The natural order is that of
-    _id. TypeError: it has another form."""
+    """A sort in any of PyMongo's forms: a name with a direction, names, pairs, a mapping. TypeError: it has another
+    form."""
     if isinstance(key, str):
         pairs = [(key, 1 if direction is None else direction)]
     elif isinstance(key, Mapping):
@@ -61,7 +72,7 @@ def sort_pairs(key: SortArgument, direction: Any = None) -> list[tuple[str, Any]
                     pairs.append((name, order))
                 case _:
                     raise TypeError(f"names, or pairs of a name and a direction, are expected, not {item!r}")
-    return [(ID, pairs[0][1])] if len(pairs) == 1 and pairs[0][0] == "$natural" else pairs
+    return pairs
 
 
 def refuse_collation(what: str, collation: Any) -> None:
@@ -100,6 +111,17 @@ class CursorSource(Protocol):
     def distinct(
         self, key: str, filter: Mapping[str, Any] | None, *, session: Transaction | None, collation: Any
     ) -> list[Any]: ...
+    def aggregate(
+        self,
+        pipeline: list[Document],
+        session: Transaction | None,
+        let: Mapping[str, Any] | None,
+        *,
+        hint: Any,
+        collation: Any,
+        maxTimeMS: int | None,  # noqa: N803
+    ) -> CommandCursor: ...
+    def _read_on(self, query: Mapping[str, Any], place: Sequence[int], count: int, wait_s: float) -> Batch: ...
 
 
 class Cursor:
@@ -118,11 +140,16 @@ class Cursor:
         session: Transaction | None = None,
         let: Mapping[str, Any] | None = None,
         collation: Any = None,
+        cursor_type: int = CursorType.NON_TAILABLE,
         **others: Any,
     ) -> None:
         if others:
             refuse_others("find", others)
+        if cursor_type and cursor_type not in (CursorType.TAILABLE, CursorType.TAILABLE_AWAIT):
+            raise CommandNotSupported(f"find: the cursor_type {cursor_type!r} is not supported")
         self.collection, self._session = collection, session
+        self._type = cursor_type
+        self._max_await_time_ms: int | None = None
         if filter is not None and not isinstance(filter, (dict, Mapping)):  # dict first: that test is fast
             raise TypeError(f"filter must be an instance of dict, not {type(filter).__name__}")
         self._projection = None if projection is None else _compiled(projection)
@@ -164,6 +191,10 @@ class Cursor:
     def max_time_ms(self, max_time_ms: int | None) -> Self:
         return self._set(lambda: setattr(self, "_max_time_ms", _milliseconds(max_time_ms)))
 
+    def max_await_time_ms(self, max_await_time_ms: int | None) -> Self:
+        """How long a cursor of the type TAILABLE_AWAIT waits for the next document."""
+        return self._set(lambda: setattr(self, "_max_await_time_ms", _milliseconds(max_await_time_ms)))
+
     def batch_size(self, batch_size: int) -> Self:
         """Without effect: nothing is sent."""
         return self._set(lambda: None)
@@ -178,7 +209,9 @@ class Cursor:
 
     def __iter__(self) -> Iterator[Document]:
         if self._documents is None:
-            if (few := () if self._is_closed else self._few()) is not None:
+            if self._type and not self._is_closed:
+                self._documents = self._tail()
+            elif (few := () if self._is_closed else self._few()) is not None:
                 self._documents = (document for document in few)  # a generator, which close() can end
             else:
                 running = Cursor.__new__(type(self))  # `self` would refer to itself, and keep the snapshot
@@ -203,11 +236,45 @@ class Cursor:
             return self.collection._runner.find_few(self._arguments["filter"])
         return None
 
+    def _tail(self) -> Tail:
+        if self._sort and self._sort != [(NATURAL, 1)]:
+            raise BadValue("cannot use tailable option with a sort other than {$natural: 1}")
+        if self._hint and dict(sort_pairs(self._hint)) != {NATURAL: 1}:
+            raise CommandNotSupported("find: a tailable cursor takes no hint other than {$natural: 1}")
+        if self._session is not None:
+            raise OperationNotSupportedInTransaction("Cannot use a tailable cursor in a transaction")
+        query = {name: self._arguments[name] for name in ("filter", "projection", "let")}
+        await_s = AWAIT_S if self._max_await_time_ms is None else self._max_await_time_ms / 1000
+        fetch = partial(self.collection._read_on, {**query, "collation": self._collation})
+        return Tail(fetch, self._skip, self._limit, await_s if self._type == CursorType.TAILABLE_AWAIT else 0.0)
+
+    def _over_view(self) -> CommandCursor:
+        """The documents before their projection."""
+        sort, hint = self._sort or [], self._hint
+        if sort and sort[0][0] == NATURAL:
+            sort, hint = [], sort
+        if self._projection is not None and self._projection.needs_position:
+            raise CommandNotSupported("find: the positional projection is not supported on a view")
+        return self.collection.aggregate(
+            find_as_pipeline(self._arguments["filter"], sort, self._skip, self._limit),
+            self._session,
+            self._arguments["let"],
+            hint=hint,
+            collation=self._collation,
+            maxTimeMS=self._max_time_ms,
+        )
+
     def _run(self) -> Iterator[Document]:
         projection, skipped, sort = self._projection, self._skip, self._sort or ()
         filter_, runner = self._filter, self.collection._runner
         runner.missed(runner.session(self._session), "document_filter")
-        with runner.read(self._session, self._max_time_ms) as documents:
+        try:
+            reading = runner.read(self._session, self._max_time_ms)
+        except CommandNotSupportedOnView:
+            with self._over_view() as found:
+                yield from found if projection is None else map(projection.apply, found)
+            return
+        with reading as documents:
             if documents is None:
                 return
             if locale := locale_for(self._collation, documents):
@@ -249,6 +316,7 @@ class Cursor:
             or self._hint
             or self._max_time_ms
             or self._arguments["let"]
+            or documents.table.table.cap is not None
             or (self._projection is not None and self._projection.needs_position)
             or (not documents.engine.has_vector or documents.access_path(filter_, self._sort, limit).is_sorted)
         ):
@@ -265,7 +333,12 @@ class Cursor:
 
     def explain(self) -> Document:
         """The access path in `queryPlanner.winningPlan`, and how many documents it examines."""
-        with self.collection._runner.read(self._session) as documents, collated(locale_for(self._collation, documents)):
+        try:
+            reading = self.collection._runner.read(self._session)
+        except CommandNotSupportedOnView:
+            with self._over_view() as found:
+                return found.explain()
+        with reading as documents, collated(locale_for(self._collation, documents)):
             return (
                 {} if documents is None else documents.explain(self._filter, self._sort or (), self._limit, self._hint)
             )
@@ -279,7 +352,7 @@ class Cursor:
     @property
     def alive(self) -> bool:
         """Whether there may be more."""
-        return not self._is_closed
+        return not self._is_closed and (not isinstance(self._documents, Tail) or self._documents.alive)
 
     def rewind(self) -> Self:
         """Starts again, with a new snapshot."""
@@ -298,7 +371,8 @@ class Cursor:
             hint=self._hint,
             max_time_ms=self._max_time_ms,
             collation=self._collation,
-        )
+            cursor_type=self._type,
+        ).max_await_time_ms(self._max_await_time_ms)
 
     __copy__ = clone
 

@@ -8,35 +8,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
-
-from phantomdb.frontends.document import sharding
-from phantomdb.frontends.document.collation import document_of, locale_of
 from phantomdb.frontends.document.collection import Collection
+from phantomdb.frontends.document.commands import dispatch
+from phantomdb.frontends.document.commands.options import create_collection, described, listed
 from phantomdb.frontends.document.cursor import refuse_collation
-from phantomdb.frontends.document.errors import CommandNotSupported, NamespaceExists, NamespaceNotFound
 from phantomdb.frontends.document.filters.compiler import compile_filter
-from phantomdb.frontends.document.filters.validators import Validator
-from phantomdb.frontends.document.indexes.definitions import id_definition
 from phantomdb.frontends.document.stages.compiler import Pipeline
-from phantomdb.frontends.document.storage.names import create, find, is_listed, schemas
-from phantomdb.frontends.document.storage.tables import default_locale
 from phantomdb.frontends.document.watching import ChangeStream
-from phantomdb.plugin.ddl import Change, create_index, set_validator
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.rows import RowTransaction
     from phantomdb.plugin.sessions import Session, Transaction
-
-
-# Options of create_collection() that have their default value.
-_USUAL = (
-    ("capped", False),
-    ("validationLevel", "strict"),
-    ("validationAction", "error"),
-    ("changeStreamPreAndPostImages", {"enabled": True}),
-    ("changeStreamPreAndPostImages", {"enabled": False}),
-)
 
 
 class DocumentDatabase:
@@ -64,25 +45,14 @@ class DocumentDatabase:
     def list_collection_names(
         self, session: Transaction | None = None, filter: Mapping[str, Any] | None = None, comment: Any = None
     ) -> list[str]:
-        """The names of collections and SQL tables."""
+        """The names of collections, SQL tables and views."""
         return [description["name"] for description in self.list_collections(session, filter)]
 
     def list_collections(
         self, session: Transaction | None = None, filter: Mapping[str, Any] | None = None, comment: Any = None
     ) -> Iterator[dict[str, Any]]:
-        core = self._core_session(session)
-        wanted = compile_filter(filter)
-        catalog = core.catalog
-        names: dict[str, dict[str, Any]] = {}
-        for schema in schemas(core, catalog):
-            for table in catalog.tables(schema):
-                if not is_listed(core, catalog, table):
-                    continue
-                options = {"validator": loads(table.validator)} if table.validator else {}
-                if locale := default_locale(table):
-                    options["collation"] = document_of(locale)
-                names.setdefault(table.name, {"name": table.name, "type": "collection", "options": options})
-        return iter([description for description in names.values() if wanted.matches(description)])
+        core, wanted = self._core_session(session), compile_filter(filter)
+        return iter([entry for entry in map(described, listed(core, core.catalog)) if wanted.matches(entry)])
 
     def create_collection(
         self,
@@ -97,48 +67,20 @@ class DocumentDatabase:
     ) -> Collection:
         """Creates a collection. `validator`: a filter, mostly {"$jsonSchema": ...}, that all documents written from
         then on must match. `shard_key`: {"_id": "hashed"} spreads it over the groups of a cluster. `collation`: of its
-        _id, and of all indexes and calls that name none. NamespaceExists, a CollectionInvalid: the name is taken."""
-        for option, value in options.items():
-            if value is not None and (option, value) not in _USUAL:
-                raise CommandNotSupported(f"create_collection: the option {option}={value!r} is not supported")
-        core, locale = self._core_session(session), locale_of(collation)
-
-        def work(rows: RowTransaction) -> None:
-            if find(core, rows.catalog, name) is not None:
-                raise NamespaceExists(f"collection {name} already exists")
-            table = create(core, rows, name, validator_text(validator))
-            if locale:
-                core.define(rows, lambda catalog: create_index(catalog, table.id, id_definition(table, locale)))
-            if shard_key is not None:
-                sharding.shard(core, rows, table, shard_key)
-
-        core.run(work)
-        return self.collection(name)
+        _id, and of all indexes and calls that name none. The other options are MongoDB's: validationLevel and
+        validationAction; capped, size and max; viewOn and pipeline, which make it a view. NamespaceExists, a
+        CollectionInvalid: the name is taken; without `check_exists` only if the options differ."""
+        collection = self.collection(name)
+        options |= {"validator": validator, "shard_key": shard_key, "collation": collation}
+        create_collection(self._core_session(session), name, options, may_exist=not check_exists)
+        return collection
 
     def command(
         self, command: str | Mapping[str, Any], value: Any = 1, session: Transaction | None = None, **more: Any
     ) -> dict[str, Any]:
-        """Runs collMod, which changes the validator of a collection, shardCollection, unshardCollection or ping.
-        CommandNotSupported: another command."""
+        """Runs one of MongoDB's commands, such as collMod or dbStats. CommandNotSupported lists them."""
         document = {command: value, **more} if isinstance(command, str) else {**command, **more}
-        name = next(iter(document))
-        if name == "ping":
-            return {"ok": 1.0}
-        if name in sharding.COMMANDS:
-            return sharding.run_command(self._core_session(session), document)
-        if name != "collMod" or set(document) != {"collMod", "validator"}:
-            raise CommandNotSupported(f"the command {name} is not supported, or an option of it: {', '.join(document)}")
-        core = self._core_session(session)
-
-        def work(rows: RowTransaction) -> None:
-            table = find(core, rows.catalog, document["collMod"])
-            if table is None:
-                raise NamespaceNotFound(f"ns does not exist: {document['collMod']}")
-            text = validator_text(document["validator"])
-            core.define(rows, lambda catalog: Change(set_validator(catalog, table.id, text)))
-
-        core.run(work)
-        return {"ok": 1.0}
+        return dispatch.run(self._core_session(session), document)
 
     def drop_collection(
         self, name_or_collection: str | Collection, session: Transaction | None = None, comment: Any = None
@@ -187,11 +129,3 @@ class DocumentDatabase:
             raise TypeError("session must be a transaction: with db.transaction() as txn: ...(..., session=txn)")
         inside: DocumentDatabase = transaction.frontend("document")
         return inside._session()
-
-
-def validator_text(validator: Mapping[str, Any] | None) -> str:
-    """A validator as the catalog stores it. Raises the errors of a filter."""
-    if not validator:
-        return ""
-    Validator(validator)
-    return dumps(validator, json_options=RELAXED_JSON_OPTIONS)

@@ -181,6 +181,50 @@ class InvalidResumeToken(DocumentError):
     number, code_name, phantom_code = 260, "InvalidResumeToken", "document_resume_token"
 
 
+class AmbiguousIndexKeyPattern(DocumentError):
+    number, code_name, phantom_code = 181, "AmbiguousIndexKeyPattern", "document_index_ambiguous"
+
+
+class CannotConvertIndexToUnique(DocumentError):
+    number, code_name, phantom_code = 359, "CannotConvertIndexToUnique", "document_index_duplicates"
+    advice = "Cannot convert the index to unique; remove the duplicates first"
+
+
+class InvalidNamespace(DocumentError):
+    number, code_name, phantom_code = 73, "InvalidNamespace", "document_invalid_namespace"
+
+
+class CommandNotSupportedOnView(WriteFailure):
+    number, code_name, phantom_code = 166, "CommandNotSupportedOnView", "document_is_view"
+    advice = "a view can only be read"
+
+
+class OptionNotSupportedOnView(DocumentError):
+    number, code_name, phantom_code = 167, "OptionNotSupportedOnView", "document_view_option"
+
+
+class GraphContainsCycle(DocumentError):
+    number, code_name, phantom_code = 5, "GraphContainsCycle", "document_view_cycle"
+
+
+class ViewDepthLimitExceeded(DocumentError):
+    number, code_name, phantom_code = 165, "ViewDepthLimitExceeded", "document_view_depth"
+    advice = "View depth too deep or view cycle detected. Maximum depth is 20"
+
+
+class CappedPositionLost(DocumentError):
+    number, code_name, phantom_code = 136, "CappedPositionLost", "document_position_lost"
+    advice = "the capped collection has removed documents that this tailable cursor had not read yet; open a new one"
+
+
+class QueryPlanKilled(DocumentError):
+    number, code_name, phantom_code = 175, "QueryPlanKilled", "document_cursor_killed"
+
+
+class OperationNotSupportedInTransaction(DocumentError):
+    number, code_name, phantom_code = 263, "OperationNotSupportedInTransaction", "document_not_in_transaction"
+
+
 class MaxTimeMSExpired(DocumentError, _pymongo.ExecutionTimeout):
     number, code_name, phantom_code = 50, "MaxTimeMSExpired", "document_max_time"
     advice = "operation exceeded time limit"

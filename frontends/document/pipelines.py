@@ -2,7 +2,9 @@
 
 The first stages run as a plan if they reduce many documents to few (plans.py). Otherwise an index serves the leading
 $match stages, as for find(), the scan itself computes a plain $group, and the other stages run over the documents. A
-pipeline reads all collections at one snapshot. $out and $merge write in the transaction that reads."""
+pipeline reads all collections at one snapshot. $out and $merge write in the transaction that reads.
+
+A pipeline over a view is one over the view's source, behind the stages of the view."""
 
 from __future__ import annotations
 
@@ -14,7 +16,15 @@ from bson import ObjectId
 
 from phantomdb.frontends.document.calls.limits import check_of, limited
 from phantomdb.frontends.document.collation import collated, each_collated
-from phantomdb.frontends.document.errors import CommandNotSupported, DuplicateKey, ExpressionError
+from phantomdb.frontends.document.commands.statistics_stage import statistics_stage
+from phantomdb.frontends.document.errors import (
+    CommandNotSupported,
+    CommandNotSupportedOnView,
+    DuplicateKey,
+    ExpressionError,
+    OptionNotSupportedOnView,
+    ViewDepthLimitExceeded,
+)
 from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
 from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
@@ -23,6 +33,7 @@ from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.planning.few import few_of
 from phantomdb.frontends.document.planning.plans import PipelinePlan
+from phantomdb.frontends.document.stages.base import STATISTICS, check_form
 from phantomdb.frontends.document.stages.compiler import (
     Context,
     Pipeline,
@@ -32,12 +43,11 @@ from phantomdb.frontends.document.stages.compiler import (
 )
 from phantomdb.frontends.document.stages.order import reordered
 from phantomdb.frontends.document.storage.documents import Documents, Match, PlainDocuments, RowDocuments
-from phantomdb.frontends.document.storage.names import create, table_in
+from phantomdb.frontends.document.storage.names import create, find, find_view, pipeline_of, table_in
 from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
-from phantomdb.frontends.document.storage.tables import ID, document_table
+from phantomdb.frontends.document.storage.tables import ID, default_locale, document_table
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
-from phantomdb.plugin.catalog import IndexState
 from phantomdb.plugin.documents import Grouping
 from phantomdb.plugin.errors import InsufficientPrivilege, StatementTimeout
 
@@ -48,10 +58,24 @@ if TYPE_CHECKING:
 _WRITERS = ("$out", "$merge")
 LOOKUPS_WITHOUT_INDEX = 3  # then a $lookup reads the other collection once
 DOCUMENTS_PER_LOOKUP = 8  # read in the time of one lookup by an index
+VIEW_DEPTH_MAX = 20  # of views on views, with the collection below them
 
 
 def writes(pipeline: Pipeline) -> bool:
     return bool(pipeline) and next(iter(pipeline[-1]), "") in _WRITERS
+
+
+def find_as_pipeline(filter_: Mapping[str, Any] | None, sort: Sort, skip: int, limit: int) -> list[Document]:
+    stages = {"$match": filter_, "$sort": dict(sort), "$skip": skip, "$limit": limit}
+    return [{name: argument} for name, argument in stages.items() if argument]
+
+
+def locale_of_source(session: Session, name: str) -> str:
+    """The collation of a pipeline over a collection or view, if the call names none."""
+    catalog = session.catalog
+    if (view := find_view(session, catalog, name)) is not None:
+        return view.collation
+    return "" if (table := find(session, catalog, name)) is None else default_locale(table)
 
 
 class PlainGroup:
@@ -124,19 +148,28 @@ class Aggregation:
         let: Mapping[str, Any] | None,
         max_time_ms: int | None = None,
         locale: str = "",
+        depth: int = 0,
+        check: Callable[[], None] | None = None,
     ) -> None:
-        """`locale`: of the collation. Only the stages themselves know it, so with one no plan takes their place."""
-        self.session, self.name, self._locale = session, name, locale
-        self._max_time_ms, self._check = max_time_ms, check_of(session, max_time_ms)
+        """`locale`: of the collation. Only the stages themselves know it, so with one no plan takes their place.
+        `depth`: the number of views through which it is reached. `check`: the limit of a call that has begun."""
+        if depth >= VIEW_DEPTH_MAX:
+            raise ViewDepthLimitExceeded
+        self.session, self.name, self._locale, self._depth = session, name, locale, depth
+        self._max_time_ms, self._check = max_time_ms, check or check_of(session, max_time_ms)
         self._rows: RowTransaction | None = None
-        variables = stored({name: value for name, value in (let or {}).items() if name != CHECK})
+        variables = {
+            name: value if value is MISSING else stored(value) for name, value in (let or {}).items() if name != CHECK
+        }
         if self._check is not None:
             variables[CHECK] = self._check
         self._context = Context(
             variables, self._find, self._out, self._merge, self._lookup_worth, session.engine.workspace, self._find
         )
+        check_form(pipeline)
+        self._statistics = statistics_stage(pipeline[0][STATISTICS]) if pipeline and STATISTICS in pipeline[0] else None
         with collated(locale):
-            self._compile(reordered(pipeline))
+            self._compile(reordered(pipeline if self._statistics is None else pipeline[1:]))
 
     def _compile(self, pipeline: Pipeline) -> None:
         filter_, count = leading_filter(pipeline)
@@ -154,6 +187,7 @@ class Aggregation:
                 self._context.variables,
                 self._max_time_ms,
                 self._locale,
+                self._depth,
             )
             for title, part in first.get("$facet", {}).items()
         }
@@ -167,11 +201,34 @@ class Aggregation:
     def run(self, rows: RowTransaction, hint: Any = None) -> Iterator[Document]:
         """Runs in the transaction of `rows`, which must stay open until the end."""
         self._rows = rows
+        if (below := self._below_view(rows)) is not None:
+            return below.run(rows, hint)
         if self._locale:
             return each_collated(self._locale, lambda: self._documents_of(rows, hint))
         return self._documents_of(rows, hint)
 
+    def _below_view(self, rows: RowTransaction) -> Aggregation | None:
+        """What gives the same documents, if this pipeline is over a view."""
+        if self._has_source or self._statistics is not None:
+            return None
+        return self._through_view(rows, self.name, self._pipeline, self._context.variables)
+
+    def _through_view(
+        self, rows: RowTransaction, name: str, pipeline: Pipeline, variables: Mapping[str, Any] | None
+    ) -> Aggregation | None:
+        """A pipeline over the view `name`; None: there is no such view."""
+        if (view := find_view(self.session, rows.catalog, name)) is None:
+            return None
+        if view.collation != self._locale:
+            raise OptionNotSupportedOnView(f"Cannot override the default collation of the view {name}")
+        stages = [*pipeline_of(view), *pipeline]
+        return Aggregation(
+            self.session, view.source, stages, variables, self._max_time_ms, self._locale, self._depth + 1, self._check
+        )
+
     def _documents_of(self, rows: RowTransaction, hint: Any) -> Iterator[Document]:
+        if self._statistics is not None:
+            return compile_pipeline(self._pipeline, self._context)([self._statistics(self.session, rows, self.name)])
         if self._facets:
             return self._run_behind([{title: list(part.run(rows, hint)) for title, part in self._facets.items()}])
         if (few := self._read_few(hint)) is not None:
@@ -236,9 +293,13 @@ class Aggregation:
         ):
             return None
         table = table_in(self.session, rows, self.name)
-        if table is None or (
-            self._sort
-            and documents_of(self.session, rows, table).access_path(self._filter, self._sort, self._limit).is_sorted
+        if (
+            table is None
+            or table.cap is not None
+            or (
+                self._sort
+                and documents_of(self.session, rows, table).access_path(self._filter, self._sort, self._limit).is_sorted
+            )
         ):
             return None
         try:
@@ -253,6 +314,8 @@ class Aggregation:
         """As in MongoDB: the stages, after the source of their documents. `$plan` has the stages that run as one plan,
         `$cursor` how find() serves the first ones. A plan is run."""
         self._rows = rows
+        if (below := self._below_view(rows)) is not None:
+            return below.explain(rows, hint)
         if (rights := self.session.limits(rows.catalog)) is not None:
             rights.require_figures(
                 "explain",
@@ -260,6 +323,8 @@ class Aggregation:
                 if any("$lookup" in str(stage) or "$unionWith" in str(stage) for stage in self._pipeline)
                 else filter(None, [table_in(self.session, rows, self.name)]),
             )
+        if self._statistics is not None:
+            return {"stages": [{STATISTICS: {}}, *self._pipeline], "ok": 1.0}
         if self._facets:
             parts = {title: part.explain(rows, hint)["stages"] for title, part in self._facets.items()}
             return {"stages": [{"$facet": parts}, *self._pipeline[self._matches + 1 :]], "ok": 1.0}
@@ -287,6 +352,8 @@ class Aggregation:
 
     def _lookup_worth(self, name: str, path: str) -> int:
         assert self._rows is not None
+        if find_view(self.session, self._rows.catalog, name) is not None:
+            return LOOKUPS_WITHOUT_INDEX
         table = table_in(self.session, self._rows, name)
         if table is None:
             return -1
@@ -294,7 +361,7 @@ class Aggregation:
         is_indexed = any(
             of.index_keys(index)[0][0] == path
             for index in (None, *table.indexes)
-            if index is None or (index.state is IndexState.PUBLIC and index.is_ordered and index.predicate is None)
+            if index is None or (index.serves_reads and index.is_ordered and index.predicate is None)
         )
         if not is_indexed or not self._rows.sees_all(table):
             return LOOKUPS_WITHOUT_INDEX
@@ -308,7 +375,14 @@ class Aggregation:
         sort: Sort = (),
         limit: int = 0,
     ) -> Iterator[Document]:
-        documents = self._documents(name)
+        assert self._rows is not None
+        try:
+            documents = self._documents(name)
+        except CommandNotSupportedOnView:
+            view = self._through_view(self._rows, name, find_as_pipeline(filter_, sort, 0, limit), variables)
+            assert view is not None
+            yield from view.run(self._rows)
+            return
         if documents is not None:
             matches = documents.find(compile_filter(filter_, variables), sort, limit)
             yield from (item.document for item in itertools.islice(matches, limit or None))
@@ -328,6 +402,8 @@ class Aggregation:
         target = self._target(target_name, "$out")
         assert self._rows is not None
         table, rights = target.table.table, self.session.limits(self._rows.catalog)
+        if table.cap is not None:
+            raise ExpressionError(17152, f"namespace '{table.name}' is capped so it can't be used for $out")
         if rights is not None and rights.has_policies(table):
             raise InsufficientPrivilege(
                 f"permission denied: $out would remove the documents of {table.name} that row "

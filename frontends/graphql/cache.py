@@ -141,7 +141,7 @@ class GraphqlCache:
         """The fields that were found in documents would tell of hidden ones."""
         if rights.sees_all(table):
             return self._fields.of(table, rows and rows.unguarded)
-        return known_fields(fields_of_collection(table.validator, ()))
+        return known_fields(fields_of_collection(table.enforced_validator, ()))
 
     def add_resolver(self, resolver: Resolver) -> None:
         """Replaces a resolver of the same name."""

@@ -241,6 +241,7 @@ class Collection:
         """Like index_information() of phantomdb.open(): keys are pairs."""
         return self.database._source_of(named.pop("session", None)).run(_index_information, self.name, arguments, named)
 
+    _read_on = _method("_read_on")
     find_one = _method("find_one")
     count_documents = _method("count_documents")
     estimated_document_count = _method("estimated_document_count")

@@ -43,7 +43,10 @@ from phantomdb.core.catalog.objects import (
     Support,
     Transition,
     SYSTEM_SCHEMA_ID,
+    Cap,
+    PipelineView,
 )
+from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.catalog.kinds import KINDS, TYPE_CLASSES
 from phantomdb.core.catalog.signatures import Signature, current_type, instance_of, leading_arguments, signature_of
 from phantomdb.core.catalog.references import Relation as Reference, all_relations, is_unique
@@ -74,6 +77,7 @@ __all__ = [
     "DEFAULT_SCHEMA",
     "FLEXIBLE_FIELDS",
     "FLEXIBLE_KEY",
+    "FORMAT_OF_TYPES",
     "KINDS",
     "MAXVALUE",
     "MAX_NAME_BYTES",
@@ -88,6 +92,7 @@ __all__ = [
     "Action",
     "Aggregate",
     "Bound",
+    "Cap",
     "Catalog",
     "CatalogObject",
     "Check",
@@ -105,6 +110,7 @@ __all__ = [
     "IndexColumn",
     "IndexState",
     "Partitioning",
+    "PipelineView",
     "Place",
     "Policy",
     "Reference",

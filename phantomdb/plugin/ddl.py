@@ -44,6 +44,7 @@ __all__, __getattr__ = publish(
         altered, attach, declarations_of, detach, drop as drop_partition, emptied, in_step, inherited_triggers,
         require_free_column, require_key, require_same_types, with_table_for""",
         "phantomdb.core.catalog.ranges": "create_range, type_of_range",
+        "phantomdb.core.catalog.collections": "create_pipeline_view, replace_index, set_cap, set_validation",
         "phantomdb.core.catalog.templates": "copy_database",
         "phantomdb.core.catalog.spreading": "set_spread",
     },

@@ -131,6 +131,7 @@ from phantomdb.core.catalog.partitions.definition import (
     with_table_for,
 )
 from phantomdb.core.catalog.ranges import create_range, type_of_range
+from phantomdb.core.catalog.collections import create_pipeline_view, replace_index, set_cap, set_validation
 from phantomdb.core.catalog.templates import copy_database
 from phantomdb.core.catalog.spreading import set_spread
 
@@ -176,6 +177,7 @@ __all__ = [
     "create_domain",
     "create_enumeration",
     "create_index",
+    "create_pipeline_view",
     "create_range",
     "create_schema",
     "create_sequence",
@@ -226,6 +228,7 @@ __all__ = [
     "rename_schema",
     "rename_trigger",
     "rename_view_column",
+    "replace_index",
     "replace_object",
     "replace_type",
     "require_cascade",
@@ -233,6 +236,7 @@ __all__ = [
     "require_key",
     "require_same_life",
     "require_same_types",
+    "set_cap",
     "set_column",
     "set_comment",
     "set_default",
@@ -242,6 +246,7 @@ __all__ = [
     "set_index_state",
     "set_not_null",
     "set_spread",
+    "set_validation",
     "set_validator",
     "set_validity",
     "type_of_range",

@@ -9,6 +9,8 @@ __all__, __getattr__ = publish(
         "phantomdb.core.tables.rows": "DEFAULT, HIDDEN, RowTransaction",
         "phantomdb.core.tables.statement": "RowStatement",
         "phantomdb.core.tables.writer": "TableWriter",
+        "phantomdb.core.tables.capped": "CappedLog",
+        "phantomdb.core.tables.agreement": "check_table",
         "phantomdb.core.tables.rules": "rules_of",
         "phantomdb.core._ext.rows.row_changes": "require_unchanged",
         "phantomdb.core._ext.storage.transactions.transaction": "TransactionCore",

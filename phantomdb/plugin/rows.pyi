@@ -5,6 +5,8 @@ from phantomdb.core.support.clock import utc_now
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN, RowTransaction
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.writer import TableWriter
+from phantomdb.core.tables.capped import CappedLog
+from phantomdb.core.tables.agreement import check_table
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core._ext.rows.row_changes import require_unchanged
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -28,6 +30,7 @@ __all__ = [
     "HIDDEN",
     "LOGICAL_BITS",
     "BoundQuery",
+    "CappedLog",
     "ChangeStream",
     "LiveQuery",
     "LiveUpdate",
@@ -41,6 +44,7 @@ __all__ = [
     "TableWriter",
     "TransactionCore",
     "analyze",
+    "check_table",
     "counted",
     "fire_for_truncate",
     "lock_table",

@@ -5,6 +5,7 @@ from phantomdb.plugin._names import publish
 __all__, __getattr__ = publish(
     globals(),
     {
+        "phantomdb.core.support.clock": "STARTED",
         "phantomdb.core.query.sessions.session": "RETRY_TIMEOUT_S, Session, StalePlan",
         "phantomdb.core.query.engine": "QueryEngine",
         "phantomdb.core.transactions": "Transaction",

@@ -1,6 +1,7 @@
 # Made by docs/make_plugin.py.
 """Sessions and their transactions, results, notices and notifications, and the context of a statement."""
 
+from phantomdb.core.support.clock import STARTED
 from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S, Session, StalePlan
 from phantomdb.core.query.engine import QueryEngine
 from phantomdb.core.transactions import Transaction
@@ -24,6 +25,7 @@ __all__ = [
     "LOCK_TIMEOUT_S",
     "RETRY_TIMEOUT_S",
     "SEVERITIES",
+    "STARTED",
     "TEXT_MAX",
     "Cancellation",
     "Configuration",

@@ -222,7 +222,7 @@ cdef class RowWriter:
             if row[position] is rules.default_mark:
                 row[position] = self.default_at(position)
         if rules.collection is not None:
-            row[0], row[1] = rules.collection.completed(row[0], row[1], validates=self.validates)
+            row[0], row[1] = rules.collection.completed(row[0], row[1], old, validates=self.validates)
         for trigger in operation.before:
             if (returned := trigger.fire(self.routines, row, old)) is None:
                 return False

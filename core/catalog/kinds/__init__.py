@@ -21,6 +21,7 @@ from phantomdb.core.catalog.objects import (
     Domain,
     Extension,
     Function,
+    PipelineView,
     RoleDefinition,
     Schema,
     SchemaObject,
@@ -71,6 +72,7 @@ KINDS: Mapping[type[Any], ObjectKind] = {
     Extension: ObjectKind("extension", ("EXTENSION",), "pg_extension", name_space="extension"),
     Table: _relation("table", "TABLE", "MATVIEW"),
     View: _relation("view", "VIEW"),
+    PipelineView: _relation("view"),
     Sequence: _relation("sequence", "SEQUENCE"),
     Function: ObjectKind(
         "function",

@@ -75,6 +75,7 @@ def drop_objects(
         catalog = catalog.without(item.id)
         if isinstance(item, Table):
             work += [DropRange(item.id), *(DropRange(index.id) for index in item.indexes)]
+            work += [] if item.cap is None else [DropRange(item.cap.log)]
     return Change(catalog, tuple(work))
 
 

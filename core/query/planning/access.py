@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.core.catalog.objects import Index, IndexColumn, IndexState, Table
+from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.indexes.access import Access, Figures, KeyColumn, KeyOrder, NoFigures, Request
 from phantomdb.core.indexes.key_ranges import range_access
 from phantomdb.core.indexes.registry import method_of
@@ -60,7 +60,7 @@ def _accesses(request: Request, implies: Callable[[Index], list[plan.Expression]
     if accesses[0].is_unique and not accesses[0].choices:  # nothing beats a single row
         return accesses
     for index in table.indexes:
-        if index.state is not IndexState.PUBLIC or (covered := implies(index)) is None:
+        if not index.serves_reads or (covered := implies(index)) is None:
             continue
         if (access := method_of(index, table).match(index, request, covered)) is not None:
             accesses.append(access)

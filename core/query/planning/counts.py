@@ -33,11 +33,13 @@ class _Counts(dict[int, RowCount]):
     """The last count of each table."""
 
 
-def counted(engine: QueryEngine, table: Table) -> RowCount:
+def counted(engine: QueryEngine, table: Table, *, is_fresh: bool = False) -> RowCount:
+    """`is_fresh`: counts now, however few rows have changed."""
     known = engine.shared(_Counts)
     changed, latest = engine.figures.changed.get(table.id, 0), known.get(table.id)
     if (
         latest is None
+        or is_fresh
         or latest.table is not table
         or latest.row_count <= FEW_ROWS
         or (changed - latest.changed > latest.row_count * CHANGED_FRACTION)

@@ -16,6 +16,7 @@ change, a large one after a tenth of its rows have changed.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
@@ -150,9 +151,7 @@ def fields_of_collection(validator: str, documents: Iterable[tuple[Any, Mapping[
     result is deterministic: the same documents in the same order give the same fields."""
     root = _PathSummary()
     if validator:
-        from phantomdb.core.tables.collections import validator_document
-
-        root.declare(validator_document(validator).get("$jsonSchema", {}))
+        root.declare(json.loads(validator).get("$jsonSchema", {}))
     key = root.members.pop(FLEXIBLE_KEY, None) or _PathSummary()
     for identity, document in documents:
         key.add(identity)
@@ -338,12 +337,12 @@ class FieldsCache:
         if not own:
             return known
         if self._figures().of(table).row_count == 0:  # without documents the type of _id would be "any"
-            return known_fields(fields_of_collection(table.validator, own))
+            return known_fields(fields_of_collection(table.enforced_validator, own))
         return known_fields(_joined(known.fields, fields_of_collection("", own)))
 
     def declared(self, table: Table) -> KnownFields:
         """The fields of a collection without those that only its documents tell."""
-        return _declared(table.validator)
+        return _declared(table.enforced_validator)
 
     def columns(self, table: Table, rows: RowTransaction | None = None) -> tuple[Column, ...]:
         """The columns that SQL shows for a table; for a collection, those that `SELECT *` returns."""
@@ -390,7 +389,7 @@ class FieldsCache:
 
             as_of, changed = self._tables.store.now(), self._figures().changed.get(table.id, 0)
             count, sample = sample_of(self._tables, table, [column.id for column in table.columns])
-            known = known_fields(fields_of_collection(table.validator, sample))
+            known = known_fields(fields_of_collection(table.enforced_validator, sample))
             limit = changed + count * CHANGED_FRACTION if count > SMALL_ROWS else None
             self._entries[table.id] = _Entry(table, known, as_of, limit)
         else:

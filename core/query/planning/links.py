@@ -18,7 +18,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from phantomdb.core.catalog.objects import IndexState, Table
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction, conjuncts
@@ -136,10 +136,7 @@ def is_indexed(table: object, term: Term) -> bool:
             *(
                 index.columns[0].column
                 for index in table.indexes
-                if index.state is IndexState.PUBLIC
-                and index.is_ordered
-                and index.predicate is None
-                and not index.columns[0].path
+                if index.serves_reads and index.is_ordered and index.predicate is None and not index.columns[0].path
             ),
         )
     )

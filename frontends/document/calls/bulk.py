@@ -15,7 +15,7 @@ from pymongo.errors import BulkWriteError
 from phantomdb.frontends.document.calls import parts
 from phantomdb.frontends.document.calls.operations import Delete, Insert, Operation, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
-from phantomdb.frontends.document.errors import DocumentError
+from phantomdb.frontends.document.errors import CommandNotSupportedOnView, DocumentError
 from phantomdb.frontends.document.storage.documents import Documents, NotPlain
 from phantomdb.frontends.document.values import MISSING
 from phantomdb.plugin.errors import LimitExceeded, PhantomError
@@ -146,7 +146,12 @@ def _run(
         return result
 
     creates = any(operation.creates for operation in operations)
-    return runner.write(session, work, creates=creates) or _empty()
+    try:
+        return runner.write(session, work, creates=creates) or _empty()
+    except CommandNotSupportedOnView as error:
+        refusal = {"code": error.code, "errmsg": (error.details or {})["errmsg"]}
+        refused = enumerate(operations[:1] if ordered else operations)
+        return {**_empty(), "writeErrors": [{"index": at, **refusal, "op": item.shown()} for at, item in refused]}
 
 
 def _in_parts(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool) -> dict[str, Any]:

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from phantomdb.frontends.document.sorting import path_values
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin.catalog import IndexState
 from phantomdb.plugin.documents import ROWS, DocumentScan
 from phantomdb.plugin.indexes import EntryLayout
 from phantomdb.plugin.values import JSON_NULL
@@ -20,7 +19,7 @@ def one_of_each(documents: Documents, path: str) -> list[Document] | None:
         return None
     for index in documents.table.layout.indexes:
         if (
-            index.index.state is IndexState.PUBLIC
+            index.index.serves_reads
             and index.index.predicate is None
             and index.index.is_multi_key
             and (documents.table.index_keys(index.index)[0][0] == path)

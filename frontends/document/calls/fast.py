@@ -16,7 +16,6 @@ from phantomdb.frontends.document.storage.sizes import check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable, document_table
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import IndexState
 from phantomdb.plugin.documents import DOCUMENTS, ROWS, DocumentWriter
 from phantomdb.plugin.fast import STALE, FastChange, RunCounter, begin_fenced
 from phantomdb.plugin.rows import rules_of
@@ -48,12 +47,7 @@ class FastCollection(FastChange):
         if documents.layout.expiry is None:
             for number, layout in enumerate(documents.layout.indexes):
                 index = layout.index
-                if (
-                    len(index.columns) == 1
-                    and index.is_multi_key
-                    and index.predicate is None
-                    and (index.state is IndexState.PUBLIC)
-                ):
+                if len(index.columns) == 1 and index.is_multi_key and index.predicate is None and index.serves_reads:
                     self._indexes[documents.index_keys(index)[0][0]] = number
 
     @classmethod

@@ -8,11 +8,12 @@ runner.define(session, lambda core, rows, table: ...)    changes the collection 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.calls.limits import check_of
+from phantomdb.frontends.document.errors import CommandNotSupportedOnView
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.storage.names import create, find, table_in
 from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
@@ -37,6 +38,21 @@ def without_receipt(session: Session) -> Iterator[None]:
         yield
     finally:
         session.commits = commits
+
+
+@contextmanager
+def all_tables(session: Session) -> Iterator[RowTransaction]:
+    """The rows of all tables at one snapshot, which is that of the session's transaction if it has one."""
+    if session.all_rows is not None:
+        if session.is_failed:
+            session.refuse()
+        yield session.guard(session.all_rows)
+        return
+    snapshot = session.probe()
+    try:
+        yield session.rows_of(snapshot)
+    finally:
+        snapshot.rollback()
 
 
 class Reading:
@@ -69,6 +85,7 @@ class CollectionRunner:
     # ---------------------------------------------------------------- reading
 
     def read(self, transaction: Transaction | None = None, max_time_ms: int | None = None) -> Reading:
+        """CommandNotSupportedOnView: the caller has to run a pipeline instead."""
         core = self.session(transaction)
         rows, fast = core.all_rows, self.fast
         snapshot: Any = None
@@ -81,7 +98,12 @@ class CollectionRunner:
                 rows = core.rows_of(snapshot)
             elif core.is_failed:
                 core.refuse()
-            table = table_in(core, rows, self.name)
+            try:
+                table = table_in(core, rows, self.name)
+            except CommandNotSupportedOnView:
+                if snapshot is not None:
+                    snapshot.rollback()
+                raise
             if table is None:
                 return Reading(None, snapshot)
             self._learn(core, rows.catalog, table)
@@ -90,20 +112,8 @@ class CollectionRunner:
         documents.check = check_of(core, max_time_ms)
         return Reading(documents, snapshot)
 
-    @contextmanager
-    def read_tables(self, transaction: Transaction | None = None) -> Iterator[RowTransaction]:
-        """The rows of all tables at one snapshot."""
-        core = self.session(transaction)
-        if core.all_rows is not None:
-            if core.is_failed:
-                core.refuse()
-            yield core.guard(core.all_rows)
-            return
-        snapshot = core.probe()
-        try:
-            yield core.rows_of(snapshot)
-        finally:
-            snapshot.rollback()
+    def read_tables(self, transaction: Transaction | None = None) -> AbstractContextManager[RowTransaction]:
+        return all_tables(self.session(transaction))
 
     def find_by_id(self, filter_: Mapping[str, Any]) -> Any:
         """The document for {"_id": value}, or None. STALE: only the general path can find it."""

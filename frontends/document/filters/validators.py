@@ -5,14 +5,20 @@ Validator({"$jsonSchema": {...}}).check(document)     DocumentValidationFailure,
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.errors import DocumentValidationFailure
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.json_schema import Schema
 from phantomdb.frontends.document.values import Document
+
+if TYPE_CHECKING:
+    from phantomdb.plugin.catalog import Table
+
+LOGGER = "phantomdb.documents"
 
 
 class Validator:
@@ -28,6 +34,17 @@ class Validator:
     def is_valid(self, document: Document) -> bool:
         with collated(None):
             return self.filter.matches(document)
+
+    def enforce(self, table: Table, document: Document, old: Document | None) -> None:
+        """check() for a write, as the table's level and action of validation want it. `old`: what it replaces."""
+        level = table.validation_level
+        if level == "off" or self.is_valid(document):
+            return
+        if level == "moderate" and old is not None and not self.is_valid(old):
+            return
+        if table.validation_action != "warn":
+            self.check(document)
+        logging.getLogger(LOGGER).warning("a document of %r fails validation: _id %r", table.name, document.get("_id"))
 
     def check(self, document: Document) -> None:
         """DocumentValidationFailure, whose details name the rules the document breaks."""

@@ -24,7 +24,7 @@ from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
 from phantomdb.frontends.document.storage.tables import DocumentTable
-from phantomdb.plugin.catalog import ColumnStatistics, Index, IndexState, Table
+from phantomdb.plugin.catalog import ColumnStatistics, Index, Table
 from phantomdb.plugin.indexes import (
     ENTRY_COST,
     ROW_COST,
@@ -66,6 +66,8 @@ class AccessPath(Struct):
     may_repeat: bool = False  # a document may come more than once
     planned: Access | None = None  # None: a scan of everything
     parts: Sequence[AccessPath] = ()  # instead of all this: each gives some documents
+    is_natural: bool = False  # the order of inserts is requested, which only a capped collection keeps
+    after: int = 0  # in that order, the position to begin behind
 
     def describe(self, table: Table) -> str:
         """One line."""
@@ -96,6 +98,9 @@ def choose(
     core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
 ) -> AccessPath:
     """The cheapest access path. BadValue: there is no index as `hint` says."""
+    is_sorted = len(sort) == 1 and sort[0][0] == NATURAL
+    if direction := _natural_direction(sort if is_sorted else hint):
+        return AccessPath(None, [table.layout.range()], direction < 0, is_sorted, is_natural=True)
     if filter_.locale:
         return _under_collation(core, table, filter_, sort, limit, hint, figures)
     if not filter_.choices or hint is not None:
@@ -120,6 +125,18 @@ def choose(
         access_path, cost, _ = _single(core, table, filter_, sort, limit, None, figures, most)
         best = access_path if cost < least else best
     return best
+
+
+def _natural_direction(keys: Any) -> int:
+    """1 or -1 for a sort or a hint by $natural, else 0."""
+    if keys is None or isinstance(keys, str | Index):
+        return 0
+    pairs = list(keys.items()) if hasattr(keys, "items") else [tuple(item) for item in keys]
+    if not pairs or pairs[0][0] != NATURAL:
+        return 0
+    if pairs[0][1] not in (1, -1):
+        raise BadValue("$natural must be 1 or -1")
+    return int(pairs[0][1])
 
 
 def _under_collation(
@@ -256,7 +273,7 @@ def _choices(
         accesses += [access for access in candidates if any(value is term.value for value in access.equal)]
     for index in table.table.indexes:  # a whole index, for its order
         if (
-            index.state is IndexState.PUBLIC
+            index.serves_reads
             and (sort or hint is not None)
             and implies(index) is not None
             and not any(access.index is index for access in accesses)
@@ -304,7 +321,7 @@ def _is_hinted(table: DocumentTable, index: Index | None, hint: Any) -> bool:
     if isinstance(hint, str):
         return hint == table.index_name(index)
     wanted = list(hint.items()) if hasattr(hint, "items") else [tuple(item) for item in hint]
-    return wanted == (table.index_keys(index)) or (index is None and wanted[0][0] == NATURAL)
+    return wanted == table.index_keys(index)
 
 
 def _direction(table: DocumentTable, access: Access, sort: Sort) -> bool | None:

@@ -27,7 +27,7 @@ from phantomdb.plugin.documents import MATCH_FUNCTION, encode_document
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import ANY, BOOL, BYTES, JSON
 
-_KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "collation"}
+_KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "collation", "hidden"}
 _IDENTITY = ("unique", "sparse", "partialFilterExpression", "collation")  # of indexes over the same keys
 _WITHOUT_EFFECT = {"background", "v", "comment", "commitQuorum", "maxTimeMS"}
 
@@ -57,6 +57,8 @@ def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefini
     tree, text = _predicate(document, [path for path, _ in keys])
     if tree is not None and not table.table.is_flexible:
         raise CommandNotSupported("create_index: use CREATE INDEX ... WHERE for a partial index of a SQL table")
+    if document.get("hidden") and not table.table.is_flexible:
+        raise CommandNotSupported("create_index: an index of a SQL table cannot be hidden")
     locale = _locale(table, document)
     if locale and _compares_text(document.get("partialFilterExpression")):
         raise CommandNotSupported("create_index: with a collation, partialFilterExpression cannot compare texts")
@@ -74,6 +76,7 @@ def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefini
         is_multi_key=table.table.is_flexible,
         ttl_s=ttl_s,
         collation=locale,
+        is_hidden=bool(document.get("hidden")),
     )
 
 
@@ -144,7 +147,11 @@ def existing(table: DocumentTable, document: Mapping[str, Any]) -> str | None:
     keys = list(document["key"].items())
     if keys == [(FLEXIBLE_KEY, 1)]:
         return ID_INDEX
-    wanted = {option: document[option] for option in _KNOWN - {"key"} if document.get(option) not in (None, False)}
+    wanted = {
+        option: value
+        for option in _KNOWN - {"key"}
+        if (value := document.get(option)) or (option == "expireAfterSeconds" and value is not None)
+    }
     locale = "" if "expireAfterSeconds" in wanted and "collation" not in wanted else _locale(table, document)
     wanted["collation"] = document_of(locale) if locale else None
     existing = described(table)
@@ -157,7 +164,7 @@ def existing(table: DocumentTable, document: Mapping[str, Any]) -> str | None:
                     f"{index['name']}. Drop it first, or give another name"
                 )
             continue
-        is_same = index.get("expireAfterSeconds") == wanted.get("expireAfterSeconds")
+        is_same = all(index.get(option) == wanted.get(option) for option in ("expireAfterSeconds", "hidden"))
         if is_named and is_same:
             return str(index["name"])
         names = "the same name" if is_named else "a different name"
@@ -178,7 +185,9 @@ def described(table: DocumentTable) -> list[Document]:
             continue
         document: Document = {"v": 2, "key": dict(table.index_keys(index)), "name": table.index_name(index)}
         if index.is_unique:
-            document["unique"] = True
+            document["prepareUnique" if index.is_prepared_unique else "unique"] = True
+        if index.is_hidden:
+            document["hidden"] = True
         if index.predicate is not None:
             if index.predicate.text == SPARSE:
                 document["sparse"] = True

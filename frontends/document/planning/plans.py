@@ -21,7 +21,7 @@ from msgspec import Struct
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.planning.stages import StageRows, Stages
 from phantomdb.frontends.document.planning.values import Binding, Mixed, NotPlanned, ObjectShape, Value
-from phantomdb.frontends.document.storage.names import table_in
+from phantomdb.frontends.document.storage.names import find_view, table_in
 from phantomdb.frontends.document.storage.tables import document_table
 from phantomdb.plugin.errors import FieldMismatch, QueryError, StatementCancelled
 from phantomdb.plugin.frontend import Bounded
@@ -95,10 +95,12 @@ def compile_plan(
     versions: list[tuple[Table, int]] = []
 
     def find_table(name: str) -> tuple[Table, KnownFields] | None:
+        if find_view(session, rows.catalog, name) is not None:
+            raise NotPlanned
         other = table_in(session, rows, name)
         if other is None:
             return None
-        if not rows.sees_all(other):  # the stages read it through its policies
+        if not rows.sees_all(other) or other.cap is not None:  # only the stages know its policies, or its order
             raise NotPlanned
         fields = session.engine.fields.of(other, rows)
         versions.append((other, fields.version))

@@ -68,7 +68,6 @@ STAGES: dict[str, CompileStage] = {}
 UNSUPPORTED = (
     "$changeStream",
     "$changeStreamSplitLargeEvent",
-    "$collStats",
     "$currentOp",
     "$geoNear",
     "$indexStats",
@@ -87,6 +86,7 @@ UNSUPPORTED = (
     "$vectorSearch",
 )
 LAST_ONLY = ("$out", "$merge")
+STATISTICS = "$collStats"  # it takes the place of the documents: pipelines.py
 
 
 def stage(name: str) -> Callable[[CompileStage], CompileStage]:
@@ -116,6 +116,8 @@ def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
         ((name, argument),) = pipeline[index].items()
         function = STAGES.get(name)
         if function is None:
+            if name == STATISTICS:
+                raise fail(40602, f"{name} is only valid as the first stage of a call's or a view's pipeline")
             if name in UNSUPPORTED:
                 raise CommandNotSupported(f"{name} is not supported")
             raise fail(40324, f"Unrecognized pipeline stage name: '{name}'")

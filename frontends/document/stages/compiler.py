@@ -11,6 +11,7 @@ from __future__ import annotations
 from phantomdb.frontends.document.stages import documents, gaps, groups, joins, windows
 from phantomdb.frontends.document.stages.base import (
     STAGES,
+    STATISTICS,
     UNSUPPORTED,
     Context,
     Pipeline,
@@ -23,6 +24,7 @@ from phantomdb.frontends.document.stages.base import (
 __all__ = [
     "FAMILIES",
     "STAGES",
+    "STATISTICS",
     "UNSUPPORTED",
     "Context",
     "Pipeline",

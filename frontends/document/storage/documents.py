@@ -1,7 +1,8 @@
 """The documents of one table inside one transaction: find, insert, replace, remove.
 
     PlainDocuments      a collection, from dict to bytes and back in one call
-    RowDocuments        any table, by rows of Python's values: SQL tables, foreign keys, and the errors for users
+    RowDocuments        any table, by rows of Python's values: SQL tables, foreign keys, capped collections, and the
+                        errors for users
 
 Both write through the row writer. After NotPlain or any other failure of PlainDocuments, the caller undoes the changes
 and runs the same call with RowDocuments. Nothing here begins or ends a transaction."""
@@ -24,12 +25,12 @@ from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort, choose
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.sorting import compile_sort_key
-from phantomdb.frontends.document.storage.sizes import check_size
+from phantomdb.frontends.document.storage.sizes import bson_size, check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin.documents import COUNT, ROWS, DocumentScan, Matcher
 from phantomdb.plugin.errors import IntegrityViolation, PhantomError, RowNotWanted, UniqueViolation
-from phantomdb.plugin.rows import Row, RowStatement, RowTransaction, TableWriter, require_unchanged, utc_now
+from phantomdb.plugin.rows import CappedLog, Row, RowStatement, RowTransaction, TableWriter, require_unchanged, utc_now
 
 if TYPE_CHECKING:
     from phantomdb.plugin.documents import DocumentWriter
@@ -197,7 +198,7 @@ class Documents:
     def validate(self, document: Document, validates: bool, old: Document | None = None) -> None:
         check_size(document, old)
         if validates and self.table.validator is not None:
-            self.table.validator.check(document)
+            self.table.validator.enforce(self.table.table, document, old)
 
 
 class RowDocuments(Documents):
@@ -211,6 +212,7 @@ class RowDocuments(Documents):
         self._written: list[Document] = []  # since the last finish()
         self._last_row: Row | None = None  # that insert() or replace() has stored
         self._mark = 0  # of the transaction before the writer's first change
+        self.log = None if table.table.cap is None else CappedLog(rows, table.table)
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
         self._keep_time(filter_)
@@ -234,6 +236,12 @@ class RowDocuments(Documents):
 
     def _rows(self, access: AccessPath) -> Iterator[tuple[bytes, Row]]:
         layout, rows, index = self.table.layout, self.rows.unguarded, access.index
+        is_scan = index is None and access.ranges == [layout.range()]
+        if self.log is not None and is_scan and (access.is_natural or not access.is_sorted):
+            for row_key in self.log.row_keys(access.after, reverse=access.is_reverse):
+                if (row := rows.get(layout, row_key)) is not None:
+                    yield row_key, row
+            return
         ranges = reversed(access.ranges) if access.is_reverse else access.ranges
         seen: set[bytes] = set()
         for start, stop in ranges:
@@ -255,7 +263,7 @@ class RowDocuments(Documents):
     @property
     def writer(self) -> TableWriter:
         if self._writer is None:
-            self._writer = self._statement.writer(self.table.table.id)
+            self._writer = self._statement.writer(self.table.table.id, keeps_log=True)
             self._writer.validates = False  # insert() and replace() validate, if asked to
             self._mark = self.mark()
         return self._writer
@@ -267,6 +275,9 @@ class RowDocuments(Documents):
             row = self._last_row = self.writer.insert(self.table.row(added, None))
         if row is None:
             raise RowNotWanted(table=self.table.table.name)
+        if self.log is not None:
+            with translated(self.table):
+                self.log.append(self.writer.last_key, bson_size(added))
         self.changed_count += 1
         return self.table.identity(added, row)
 
@@ -280,6 +291,8 @@ class RowDocuments(Documents):
             self._last_row = self.writer.update(match.row_key, row, self.table.row(document, row))
         if self._last_row is None:
             return False  # a trigger has kept the old row
+        if self.log is not None:
+            self.log.resize(match.row_key, bson_size(document))
         self._written = [document, *self._written[:1]]
         self.changed_count += 1
         return True
@@ -295,8 +308,22 @@ class RowDocuments(Documents):
             with translated(self.table):
                 if not self.writer.delete(match.row_key):
                     return False
+            if self.log is not None:
+                self.log.remove(match.row_key)
             self.changed_count += 1
         return True
+
+    def fit_to_cap(self, *, is_logged: bool) -> None:
+        """Removes the documents that a new cap has no room for. Without `is_logged` the collection had none so far,
+        and its documents count as inserted in the order of their _id."""
+        assert self.log is not None
+        with translated(self.table):
+            if is_logged:
+                self.log.trim()
+                return
+            self.log.exclude_writers()
+            for row_key, row in self.rows.scan(self.table.layout):
+                self.log.append(row_key, bson_size(values.decode(self.table.encoded(row_key, row))))
 
     def _row(self, match: Match) -> Row | None:
         """The current row of a match; None: it was removed meanwhile."""

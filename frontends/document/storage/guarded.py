@@ -87,6 +87,7 @@ class GuardedDocuments(RowDocuments):
         if (
             access.index is None
             and access.ranges == [layout.range()]
+            and self.log is None
             and self._rights.has_policies(table)
             and (self._hidden.isdisjoint(table.primary_key))
         ):

@@ -1,4 +1,4 @@
-"""Finds the table behind the name of a collection, and creates a new one."""
+"""Finds the table behind the name of a collection, or the view, and creates a new collection."""
 
 from __future__ import annotations
 
@@ -6,9 +6,11 @@ from typing import TYPE_CHECKING
 
 from pymongo.errors import InvalidName
 
+from phantomdb.frontends.document.errors import CommandNotSupportedOnView
 from phantomdb.frontends.document.indexes.names import stored_name
+from phantomdb.frontends.document.values import Document, decode_value
 from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Table
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, PipelineView, Table
 from phantomdb.plugin.ddl import collection, create_table, rename_index, rename_object
 from phantomdb.plugin.errors import UndefinedSchema, WrongObjectType
 
@@ -31,11 +33,31 @@ def schemas(session: Session, catalog: Catalog) -> list[int]:
 
 
 def find(session: Session, catalog: Catalog, name: str) -> Table | None:
-    """The table behind a collection. WrongObjectType: the name is that of a view or sequence."""
+    """The table behind a collection. CommandNotSupportedOnView: the name is that of a view, so a call that can read
+    views asks find_view() first, or catches this. WrongObjectType: it is that of a SQL view or a sequence."""
     table = catalog.find(schemas(session, catalog), name)
+    if table is None and find_view(session, catalog, name) is not None:
+        raise CommandNotSupportedOnView(f"Namespace {session.name}.{name} is a view, not a collection")
     if table is not None and not isinstance(table, Table):
         raise WrongObjectType(f'"{name}" is not a table or collection', table=name)
     return table
+
+
+def find_view(session: Session, catalog: Catalog, name: str) -> PipelineView | None:
+    """The view of this name, unless another schema has a table of that name."""
+    path = schemas(session, catalog)
+    return catalog.find_object((PipelineView,), path, name) if catalog.find(path, name) is None else None
+
+
+def pipeline_of(view: PipelineView) -> list[Document]:
+    pipeline: list[Document] = decode_value(view.pipeline)
+    return pipeline
+
+
+def schema_to_create_in(session: Session, catalog: Catalog) -> int:
+    if not (path := schemas(session, catalog)):
+        raise UndefinedSchema("no schema has been selected to create in")
+    return path[0]
 
 
 def table_in(session: Session, rows: RowTransaction, name: str) -> Table | None:
@@ -50,11 +72,9 @@ def create(
     session: Session, rows: RowTransaction, name: str, validator: str = "", *, least: Role = Role.ADMIN
 ) -> Table:
     """A new collection, in the transaction of `rows`. InsufficientPrivilege: the session's role is below `least`."""
-    where = schemas(session, rows.catalog)
-    if not where:
-        raise UndefinedSchema("no schema has been selected to create in")
+    schema = schema_to_create_in(session, rows.catalog)
     change = session.define(
-        rows, lambda catalog: create_table(catalog, where[0], collection(name, validator)), least=least
+        rows, lambda catalog: create_table(catalog, schema, collection(name, validator)), least=least
     )
     return rows.catalog.table(change.created)
 

@@ -50,9 +50,13 @@ def limited_sizes() -> Iterator[None]:
 
 def check_size(document: Mapping[str, Any], old: Mapping[str, Any] | None = None) -> None:
     """DocumentTooLarge, inside limited_sizes(). One that is too large already, `old`, may change without growing."""
-    if _is_limited.get() and (size := _size(document)) > DOCUMENT_BYTES_MAX and (old is None or size > _size(old)):
+    if (
+        _is_limited.get()
+        and (size := bson_size(document)) > DOCUMENT_BYTES_MAX
+        and (old is None or size > bson_size(old))
+    ):
         raise DocumentTooLarge(f"the document would have {size} bytes, and may have {DOCUMENT_BYTES_MAX}")
 
 
-def _size(document: Mapping[str, Any]) -> int:
+def bson_size(document: Mapping[str, Any]) -> int:
     return len(bson.encode(document, codec_options=OPTIONS))

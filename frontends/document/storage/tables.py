@@ -111,7 +111,7 @@ class DocumentTable:
         """Each usable index with this collation, and a view of the table that has it as its only index, a plain one.
         A filter whose texts are sort keys can be planned over that view as any filter is."""
         for index in self.table.indexes:
-            if index.collation == locale and index.state is IndexState.PUBLIC and not is_outdated(index, self.table):
+            if index.collation == locale and index.serves_reads and not is_outdated(index, self.table):
                 view = copy.copy(self)
                 view.table = replace(
                     self.table, indexes=(replace(index, structure="", key_formats=(), is_multi_key=True),)

@@ -8,11 +8,12 @@ from typing import Any
 from bson import Int64
 
 from phantomdb.frontends.document.cursor import refuse_collation
+from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, FailedToParse
 from phantomdb.frontends.document.pipelines import writes
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.frontends.document.wire.cursors import ChangeCursor
+from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, ChangeCursor, TailCursor
 
 _COUNT = {"$group": {"_id": 1, "n": {"$sum": 1}}}  # PyMongo's count_documents()
 _NO_COLLECTION = "aggregate"  # the collection's name if the pipeline begins with $documents
@@ -22,12 +23,29 @@ def find(context: Context, command: Command) -> dict[str, Any]:
     collection = context.collection(command)
     filter_, options = command.take("filter"), _find_options(command)
     count, is_single = command.take("batchSize"), command.take("singleBatch", False)
+    is_tailable, awaits = command.take("tailable", False), command.take("awaitData", False)
     command.done()
+    if awaits and not is_tailable:
+        raise FailedToParse("Cannot set 'awaitData' without also setting 'tailable'")
+    if is_tailable:
+        if is_single:
+            raise BadValue("cannot use tailable option with the 'singleBatch' option")
+        return _tail(context, command, {"filter": filter_, **options}, count, awaits=bool(awaits))
     if options == {"limit": 1} and isinstance(filter_, Mapping):
         document = collection.find_one(filter_)
         command.is_find_one = command.max_time_ms is None and command.number is None
         return context.first_batch(command, iter(() if document is None else (document,)), 1)
     return context.first_batch(command, iter(collection.find(filter_, **options)), count, is_single=is_single)
+
+
+def _tail(
+    context: Context, command: Command, options: dict[str, Any], count: int | None, *, awaits: bool
+) -> dict[str, Any]:
+    session = context.session  # which the cursor keeps, while the context goes on with another
+    collection = DocumentDatabase(lambda: session).collection(command.collection)
+    tail, namespace = collection.find(**options)._tail(), f"{command.database}.{command.value}"
+    cursor = TailCursor(tail, namespace, session.user, session.engine.store.term, awaits=awaits)
+    return context.keep(command, cursor, cursor.batch(FIRST_BATCH if count is None else count, 0))
 
 
 def _find_options(command: Command) -> dict[str, Any]:

@@ -41,7 +41,9 @@ _COMMANDS: dict[str, Run] = {
     **definitions.COMMANDS,
     **profile.COMMANDS,
 }
-_READS = {"find", "count", "distinct", "explain", "listDatabases", "listCollections", "listIndexes", "collStats"}
+_READS = {"find", "count", "distinct", "explain", "listDatabases", "listCollections", "listIndexes", "validate"}
+_READS |= {"collStats", "collstats", "dbStats", "dbstats", "dataSize", "datasize"}
+_STATEMENTS = {"insert": "documents", "update": "updates", "delete": "deletes"}  # serverStatus counts each of them
 _SESSION_ENDS = ("endSessions", "killSessions", "killAllSessions")
 # They read no data, or end something, so they never wait for a turn.
 _CONTROL = {
@@ -107,6 +109,7 @@ class DocumentConnection:
             self._context is not None
             and (reply := self._node.admit_at_once(partial(self._finds.answer, self._context, data))) is not None
         ):
+            _shared(self._context).count("query")
             return reply
         found = heartbeat(data, server.HELLOS)
         return None if found is None else answer(found[0], server.hello(found[1], self._node.topology()))
@@ -117,6 +120,8 @@ class DocumentConnection:
 
     def close(self) -> None:
         """Cursors and transactions stay: they belong to the client's session, which other connections continue."""
+        if self._context is not None:
+            _shared(self._context).connections.discard(self)
         self.is_open, self._context = False, None
         self._node.close()
 
@@ -163,6 +168,7 @@ class DocumentConnection:
         context = self._context or self._enter(None)
         engine, began_s = context.session.engine, time.monotonic()
         server.check_write_concern(command.copies, None if command.copies == 1 else self._node.topology())
+        _shared(context).count(*_operations_of(command))
         try:
             with limited_sizes():
                 reply = self._run_command(context, command)
@@ -179,8 +185,12 @@ class DocumentConnection:
     def _run_command(self, context: Context, command: Command) -> Document:
         if command.name == "ping":
             return {"ok": 1.0}
-        if command.name in ("serverStatus", "getCmdLineOpts", "getParameter"):
-            return server.status(command.name)
+        if command.name == "serverStatus":
+            return server.server_status(context, command, _shared(context))
+        if command.name == "connectionStatus":
+            return server.connection_status(context, has_keys=self._node.has_keys)
+        if command.name in ("getCmdLineOpts", "getParameter"):
+            return server.settings(command.name)
         if command.name in _SESSION_ENDS:
             return self._end_sessions(context, command)
         run = _COMMANDS.get(command.name)
@@ -245,6 +255,7 @@ class DocumentConnection:
         session = self._login(key)
         self._context = Context(session.another())
         self._finds = CachedFinds()  # they have the session of the earlier login
+        _shared(self._context).add_connection(self)
         self._node.on_removal(_shared(self._context).end_user)
         return self._context
 
@@ -309,10 +320,18 @@ def _shared(context: Context) -> Shared:
     return context.session.engine.shared(Shared, context.cursors)
 
 
+def _operations_of(command: Command) -> tuple[str, int]:
+    """(kind, number) for the opcounters of serverStatus."""
+    if command.name in _STATEMENTS:
+        statements = command.peek(_STATEMENTS[command.name])
+        return command.name, len(statements) if isinstance(statements, list) else 1
+    return {"find": "query", "getMore": "getmore"}.get(command.name, "command"), 1
+
+
 def _only_reads(command: Command) -> bool:
     """Whether a follower can answer the command."""
     pipeline: Any = command.peek("pipeline")
-    return command.name in _READS or (
+    return (command.name in _READS and not command.peek("tailable")) or (
         command.name == "aggregate"
         and isinstance(pipeline, list)
         and not (writes(pipeline) or any("$changeStream" in stage for stage in pipeline[:1]))

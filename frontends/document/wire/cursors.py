@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from bson import Int64
 
+from phantomdb.frontends.document.tailing import AWAIT_S, Tail
 from phantomdb.frontends.document.wire.failures import CursorNotFound
 from phantomdb.frontends.document.wire.messages import sendable, with_array
 
@@ -89,6 +90,35 @@ class ChangeCursor(OpenCursor):
         return events, {"postBatchResumeToken": self._events.resume_token}
 
 
+class TailCursor(OpenCursor):
+    """A tailable cursor, which stays open at the end of its capped collection. `awaits`: a batch waits for its first
+    document."""
+
+    def __init__(self, tail: Tail, namespace: str, user: str, term: Term, *, awaits: bool) -> None:
+        super().__init__(tail, namespace, user, tail.close)
+        self._tail, self._term, self._awaits = tail, term, awaits
+
+    def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], dict[str, Any]]:
+        """NotLeader: as for a change stream."""
+        documents: list[bytes] = []
+        size, deadline = 0, time.monotonic() + (AWAIT_S if max_time_ms is None else max_time_ms / 1000)
+        while len(documents) != count:
+            self._term.require()
+            wait_s = min(max(deadline - time.monotonic(), 0.0), LOOK_S) if self._awaits and not documents else 0.0
+            if self._waiting is None and (document := self._tail.poll(wait_s)) is not None:
+                self._waiting = sendable(document)
+            if self._waiting is None:
+                if not wait_s or not self._tail.alive:
+                    break
+            elif documents and size + len(self._waiting) > BATCH_BYTES:
+                break
+            else:
+                documents.append(self._waiting)
+                size, self._waiting = size + len(self._waiting), None
+        self.is_done = self._waiting is None and not self._tail.alive
+        return documents, {}
+
+
 def batch_answer(
     cursor: OpenCursor, number: int, batch: tuple[list[bytes], dict[str, Any]], name: str
 ) -> dict[str, Any]:
@@ -127,7 +157,7 @@ class Cursors:
         cursor = self._cursors.get(number)
         if cursor is None or cursor.user != user:
             raise CursorNotFound(f"cursor id {number} not found")
-        if running is not None and not isinstance(cursor, ChangeCursor):  # its wait is no long work
+        if running is not None and not isinstance(cursor, ChangeCursor | TailCursor):  # its wait is no long work
             running.add(cursor.interrupt)
         with cursor.mutex:
             if number not in self._cursors:  # else a cursor that was killed would seem to be complete

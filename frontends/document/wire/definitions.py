@@ -19,18 +19,15 @@ from phantomdb.plugin.rows import RowTransaction
 MAIN = "main"  # the database that always exists
 
 
-def list_databases(context: Context, command: Command) -> dict[str, Any]:
-    """Lists the databases with collections, without their sizes, which are not known."""
-    names_only, wanted = command.take("nameOnly"), compile_filter(command.take("filter"))
-    command.take("authorizedDatabases")
-    command.done()
-    catalog = context.session.catalog
-    databases = [
-        {"name": database.name} if names_only else {"name": database.name, "empty": False}
-        for database in catalog.databases()
-        if any(catalog.tables(schema.id) for schema in catalog.schemas(database.id))
-    ]
-    return {"databases": [item for item in databases if wanted.matches(item)], "ok": 1.0}
+def run_shared(context: Context, command: Command) -> dict[str, Any]:
+    """A command that a database in this process has, too."""
+    return context.documents.command({command.name: command.value, **command.all()})
+
+
+def data_size(context: Context, command: Command) -> dict[str, Any]:
+    """It names its database itself."""
+    context.session.name = command.collection.partition(".")[0]
+    return run_shared(context, command)
 
 
 def drop(context: Context, command: Command) -> dict[str, Any]:
@@ -50,8 +47,10 @@ def drop_whole_database(context: Context, command: Command) -> dict[str, Any]:
         if database is None:
             return
         if name == MAIN:
-            tables = [table.id for schema in schemas(session, rows.catalog) for table in rows.catalog.tables(schema)]
-            session.define(rows, lambda catalog: drop_objects(catalog, tables, cascade=True))
+            path = schemas(session, rows.catalog)
+            doomed = [table.id for schema in path for table in rows.catalog.tables(schema)]
+            doomed += [view.id for schema in path for view in rows.catalog.pipeline_views(schema)]
+            session.define(rows, lambda catalog: drop_objects(catalog, doomed, cascade=True))
         else:
             session.define(rows, lambda catalog: drop_objects(catalog, [database.id], cascade=True))
 
@@ -64,36 +63,23 @@ def list_collections(context: Context, command: Command) -> dict[str, Any]:
     names_only = command.take("nameOnly")
     command.take("authorizedCollections")
     command.done()
-    described = context.documents.list_collections(None, filter_)
+    wanted, entries = compile_filter(filter_), []
+    for item in context.documents.list_collections():
+        is_view = item["type"] == "view"
+        item["info"] = {"readOnly": is_view}
+        if not is_view:
+            item["idIndex"] = {"v": 2, "key": {"_id": 1}, "name": ID_INDEX}
+        if wanted.matches(item):
+            entries.append({"name": item["name"], "type": item["type"]} if names_only else item)
     command.value = "$cmd.listCollections"
-    return context.first_batch(
-        command,
-        iter(
-            [
-                {"name": item["name"], "type": item["type"]}
-                if names_only
-                else {**item, "info": {"readOnly": False}, "idIndex": {"v": 2, "key": {"_id": 1}, "name": "_id_"}}
-                for item in described
-            ]
-        ),
-        options.get("batchSize"),
-    )
+    return context.first_batch(command, iter(entries), options.get("batchSize"))
 
 
 def create(context: Context, command: Command) -> dict[str, Any]:
     if (index := command.take("idIndex")) is not None and index.get("key") != {"_id": 1}:
         raise BadValue("idIndex: every collection has the index {_id: 1}, with the collation of the collection")
     context.make_database()
-    context.documents.create_collection(command.collection, **command.all())
-    return {"ok": 1.0}
-
-
-def change_collection(context: Context, command: Command) -> dict[str, Any]:
-    command.take("changeStreamPreAndPostImages")  # images are always available
-    options = command.all()
-    if not options:
-        return {"ok": 1.0}
-    return context.documents.command({command.name: command.value, **options})
+    return run_shared(context, command)
 
 
 def rename(context: Context, command: Command) -> dict[str, Any]:
@@ -112,7 +98,7 @@ def shard(context: Context, command: Command) -> dict[str, Any]:
     if command.name != "enableSharding":
         context.session.name = command.collection.partition(".")[0]
         context.make_database()
-    return context.documents.command({command.name: command.value, **command.all()})
+    return run_shared(context, command)
 
 
 def create_indexes(context: Context, command: Command) -> dict[str, Any]:
@@ -159,12 +145,13 @@ def list_indexes(context: Context, command: Command) -> dict[str, Any]:
 
 
 COMMANDS = {
-    "listDatabases": list_databases,
     "drop": drop,
     "dropDatabase": drop_whole_database,
     "listCollections": list_collections,
     "create": create,
-    "collMod": change_collection,
+    **dict.fromkeys(("collMod", "convertToCapped", "validate", "listDatabases"), run_shared),
+    **dict.fromkeys(("collStats", "collstats", "dbStats", "dbstats"), run_shared),
+    **dict.fromkeys(("dataSize", "datasize"), data_size),
     "renameCollection": rename,
     "createIndexes": create_indexes,
     "dropIndexes": drop_indexes,

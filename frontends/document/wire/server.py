@@ -1,18 +1,22 @@
-"""Commands about the server itself: its version and capabilities."""
+"""Commands about the server itself: its version, capabilities and state."""
 
 from __future__ import annotations
 
 import datetime
 from typing import Any
 
-from bson import ObjectId
+from bson import Int64, ObjectId
 
+from phantomdb.frontends.document.commands.status import VERSION, is_monitor
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.storage.sizes import DOCUMENT_BYTES_MAX
+from phantomdb.frontends.document.wire.command import Command
+from phantomdb.frontends.document.wire.context import Context
 from phantomdb.frontends.document.wire.failures import UnsatisfiableWriteConcern
 from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
 from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.frontends.document.wire.sessions import IDLE_MINUTES
+from phantomdb.frontends.document.wire.shared import OPERATIONS, Shared
 from phantomdb.plugin.frontend import __version__
 
 WIRE_VERSION = 25  # documents have the semantics of MongoDB 8.0
@@ -72,7 +76,7 @@ def check_write_concern(copies: int | str, topology: Topology | None) -> None:
 
 def build_info() -> dict[str, Any]:
     return {
-        "version": "8.0.0",
+        "version": VERSION,
         "versionArray": [8, 0, 0, 0],
         "modules": [],
         "phantomdb": __version__,
@@ -82,16 +86,30 @@ def build_info() -> dict[str, Any]:
     }
 
 
-def status(name: str) -> dict[str, Any]:
-    """A short answer to the request that tools send when they connect."""
-    if name == "serverStatus":
-        return {
-            "version": "8.0.0",
-            "process": "phantomdb",
-            "localTime": datetime.datetime.now(datetime.UTC),
-            "storageEngine": {"name": "phantomdb", "persistent": True},
-            "ok": 1.0,
+def server_status(context: Context, command: Command, shared: Shared) -> dict[str, Any]:
+    """Connections, commands and cursors are those of MongoDB's protocol at this node."""
+    sections = command.all()
+    status = context.documents.command({command.name: 1, **sections})
+    if is_monitor(context.session):
+        counted = {
+            "connections": {"current": len(shared.connections), "totalCreated": shared.connection_count},
+            "opcounters": {kind: Int64(shared.operations[kind]) for kind in OPERATIONS},
+            "metrics": {"cursor": {"open": {"total": Int64(len(shared.cursors))}}},
         }
+        status |= {name: section for name, section in counted.items() if sections.get(name, 1)}
+    return status
+
+
+def connection_status(context: Context, *, has_keys: bool) -> dict[str, Any]:
+    """Who is logged in; on a server without keys, nobody."""
+    session = context.session
+    users = [{"user": session.user, "db": "$external"}] if has_keys and session.user else []
+    roles = [{"role": str(session.role), "db": "admin"}] if users else []
+    return {"authInfo": {"authenticatedUsers": users, "authenticatedUserRoles": roles}, "ok": 1.0}
+
+
+def settings(name: str) -> dict[str, Any]:
+    """A short answer to the requests that tools send when they connect."""
     if name == "getCmdLineOpts":
         return {"argv": ["phantomdb"], "parsed": {}, "ok": 1.0}
     return {"featureCompatibilityVersion": {"version": "8.0"}, "enableTestCommands": False, "ok": 1.0}

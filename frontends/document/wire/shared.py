@@ -9,6 +9,7 @@ from __future__ import annotations
 import threading
 import time
 import weakref
+from collections import Counter
 from contextlib import suppress
 
 from phantomdb.frontends.document.wire.cursors import Cursors
@@ -16,6 +17,7 @@ from phantomdb.frontends.document.wire.sessions import ClientSessions
 from phantomdb.plugin.errors import PhantomError
 
 EXPIRE_S = 10.0  # between two looks for what has expired
+OPERATIONS = ("insert", "query", "update", "delete", "getmore", "command")  # as serverStatus counts commands
 
 
 class Shared:
@@ -23,8 +25,21 @@ class Shared:
 
     def __init__(self, cursors: Cursors) -> None:
         self.cursors, self.sessions = cursors, ClientSessions()
-        self._mutex = threading.Lock()  # guards the timer
+        self._mutex = threading.Lock()  # guards the timer and the counts
         self._timer: threading.Timer | None = None
+        self.connections: weakref.WeakSet[object] = weakref.WeakSet()  # those that have run a command, and are open
+        self.connection_count = 0  # with the closed ones
+        self.operations: Counter[str] = Counter()
+
+    def add_connection(self, connection: object) -> None:
+        with self._mutex:
+            self.connection_count += connection not in self.connections
+            self.connections.add(connection)
+
+    def count(self, kind: str, number: int = 1) -> None:
+        """`kind`: one of OPERATIONS."""
+        with self._mutex:
+            self.operations[kind] += number
 
     def watch(self) -> None:
         """Called after a command: makes sure that what it has left will expire, even if no client ever comes again."""

@@ -203,7 +203,7 @@ class Schema(SchemaBase):
     def offered(cls, catalog: Catalog, audience: Audience) -> dict[int, str]:
         """By the id of each table, view and function that the audience's schema has: the first of its fields. That does
         not depend on documents, so none is read."""
-        schema = cls(catalog, audience, lambda table: known_fields(fields_of_collection(table.validator, ())))
+        schema = cls(catalog, audience, lambda table: known_fields(fields_of_collection(table.enforced_validator, ())))
         roots = [*schema._names.rows.items(), *schema._names.mutations.items()]
         names = {number: name for name, number in reversed(roots)}
         for number, computed in schema._names.computed.items():

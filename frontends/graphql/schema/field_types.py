@@ -78,7 +78,7 @@ class FieldTypes:
         if entry is not None and entry.table is table and entry.sampled is sampled:
             return entry.known
         kept = self._catalogs.shown_fields(table.id) if entry is None else entry.kept
-        declared = fields_of_collection(table.validator, ())
+        declared = fields_of_collection(table.enforced_validator, ())
         if rows is not None and rows.transaction.core.write_count:  # it may never be committed
             return known_fields(_merge(sampled, declared, kept))
         more = _learn(sampled, kept)

@@ -424,7 +424,7 @@ def _add_fields(entity: Entity, known: KnownFields) -> None:
     key, fields = table.column(FLEXIBLE_KEY), table.column(FLEXIBLE_FIELDS)
     assert key is not None and fields is not None
     names = Names((*RESERVED_ATTRIBUTES, FLEXIBLE_KEY, DOCUMENT))
-    declared = {item.name: item for item in fields_of_collection(table.validator, ())}
+    declared = {item.name: item for item in fields_of_collection(table.enforced_validator, ())}
     for item in known:
         if item.name == FLEXIBLE_KEY:
             entity.attributes[FLEXIBLE_KEY] = Attribute(FLEXIBLE_KEY, item.type, False, key.id)

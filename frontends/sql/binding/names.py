@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.syntax import hints
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Domain, Schema, Table, View
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Domain, PipelineView, Schema, Table, View
 from phantomdb.plugin.catalog import Sequence as SequenceObject
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
@@ -105,6 +105,10 @@ class Names:
         """Raises UndefinedTable if there is none, and WrongObjectType if the name is of another kind of object."""
         relation = self.find(name, schema, position)
         if relation is None:
+            if self.catalog.find_object((PipelineView,), self.path(schema, position), name) is not None:
+                raise WrongObjectType(
+                    f'"{name}" is a view with a pipeline, which only calls of documents read', position=position
+                )
             shown = f"{schema}.{name}" if schema else name
             raise UndefinedTable(f'relation "{shown}" does not exist{self._hint(name)}', position=position, table=name)
         if isinstance(relation, SequenceObject):

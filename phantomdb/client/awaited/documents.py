@@ -9,6 +9,7 @@ from phantomdb.client.awaited.streams import each
 from phantomdb.client.documents import Collection, Documents, Pipeline, RemoteCursor
 from phantomdb.client.pages import Paged
 from phantomdb.client.streams import EventFeed
+from phantomdb.frontends.document.tailing import Tail
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
@@ -21,7 +22,18 @@ else:
 
 
 _OPTIONS = frozenset(
-    ("sort", "skip", "limit", "hint", "collation", "max_time_ms", "batch_size", "comment", "allow_disk_use")
+    (
+        "sort",
+        "skip",
+        "limit",
+        "hint",
+        "collation",
+        "max_time_ms",
+        "batch_size",
+        "comment",
+        "allow_disk_use",
+        "max_await_time_ms",
+    )
 )
 
 
@@ -30,13 +42,14 @@ class AsyncCursor:
 
     def __init__(self, cursor: RemoteCursor) -> None:
         self._cursor = cursor
-        self._documents: Paged[Document] | None = None
+        self._documents: Paged[Document] | Tail | None = None
 
     if TYPE_CHECKING:  # a type checker that saw __getattr__ would accept any name
 
         def _set(self, *arguments: Any, **named: Any) -> Self: ...
 
         sort = skip = limit = hint = collation = max_time_ms = batch_size = comment = allow_disk_use = _set
+        max_await_time_ms = _set
 
         async def explain(self) -> Document: ...
         async def distinct(self, key: str) -> list[Any]: ...
@@ -70,8 +83,9 @@ class AsyncCursor:
         if self._documents is None:
             if not self._cursor.alive:
                 raise StopAsyncIteration
-            running: Any = self._cursor._run()
-            self._cursor._documents = self._documents = await running  # from now on it refuses options
+            running: Any = self._cursor._tail() if self._cursor._type else self._cursor._run()
+            documents = running if isinstance(running, Tail) else await running
+            self._cursor._documents = self._documents = documents  # from now on it refuses options
         return await anext(self._documents)
 
     def next(self) -> Awaitable[Document]:

@@ -94,7 +94,7 @@ _DOCUMENTS = frozenset(
     insert_one insert_many find_one count_documents estimated_document_count distinct aggregate replace_one update_one
     update_many find_one_and_update find_one_and_replace find_one_and_delete bulk_write delete_one delete_many
     create_index create_indexes drop_index drop_indexes list_indexes index_information options rename drop
-    create_collection list_collection_names list_collections drop_collection command""".split()
+    create_collection list_collection_names list_collections drop_collection command _read_on""".split()
 )
 
 

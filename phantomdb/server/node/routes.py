@@ -25,9 +25,9 @@ def of_statement(sql: SqlSession, text: str, parameters: list[Any]) -> Route | N
 
 def of_collection(session: Session, name: str) -> Route | None:
     """Its only parameter is the _id."""
-    from phantomdb.frontends.document.storage.names import find
+    from phantomdb.frontends.document.storage.names import find, find_view
 
-    table = find(session, session.catalog, name)
+    table = None if find_view(session, session.catalog, name) else find(session, session.catalog, name)
     if table is None or not table.is_flexible or not is_routed(table) or table.spread_by != table.primary_key:
         return None
     return [(0, int(table.column_by_id(table.spread_by[0]).type.kind))]

@@ -191,8 +191,8 @@ def test_indexes_serve_filters_and_sorts(db: phantomdb.Database) -> None:
         person.update_one({"_id": 1}, {"$set": {"at.zip": 1000}})
     assert caught.value.details is not None and caught.value.details["keyValue"] == {"at.zip": 1000}
     db.verify()
-    with pytest.raises(OperationFailure, match="hidden"):
-        person.create_index("x", hidden=True)
+    with pytest.raises(OperationFailure, match="wildcardProjection"):
+        person.create_index("x", wildcardProjection={"a": 1})
 
 
 def test_indexes_over_many_documents_are_built_beside_writers(
@@ -358,8 +358,8 @@ def test_validators_are_kept_and_enforced(db: phantomdb.Database) -> None:
     person.insert_one({"x": 1}, bypass_document_validation=True)
     db.documents.command("collMod", "person", validator={})
     person.insert_one({"x": 2})
-    with pytest.raises(OperationFailure, match="capped"):
-        db.create_collection("log", capped=True, size=100)
+    with pytest.raises(OperationFailure, match="timeseries"):
+        db.create_collection("log", timeseries={"timeField": "at"})
 
 
 def test_arguments_that_are_not_supported_are_refused(db: phantomdb.Database) -> None:

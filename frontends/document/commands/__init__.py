@@ -1,0 +1,1 @@
+"""The commands of a database, which command() and the wire protocol share."""
