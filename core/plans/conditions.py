@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL
 
@@ -34,6 +35,30 @@ def branches(condition: plan.Expression) -> Conditions:
         else:
             parts.append(part)
     return parts
+
+
+def rejects_nulls(condition: plan.Expression, columns: Set[int]) -> bool:
+    """Whether the condition cannot be true when all these columns are NULL."""
+    if isinstance(condition, plan.Call):
+        if condition.operation in (Operation.AND, Operation.OR):
+            quantifier = any if condition.operation is Operation.AND else all
+            return quantifier(rejects_nulls(part, columns) for part in condition.arguments)
+        if condition.operation in (Operation.IS_NOT_NULL, Operation.IN, Operation.EQUAL_ANY):
+            return _is_null_with(condition.arguments[0], columns)
+    return _is_null_with(condition, columns)
+
+
+def _is_null_with(expression: plan.Expression, columns: Set[int]) -> bool:
+    waiting = [expression]
+    while waiting:
+        part = waiting.pop()
+        if isinstance(part, plan.Column) and part.id in columns:
+            return True
+        if isinstance(part, plan.Cast):
+            waiting.append(part.argument)
+        elif isinstance(part, plan.Call) and part.overload.is_strict:
+            waiting += part.arguments
+    return False
 
 
 def conjunction(parts: Iterable[plan.Expression]) -> plan.Expression | None:

@@ -9,6 +9,7 @@ The estimates are constants, since a plan outlives the size of the catalog. They
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
@@ -23,12 +24,13 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, PhysicalNode, Preparer
-from phantomdb.core.values import OID, TEXT, Kind, Type
+from phantomdb.core.values import BOOL, OID, TEXT, Kind, Type
 
 OBJECT_ROWS = 10_000.0  # assumed for a table with rows for the objects of schemas
 OTHER_ROWS = 100.0  # ... and for any other
 KEY_ROWS = 2.0  # ... with one value of a key
 LIST_VALUES = 5.0  # assumed for an array or a subquery
+_PLAIN_PATTERNS = {"like": r"((?:[^%_\\]|\\_)*)", "~": r"\^\((\w*)\)\$"}
 
 
 class _Among(NamedTuple):
@@ -45,6 +47,16 @@ class _Among(NamedTuple):
 
 def _is_compared_plainly(column: Type, other: Type) -> bool:
     return column.kind is other.kind and (other == TEXT or (other.kind is Kind.INT and other.is_primitive))
+
+
+def _only_match(call: plan.Call) -> str | None:
+    """The one text that a pattern matches. JDBC asks for a name with LIKE 'item', and psql with ~ '^(item)$'."""
+    if call.name not in _PLAIN_PATTERNS or len(call.arguments) != 2:
+        return None
+    written = call.arguments[1].argument if isinstance(call.arguments[1], plan.Cast) else call.arguments[1]
+    text = written.value if isinstance(written, plan.Literal) else None
+    found = re.fullmatch(_PLAIN_PATTERNS[call.name], text) if isinstance(text, str) else None
+    return None if found is None else found[1].replace("\\_", "_")
 
 
 def _restrictions(condition: plan.Expression, own: frozenset[int]) -> Iterator[_Among]:
@@ -65,6 +77,8 @@ def _restrictions(condition: plan.Expression, own: frozenset[int]) -> Iterator[_
                 )
                 yield _Among(among.column, tuple(values), tuple(arrays))
         return
+    if (name := _only_match(condition)) is not None:
+        condition = plan.Call(BOOL, "=", (condition.arguments[0], plan.Literal(TEXT, name)))
     is_equal, is_any = condition.operation is Operation.EQUAL, condition.operation is Operation.EQUAL_ANY
     if not (is_equal or is_any or condition.operation is Operation.IN):
         return

@@ -82,6 +82,9 @@ def test_a_key_finds_all_rows_that_have_its_value(database: Any) -> None:
         WHERE (table_schema = 'public' AND table_name = 't1') OR (table_schema = 's' AND table_name = 'other')""",
         """SELECT pg_get_constraintdef(k.oid), obj_description(k.oid) FROM pg_namespace n, pg_constraint k, pg_class c
         WHERE n.oid = relnamespace AND c.oid = conrelid AND nspname = 'public' AND relname = 't1'""",
+        "SELECT conname FROM pg_constraint LEFT JOIN pg_class c ON c.oid = conrelid WHERE relname = 't1'",
+        "SELECT relname FROM pg_class WHERE relname LIKE 't1\\_pkey'",
+        "SELECT relname FROM pg_class WHERE relname ~ '^(t1)$'",
         "SELECT objid::regclass FROM pg_depend WHERE refobjid = 't1'::regclass AND deptype = 'a'",
     ],
 )

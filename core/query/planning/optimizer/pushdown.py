@@ -1,4 +1,5 @@
 """Conditions move down to the input whose columns they read, at best to a scan. So does the ON of an inner join.
+An outer join becomes an inner one below a condition that rejects the rows without a partner.
 
     Filter(a.x = 1 AND a.y = b.y)            Join(inner, a.y = b.y)
       Join(cross)                              Filter(a.x = 1)
@@ -17,7 +18,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.conditions import Conditions, conjunction, conjuncts, filtered
+from phantomdb.core.plans.conditions import Conditions, conjunction, conjuncts, filtered, rejects_nulls
 from phantomdb.core.plans.facts import ROWS, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import substitute, with_parts
 from phantomdb.core.query.planning.optimizer.walks import with_plan
@@ -131,6 +132,10 @@ def _join(node: plan.Join, parts: Conditions, down: Down) -> plan.Node:
         return _lateral(node, parts, down)
     left, right = facts(node.left).created, facts(node.right).created
     kind = node.kind
+    if kind is plan.JoinKind.LEFT or kind is plan.JoinKind.RIGHT:
+        optional = right if kind is plan.JoinKind.LEFT else left
+        if any(rejects_nulls(part, optional) for part in parts):  # no row without a partner is left
+            kind = plan.JoinKind.INNER
     inner = kind is plan.JoinKind.INNER or kind is plan.JoinKind.CROSS
     to_left: Conditions = []
     to_right: Conditions = []

@@ -107,13 +107,35 @@ def test_push_filters_divides_a_condition_among_a_join_and_its_inputs() -> None:
 
 
 def test_push_filters_keeps_the_rows_of_an_outer_join() -> None:
-    both = condition("and", A_IS_1, X_IS_1)
-    where = push_filters(query(Filter(Join(JoinKind.LEFT, LEFT, RIGHT, A_IS_X), both))).plan
-    assert where == Filter(Join(JoinKind.LEFT, Filter(LEFT, A_IS_1), RIGHT, A_IS_X), X_IS_1)
+    both, missing = condition("and", A_IS_1, X_IS_1), condition("is null", X)
+    where = Filter(Join(JoinKind.LEFT, LEFT, RIGHT, A_IS_X), condition("and", A_IS_1, missing))
+    assert push_filters(query(where)).plan == Filter(Join(JoinKind.LEFT, Filter(LEFT, A_IS_1), RIGHT, A_IS_X), missing)
     on = push_filters(query(Join(JoinKind.LEFT, LEFT, RIGHT, both))).plan
     assert on == Join(JoinKind.LEFT, LEFT, Filter(RIGHT, X_IS_1), A_IS_1)
     full = Filter(Join(JoinKind.FULL, LEFT, RIGHT, both), both)
     assert push_filters(query(full)).plan == full
+
+
+@pytest.mark.parametrize(
+    ("where", "is_inner"),
+    [
+        (X_IS_1, True),
+        (condition("=", plus(X, A), ONE), True),
+        (condition("is not null", X), True),
+        (condition("in", X, ONE, TWO), True),
+        (condition("or", X_IS_1, condition("=", Y, A)), True),
+        (condition("or", X_IS_1, A_IS_1), False),
+        (condition("in", A, X, ONE), False),
+        (condition("not", condition("is not null", X)), False),
+        (condition("not", condition("and", X_IS_1, A_IS_1)), False),
+        (condition("is distinct from", X, ONE), False),
+        (condition("=", plan.Call(INT, "coalesce", (X, ONE)), ONE), False),
+    ],
+)
+def test_push_filters_makes_a_join_inner_if_no_row_without_a_partner_passes(where: plan.Call, is_inner: bool) -> None:
+    for join in (Join(JoinKind.LEFT, LEFT, RIGHT, A_IS_X), Join(JoinKind.RIGHT, RIGHT, LEFT, A_IS_X)):
+        pushed = push_filters(query(Filter(join, where))).plan
+        assert (isinstance(pushed, Join) and pushed.kind is JoinKind.INNER) == is_inner
 
 
 def test_push_filters_passes_a_renamed_column_but_no_computed_one() -> None:
