@@ -102,6 +102,7 @@ class ServerOptions(Declared):
 
     slow_statement_s: float = number(1.0, 0.0, _DAY_S, "seconds", "a statement that takes so long is logged")
     traces: str | None = text("exporter", "where spans of OpenTelemetry go: otlp or console")
+    warm_up: bool = flag(True, "whether `serve` loads all its code before it is ready, rather than at the first use")
 
     lease_reads: bool = flag(
         True, "whether a cluster's leader trusts its clock when it answers reads; turn it off on machines that suspend"

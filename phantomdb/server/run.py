@@ -24,6 +24,7 @@ from phantomdb.server.interpreter import tune_for_serving
 from phantomdb.server.listening import listen, reserve, take_all_files
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
+from phantomdb.server.warming import warm_up
 from phantomdb.server.wires import scheme_of, wire_frontend
 
 
@@ -90,6 +91,8 @@ def serve(
                 options.zone,
                 "" if flight is None else flight.url,
             )
+        if options.warm_up:  # before the database opens, when no cluster waits for this node's answers
+            warm_up()
         database_host = stack.enter_context(
             DatabaseHost(
                 directory,
@@ -115,9 +118,6 @@ def serve(
             )
         if flight is not None:
             urls["flight"] = flight.url
-        if started is not None:
-            for url in urls.values():
-                started(url)
         ending.is_serving = True
         database_host.watch_failure(ending.fail)
         moves = -1
@@ -148,6 +148,10 @@ def serve(
                 app = application(database, None, copies, tls, database_host, admission)
                 server = Server(http_config(app, admission, tls), ending, database_host.leave)
                 database_host.stop_with(server.stop, moves)
+                if started is not None:  # only now that nothing is left to load
+                    for url in urls.values():
+                        started(url)
+                    started = None
                 try:
                     server.run([life.enter_context(listener.dup())])
                 except KeyboardInterrupt:

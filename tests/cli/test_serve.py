@@ -82,6 +82,13 @@ def test_sighup_stops_the_server_cleanly(tmp_path: Path) -> None:
         assert process.wait() == 0 and not (tmp_path / "node.sock").exists()
 
 
+def status_of_a_start(folder: Path, before: str) -> int:
+    """Of a server that ends before it is ready. `before`: Python that its process runs first."""
+    program = f"{before}\nfrom phantomdb import cli\ncli.main()"
+    command = [sys.executable, "-c", program, "serve", str(folder), "--port=0", "--no-warm-up"]
+    return subprocess.run(command, capture_output=True, timeout=30, check=False).returncode
+
+
 def test_sigterm_inside_a_weakref_callback_at_startup_still_stops_the_server(tmp_path: Path) -> None:
     """It comes while the server starts, inside the callback of a weak reference."""
     dropped = """
@@ -97,8 +104,7 @@ def application(*arguments, then=run.application):
     del lock
     return then(*arguments)
 run.application = application"""
-    with serving(tmp_path, before=dropped) as (process, _):
-        assert process.wait(20) == 0, "it does not wait for its deadline"
+    assert status_of_a_start(tmp_path, dropped) == 0, "it does not wait for its deadline"
 
 
 def test_sigterm_during_class_creation_at_startup_exits_with_status_0(tmp_path: Path) -> None:
@@ -111,8 +117,7 @@ class Named:
         signal.raise_signal(signal.SIGTERM)
         for _ in range(1000): pass
 run.application = lambda *_: type("Imported", (), {"attribute": Named()})"""
-    with serving(tmp_path, before=wrapped) as (process, _):
-        assert process.wait(20) == 0
+    assert status_of_a_start(tmp_path, wrapped) == 0
 
 
 def test_every_option_can_be_set_on_the_command_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

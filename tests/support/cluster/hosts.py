@@ -83,6 +83,7 @@ class Host:
                     "-m",
                     "phantomdb.cli",
                     "serve",
+                    "--no-warm-up",
                     self.folder,
                     f"--host={self.ip}",
                     f"--node-port={NODE_PORT}",

@@ -34,6 +34,7 @@ class Server:
                 "-m",
                 "phantomdb.cli",
                 "serve",
+                *(["--no-warm-up"] if python == (sys.executable,) else []),  # releases lack it
                 str(self.folder),
                 "--port",
                 "0",

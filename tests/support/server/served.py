@@ -75,7 +75,7 @@ def serving(folder: Path, *arguments: str | Path, before: str = "") -> Iterator[
     """`phantomdb serve`: (process, address). What it prints after the address is still to be read. `before`: Python
     that its process runs first."""
     program = ["-c", f"{before}\nfrom phantomdb import cli\ncli.main()"] if before else ["-m", "phantomdb.cli"]
-    command = [sys.executable, *program, "serve", "--port", "0", "--log-level", "error"]
+    command = [sys.executable, *program, "serve", "--port", "0", "--log-level", "error", "--no-warm-up"]
     with subprocess.Popen([*command, str(folder), *map(str, arguments)], stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout is not None

@@ -1,0 +1,40 @@
+"""Does before a server is ready what its first statements would otherwise do.
+
+A program that opens a database loads each part when it first needs it, so that it starts quickly. A server's clients
+would wait for that, all at once after a restart.
+"""
+
+from __future__ import annotations
+
+import gc
+import pkgutil
+from contextlib import suppress
+from importlib import import_module
+
+_PACKAGES = ("phantomdb.core", "phantomdb.frontends", "phantomdb.server.node", "pgparse")
+_MODULES = ("duckdb",)  # of which the parts that it loads itself will do
+
+
+def warm_up() -> None:
+    """Loads the engine and the frontends, and makes the rows of built-in types and functions, which drivers read when
+    they connect. It touches no database."""
+    for name in _PACKAGES:
+        _import_all(name)
+    for name in _MODULES:
+        import_module(name)
+    from phantomdb.core.catalog import system
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import DEFAULT_DATABASE
+
+    for table in system.all_tables().values():
+        if table.common is not None:
+            table.rows(system.VirtualContext(Catalog(), DEFAULT_DATABASE), ())
+    # All this stays to the end, so no later collection needs to visit it.
+    gc.collect()
+    gc.freeze()
+
+
+def _import_all(name: str) -> None:
+    with suppress(ImportError):  # it needs an optional package; whoever asks for the feature is told so
+        for inner in pkgutil.iter_modules(getattr(import_module(name), "__path__", ()), f"{name}."):
+            _import_all(inner.name)
