@@ -615,6 +615,7 @@ NAMES: dict[str, set[str]] = {
     },
     "query.functions.object_names": {
         "format_type",
+        "oidvectortypes",
         "pg_collation_is_visible",
         "pg_conversion_is_visible",
         "pg_function_is_visible",
@@ -708,6 +709,7 @@ NAMES: dict[str, set[str]] = {
         "pg_current_xact_id",
         "pg_is_in_recovery",
         "pg_is_other_temp_schema",
+        "pg_is_wal_replay_paused",
         "pg_postmaster_start_time",
         "pg_sleep",
         "pg_try_advisory_lock",

@@ -200,6 +200,7 @@ COLUMN_TYPES: dict[str, Type] = {
     "regproc": v.REGPROC,
     "regtype": v.REGTYPE,
     "bytea": v.BYTES,
+    "inet": Type(Kind.TEXT, name="inet"),
 }
 COLUMN_TYPES |= {f"{name}[]": v.array(type_) for name, type_ in COLUMN_TYPES.items()}
 # Arrays that count from 0, and whose text is "1 2 3": frontends/sql/binding/catalog_types.py.

@@ -17,7 +17,7 @@ from phantomdb.core.errors.statements import AmbiguousFunction, UndefinedFunctio
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import Pattern, Volatility, scalar
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
-from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type
+from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type, array
 
 
 def define(
@@ -130,6 +130,13 @@ for _form, _what, _to_oid, _to_name, _find in (
     _look_up((OID,), Type(Kind.TEXT, name=_form), _to_name, f"the name of a {_what}")
     define(f"to_{_form}", (TEXT,), OID, _find, f"a {_what} by its name, NULL if it does not exist")
 define("format_type", (OID, INT), TEXT, _format_type, "the name of a type as SQL writes it", is_strict=False)
+define(
+    "oidvectortypes",
+    (array(OID),),
+    TEXT,
+    lambda types: ", ".join(_format_type(number) or "" for number in types),
+    "the names of the types in a list such as proargtypes",
+)
 
 
 # -------------------------------------------------------------------- visible

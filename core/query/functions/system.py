@@ -14,6 +14,7 @@ from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidParameterValue,
+    NotInThatState,
     RaisedException,
     UndefinedObject,
 )
@@ -30,6 +31,10 @@ def _session(
     name: str, result: Type, python: Callable[..., Any], summary: str, arguments: tuple[Any, ...] = (), **more: Any
 ) -> None:
     scalar(name, arguments, result, python, None, summary, volatility=more.pop("volatility", Volatility.STABLE), **more)
+
+
+def _refuse_outside_recovery() -> bool:
+    raise NotInThatState("recovery is not in progress")
 
 
 def _version() -> str:
@@ -348,5 +353,6 @@ _session(
     volatility=Volatility.VOLATILE,
 )
 _session("pg_is_in_recovery", BOOL, lambda: False, "false: sessions can write, or name the node that can")
+_session("pg_is_wal_replay_paused", BOOL, _refuse_outside_recovery, "an error, since there is no recovery")
 _session("getdatabaseencoding", TEXT, lambda: "UTF8", "UTF8")
 _session("pg_sleep", VOID, _sleep, "waits for n seconds", (DOUBLE,), volatility=Volatility.VOLATILE)

@@ -93,7 +93,7 @@ _PROGRESS = "pid int, datid oid, datname name, relid oid"
 for _name, _columns in {
     "user_functions": _FUNCTIONS,
     "xact_user_functions": _FUNCTIONS,
-    "replication": """pid int, usesysid oid, usename name, application_name text, client_addr text, client_hostname
+    "replication": """pid int, usesysid oid, usename name, application_name text, client_addr inet, client_hostname
         text, client_port int, backend_start timestamptz, backend_xmin bigint, state text, sent_lsn text, write_lsn
         text, flush_lsn text, replay_lsn text, write_lag interval, flush_lag interval, replay_lag interval,
         sync_priority int, sync_state text, reply_time timestamptz""",

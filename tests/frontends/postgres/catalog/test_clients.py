@@ -192,6 +192,10 @@ SELECT attname, information_schema._pg_char_max_length(information_schema._pg_tr
     information_schema._pg_numeric_precision(atttypid, atttypmod), information_schema._pg_numeric_scale(atttypid,
     atttypmod), information_schema._pg_datetime_precision(atttypid, atttypmod) FROM pg_attribute a JOIN pg_type t
     ON t.oid = atttypid WHERE attrelid IN ('customer'::regclass, 'stock.item'::regclass) AND attnum > 0
+SELECT oidvectortypes(proargtypes) FROM pg_proc WHERE proname = 'twice'
+SELECT CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END, (SELECT host(client_addr) FROM
+    pg_stat_replication)
+SELECT pg_is_wal_replay_paused()
 SELECT relname, indexrelname FROM pg_statio_all_indexes WHERE relid = 'customer'::regclass
 SELECT count(*) = count(DISTINCT ctid), bool_and(xmin IS NOT NULL) FROM pg_class
 SELECT to_json(23::oid)::text, to_jsonb(ARRAY[23::oid])::text, to_json(23::bigint)::text
