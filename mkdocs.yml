@@ -72,6 +72,7 @@ nav:
       - python.md
       - sqlalchemy.md
       - postgres.md
+      - applications.md
       - spark*.md
       - node.md
       - access.md

@@ -18,7 +18,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from itertools import product
 from pathlib import Path
@@ -54,22 +54,23 @@ def serving(command: list[str], port: int, database: str, user: str | None = Non
             process.terminate()
 
 
-def postgres(stack: ExitStack, folder: Path, syncs: bool) -> Server:
+def postgres(stack: ExitStack, folder: Path, syncs: bool, settings: Sequence[str] = ()) -> Server:
     user, port = "nobody" if os.geteuid() == 0 else None, free_port()  # it refuses to run as root
     folder.mkdir()
     if user is not None:
         folder.parent.chmod(0o755)
         shutil.chown(folder, user)
     subprocess.run(
-        [PROGRAMS / "initdb", "-D", folder, "-U", "postgres", "--auth=trust", "--no-sync"],
+        [PROGRAMS / "initdb", "-D", folder, "-U", "postgres", "--auth=trust", "--encoding=UTF8", "--no-sync"],
         check=True,
         cwd="/",
         user=user,
         capture_output=True,
     )
+    options = [f"--{setting}" for setting in (f"fsync={syncs}", *settings)]
     return stack.enter_context(
         serving(
-            [str(PROGRAMS / "postgres"), "-D", str(folder), "-p", str(port), "-k", str(folder), "-c", f"fsync={syncs}"],
+            [str(PROGRAMS / "postgres"), "-D", str(folder), "-p", str(port), "-k", str(folder), *options],
             port,
             "postgres",
             user,

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.support.applications import Application, installed
+from tests.support.applications import need
 from tests.support.cluster.servers import Server
+from tests.support.postgresql.server import PostgresServer, folder_of_programs
 
 
 @pytest.fixture
@@ -22,6 +23,11 @@ def url(tmp_path: Path) -> Iterator[str]:
 
 
 @pytest.fixture
-def application(url: str) -> Callable[..., Application]:
-    """application(name of the script, its packages with their versions, ...)"""
-    return lambda script, *packages: Application(installed(script, packages), url)
+def postgresql_url() -> Iterator[str]:
+    folder = folder_of_programs()
+    need(folder is not None, "PostgreSQL")
+    server = PostgresServer(folder, has_port=True, superuser="postgres", settings={"max_connections": "100"})
+    try:
+        yield f"postgresql://postgres@127.0.0.1:{server.port}/postgres"
+    finally:
+        server.stop()

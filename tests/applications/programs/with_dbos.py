@@ -1,11 +1,9 @@
 """DBOS: the day is a client that enqueues workflows, which two workers run."""
 
-import sys
-
 import psycopg
+from common import NAMES, URL, WORD, serve
 from dbos import DBOS, DBOSClient
 
-URL, WORD, *NAMES = sys.argv[1:]
 ORDERS = 30
 
 
@@ -53,8 +51,7 @@ def work():
     DBOS.register_queue("orders", worker_concurrency=2, polling_interval_sec=0.1)
     DBOS.register_queue("limited", global_concurrency=2, limiter={"limit": 50, "period": 1}, polling_interval_sec=0.1)
     DBOS.register_queue("tenants", partition_concurrency=1, polling_interval_sec=0.1)
-    print("ready", flush=True)
-    sys.stdin.read()
+    serve()
     DBOS.destroy()
 
 

@@ -2,17 +2,14 @@
 answers."""
 
 import operator
-import sys
-import threading
-import time
 from typing import Annotated, TypedDict
 
+from common import NAMES, URL, WORD, serve, until
 from langgraph.checkpoint.postgres import PostgresSaver
 from langgraph.graph import START, StateGraph
 from langgraph.store.postgres import PostgresStore
 from langgraph.types import Command, interrupt
 
-URL, WORD, *NAMES = sys.argv[1:]
 TASKS = 10  # of each worker
 
 
@@ -43,14 +40,14 @@ def migrate(store, saver):
 
 
 def work(store, saver):
-    graph, reading = graph_of(store, saver), threading.Thread(target=sys.stdin.read, daemon=True)
-    reading.start()
-    print("ready", flush=True)
-    while reading.is_alive():
+    graph = graph_of(store, saver)
+
+    def step():
         for task in store.search(("tasks", NAMES[0]), filter={"state": "new"}, limit=3):
             graph.invoke({"said": [task.key]}, thread(task.key))
             store.put(task.namespace, task.key, {**task.value, "state": "asked"})
-        reading.join(0.1)
+
+    serve(step)
 
 
 def day(store, saver):
@@ -58,8 +55,7 @@ def day(store, saver):
     keys = [f"{name}{number}" for name in "ab" for number in range(TASKS)]
     for key in keys:
         store.put(("tasks", key[0]), key, {"state": "new", "number": int(key[1:])})
-    while len(store.search(("tasks",), filter={"state": "asked"}, limit=100)) < len(keys):
-        time.sleep(0.1)
+    until(lambda: len(store.search(("tasks",), filter={"state": "asked"}, limit=100)) == len(keys))
     graph = graph_of(store, saver)
     for key in keys:
         assert graph.invoke(Command(resume="yes"), thread(key)) == {"said": [key, "hello", "yes"]}
@@ -74,12 +70,11 @@ def day(store, saver):
 
     assert {item.key for item in store.search(("tasks", "b"), filter={"number": {"$gte": 8}})} == {"b8", "b9"}
     assert store.list_namespaces(prefix=("tasks",)) == [("tasks", "a"), ("tasks", "b")]
-    assert store.list_namespaces(max_depth=1) == [("shared",), ("tasks",)]
+    assert store.list_namespaces(max_depth=1) == [("memories",), ("shared",), ("tasks",)]
     store.delete(("tasks", "a"), "a0")
     assert store.get(("tasks", "a"), "a0") is None
     store.put(("notes",), "brief", {}, ttl=0.001)
-    while not store.sweep_ttl():
-        time.sleep(0.1)
+    until(store.sweep_ttl)
     assert store.get(("notes",), "brief") is None and store.get(("shared",), "facts") is not None
 
 

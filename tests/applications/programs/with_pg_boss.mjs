@@ -1,19 +1,13 @@
 // pg-boss: the day sends jobs, which two workers note in a table.
 import assert from "node:assert/strict"
-import { once } from "node:events"
-import { setTimeout } from "node:timers/promises"
 import PgBoss from "pg-boss"
+import { name, range, serve, until, url, word } from "./common.mjs"
 
-const [url, word, name] = process.argv.slice(2)
 const JOBS = 100
 const boss = new PgBoss({ connectionString: url, maintenanceIntervalSeconds: 1, monitorStateIntervalSeconds: 1 })
 boss.on("error", console.error)
 await boss.start()
 const sql = async (text, values) => (await boss.getDb().executeSql(text, values)).rows
-
-async function until(condition) {
-    while (!(await condition())) await setTimeout(100)
-}
 
 async function migrate() {
     await sql("CREATE TABLE IF NOT EXISTS done (queue text, number integer, worker text)")
@@ -32,12 +26,11 @@ async function work() {
         await Promise.all(jobs.map(note))
         throw new Error("it never works")
     })
-    console.log("ready")
-    await once(process.stdin.resume(), "end")
+    await serve()
 }
 
 async function day() {
-    const numbers = [...Array(JOBS).keys()]
+    const numbers = range(JOBS)
     await boss.insert(numbers.slice(1).map((number) => ({ name: "mail", data: { number }, priority: number % 3 })))
     await boss.subscribe("signup", "mail")
     await boss.publish("signup", { number: 0 })

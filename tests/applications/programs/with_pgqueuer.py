@@ -1,13 +1,12 @@
 """PGQueuer: the day enqueues jobs, which two workers note in a table."""
 
 import asyncio
-import sys
 from datetime import timedelta
 
 import asyncpg
+from common import NAMES, URL, WORD, serve
 from pgqueuer import AsyncpgDriver, PgQueuer, Queries, RetryRequested
 
-URL, WORD, *NAMES = sys.argv[1:]
 JOBS = 200
 
 
@@ -45,8 +44,7 @@ async def work():
         await note("tick", "")
 
     running = asyncio.create_task(queuer.run(dequeue_timeout=timedelta(seconds=0.2), batch_size=5))
-    print("ready", flush=True)
-    await asyncio.wait([running, asyncio.create_task(asyncio.to_thread(sys.stdin.read))], return_when="FIRST_COMPLETED")
+    await asyncio.wait([running, asyncio.create_task(asyncio.to_thread(serve))], return_when="FIRST_COMPLETED")
     queuer.shutdown.set()
     await running
 
