@@ -112,6 +112,8 @@ class ExpressionBinder(BaseExpressionBinder):
 
     def _column(self, body: Node) -> plan.Expression:
         names, position, variables = names_of(body["fields"]), body.get("location"), self.queries.variables
+        if len(names) == 4 and self.scope.relation(names[2], names[1], position):  # else it may be a path of fields
+            names = [self.queries.names.schema_in(names[:3], position), *names[2:]]
         if "A_Star" in body["fields"][-1]:
             return self.rows.starred({"ColumnRef": body}) or self.rows.of_star(names, position)
         if variables is not None and (variable := variables.resolve(self.scope, names)) is not None:

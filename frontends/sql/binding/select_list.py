@@ -29,8 +29,9 @@ def select_item(target: Node, binder: BaseExpressionBinder) -> NamedColumns:
         if not binder.scope.relations:
             raise SyntaxFailure("SELECT * with no tables specified is not valid", position=position)
         return list(binder.scope.columns)
-    *schema, alias = names_of(fields[:-1])
-    relation = binder.scope.relation(alias, schema[-1] if schema else "", position)
+    path = names_of(fields[:-1])
+    alias = path[-1]
+    relation = binder.scope.relation(alias, binder.queries.names.schema_in(path, position), position)
     if relation is None:
         raise UndefinedTable(f'missing FROM-clause entry for table "{alias}"', position=position)
     return list(relation.columns)
