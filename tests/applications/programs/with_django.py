@@ -2,6 +2,7 @@
 project's tests in two processes."""
 
 import contextlib
+import importlib.util
 import io
 import sys
 from datetime import date
@@ -92,7 +93,8 @@ def set_up():
         files = {"models": MODELS if is_first else SECOND_RELEASE, "urls": URLS, "tests": TESTS, "__init__": ""}
         for name, text in (files | {"migrations/__init__": "", "migrations/0001_extensions": EXTENSIONS}).items():
             Path(f"shop/{name}.py").write_text(text)
-    sys.path.append(str(Path.cwd()))
+    package = importlib.util.spec_from_file_location("shop", Path("shop/__init__.py").absolute())
+    sys.modules["shop"] = importlib.util.module_from_spec(package)
     url = urlsplit(URL)
     database = {"HOST": url.hostname, "PORT": url.port, "USER": url.username, "NAME": url.path[1:]}
     parts = ["admin", "auth", "contenttypes", "messages", "postgres", "sessions"]
