@@ -73,6 +73,17 @@ class DistinctRows(Operator):
 
     def __init__(self, source: Operator, keys: Iterable[tuple[RowExpression, _Compared]]) -> None: ...
 
+class GroupRows(Operator):
+    """The next rows of `source` that are equal in `key`; each start() begins a group. `function`: the key function, or
+    None. The row that ends a group waits here, with the values at the positions `saved`. See EachGroup."""
+
+    def __init__(self, source: Operator, key: RowExpression, function: _Compared, saved: Iterable[int]) -> None: ...
+
+class EachGroup(Operator):
+    """The rows of `collector`, which reads `groups`, for one group after the other."""
+
+    def __init__(self, collector: Operator, groups: GroupRows) -> None: ...
+
 class KeyedRows(Operator):
     """The rows of `source` whose `key` equals `probe`, which depends on the outer rows. `source` does not, so it is
     read once per run, however often this is started. `functions`: as for HashJoin; `saved`: positions of the

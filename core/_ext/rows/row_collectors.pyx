@@ -318,6 +318,75 @@ cdef class DistinctRows(Operator):
         return self.source.finish()
 
 
+@cython.final
+cdef class GroupRows(Operator):
+    """The next rows of `source` that are equal in `key`; each start() begins a group. `function`: the key function, or
+    None. The row that ends a group waits here, with the values at the positions `saved`. See EachGroup."""
+
+    cdef Operator source
+    cdef RowExpression key
+    cdef object function
+    cdef tuple saved
+    cdef object value                # of the group, or of the waiting row
+    cdef tuple waiting
+    cdef bint has_begun              # this group has given a row
+
+    def __init__(self, Operator source not None, RowExpression key not None, function, saved):
+        self.source, self.key, self.function, self.saved = source, key, function, tuple(saved)
+
+    cdef int start(self, Execution execution) except -1:
+        self.has_begun = False
+        return 0
+
+    cdef int next(self, Execution execution) except -1:
+        cdef object value
+        if self.waiting is not None:
+            if self.has_begun:
+                return 0
+            restore(execution.frame, self.saved, self.waiting)
+            self.waiting, self.has_begun = None, True
+            return 1
+        if not pull(self.source, execution):
+            return 0
+        value = self.key.value(execution.frame)
+        if value is not None and self.function is not None:
+            value = self.function(value)
+        if self.has_begun and value is not self.value and value != self.value:
+            self.waiting = pick(execution.frame, self.saved)
+        self.value, self.has_begun = value, True
+        return self.waiting is None
+
+    cdef int finish(self) except -1:
+        self.waiting = self.value = None
+        return self.source.finish()
+
+
+@cython.final
+cdef class EachGroup(Operator):
+    """The rows of `collector`, which reads `groups`, for one group after the other."""
+
+    cdef Operator collector
+    cdef GroupRows groups
+
+    def __init__(self, Operator collector not None, GroupRows groups not None):
+        self.collector, self.groups = collector, groups
+
+    cdef int start(self, Execution execution) except -1:
+        self.groups.waiting = None
+        start(self.groups.source, execution)
+        return start(self.collector, execution)
+
+    cdef int next(self, Execution execution) except -1:
+        while not pull(self.collector, execution):
+            if self.groups.waiting is None:
+                return 0
+            start(self.collector, execution)
+        return 1
+
+    cdef int finish(self) except -1:
+        return self.collector.finish()
+
+
 # -------------------------------------------------------------------- rows by a key
 
 cdef object hash_key(tuple expressions, tuple functions, list frame):

@@ -3,7 +3,8 @@
     id IN (SELECT note FROM share WHERE reader = $1)                        id = ANY (ARRAY(SELECT note FROM share
     EXISTS (SELECT FROM share WHERE note = id AND reader = $1)                              WHERE reader = $1))
 
-On their own these are semi-joins. This is for a branch of an OR, which is what two policies of a table make.
+On their own these are semi-joins (rows/semi_joins.py). The array is for a branch of an OR, which is what two policies
+of a table make.
 """
 
 from __future__ import annotations
@@ -16,14 +17,24 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
 from phantomdb.core.plans.facts import VOLATILE, facts
-from phantomdb.core.values import BOOL, Kind, array
+from phantomdb.core.values import BIGINT, BOOL, Kind, Type, array
 
 _KINDS = frozenset({Kind.INT, Kind.TEXT, Kind.UUID, Kind.BYTES, Kind.DATE})
-_Parts = tuple[plan.Expression, plan.Node, plan.Column]  # what is looked up, in which rows, in which column
+_Parts = tuple[plan.Expression, plan.Node, plan.Expression]  # what is looked up, in which rows, in which column
 
 
 def as_array(condition: plan.Expression, own: Set[int]) -> plan.Call | None:
     """A condition that is true for the same rows of the scan with the columns `own`; None: there is none."""
+    if (parts := membership(condition, own)) is None:
+        return None
+    left, node, output = parts
+    if not isinstance(left, plan.Column) or left.type != output.type:
+        return None
+    return plan.Call(BOOL, "= any", (left, plan.Subquery(array(left.type), plan.SubqueryKind.ARRAY, node, (output,))))
+
+
+def membership(condition: plan.Expression, own: Set[int]) -> tuple[plan.Expression, plan.Node, plan.Column] | None:
+    """(one of the columns `own`, rows that depend on none of these, their column in which the condition looks it up)"""
     parts: _Parts | None = None
     match condition:
         case plan.Subquery(kind=plan.SubqueryKind.ANY, operator="=", left=(left,), outputs=(output,)):
@@ -32,15 +43,31 @@ def as_array(condition: plan.Expression, own: Set[int]) -> plan.Call | None:
             parts = _without_equality(node.input if isinstance(node, plan.Project) else node, own)
     if parts is None or facts(condition).traits & VOLATILE:
         return None
-    left, node, output = parts
+    left, node, value = parts
     if (
-        not isinstance(left, plan.Column)
-        or left.id not in own
+        not _is_among(left, own)
         or not own.isdisjoint(facts(node).columns)
-        or (left.type != output.type or left.type.kind not in _KINDS or left.type.is_padded)
+        or left.type.kind not in _KINDS
+        or left.type.is_padded
+        or not _is_compared_alike(left.type, value.type)
     ):
         return None
-    return plan.Call(BOOL, "= any", (left, plan.Subquery(array(left.type), plan.SubqueryKind.ARRAY, node, (output,))))
+    if isinstance(value, plan.Column):
+        return left, node, value
+    output = plan.extra_column(value.type)
+    return left, plan.Project(node, (plan.Item(output, value),)), output
+
+
+def _is_among(value: plan.Expression, columns: Set[int]) -> bool:
+    """Whether it is one of the columns, or one of them as a wider integer."""
+    if isinstance(value, plan.Cast) and value.type == BIGINT and value.argument.type.kind is Kind.INT:
+        value = value.argument
+    return isinstance(value, plan.Column) and value.id in columns
+
+
+def _is_compared_alike(one: Type, other: Type) -> bool:
+    is_plain = not any(type_.for_equality.has_key or type_.is_padded for type_ in (one, other))
+    return one == other or (is_plain and one.kind is other.kind)
 
 
 def _without_equality(node: plan.Node, own: Set[int]) -> _Parts | None:
@@ -50,12 +77,7 @@ def _without_equality(node: plan.Node, own: Set[int]) -> _Parts | None:
         for condition in conditions:
             if isinstance(condition, plan.Call) and condition.operation is Operation.EQUAL:
                 for one, other in (condition.arguments, condition.arguments[::-1]):
-                    if (
-                        isinstance(one, plan.Column)
-                        and isinstance(other, plan.Column)
-                        and one.id in own
-                        and (other.id in inner)
-                    ):
+                    if _is_among(one, own) and _is_among(other, inner):
                         return one, filtered(node.input, [item for item in conditions if item is not condition]), other
     if isinstance(node, plan.Filter) or (isinstance(node, plan.Limit) and node.is_barrier):
         parts = _without_equality(node.input, own)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.rows.row_collectors import (
@@ -27,7 +28,18 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
-from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, Detail, NotForRows, PhysicalNode, Preparer
+from phantomdb.core.query.rows.groups import Collect, by_groups
+from phantomdb.core.query.rows.parts import (
+    ROW_COST,
+    SORT_COST,
+    Assembly,
+    Detail,
+    NotForRows,
+    PhysicalNode,
+    Preference,
+    Preparer,
+    cost_of_all,
+)
 from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate, state_maker
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import equated_by, is_plain
@@ -38,26 +50,49 @@ _EXTREMES = (Operation.MINIMUM, Operation.MAXIMUM)
 _TOTALS = (Operation.SUM, Operation.AVERAGE)
 
 
-def aggregate(preparer: Preparer, node: plan.Aggregate) -> PhysicalNode:
+def aggregate(preparer: Preparer, node: plan.Aggregate, wanted: Preference | None) -> PhysicalNode:
     """NotForRows: an aggregate cannot be computed row by row."""
     if node.sets is not None or node.grouping:
         from phantomdb.core.query.rows.sets import grouping_sets
 
         return grouping_sets(preparer, node, _physical)
     physical = _physical(preparer, node)
-    edge = _edge(node)
-    if edge is None:
-        return physical
-    return min(physical, _physical(preparer, edge), key=lambda physical: physical.cost)
+    if (edge := _edge(node)) is not None:
+        return min(physical, _physical(preparer, edge), key=lambda physical: physical.cost)
+    if wanted is not None and (other := _first_groups(preparer, node, physical, wanted)) is not None:
+        other.rows = physical.rows
+        return min(physical, other, key=lambda physical: physical.cost_for(wanted))
+    return physical
+
+
+def _first_groups(
+    preparer: Preparer, node: plan.Aggregate, whole: PhysicalNode, wanted: Preference
+) -> PhysicalNode | None:
+    """Reads the rows in the order of a key, which is the wanted one if there is any."""
+    if wanted.row_count is None or not node.keys or len(wanted.order) > 1:
+        return None
+    number, *direction = wanted.order[0] if wanted.order else (node.keys[0].column.id, False, False)
+    source = next((item.expression for item in node.keys if item.column.id == number), None)
+    if not isinstance(source, plan.Column) or not preparer.tries_another(node, whole, wanted.row_count):
+        return None
+    key, row_count = (source.id, direction[0], direction[1]), wanted.row_count / GROUPED_FRACTION
+    if (physical := by_groups(preparer, node.input, key, row_count, partial(_grouping, preparer, node))) is not None:
+        physical.order = ((number, direction[0], direction[1]),)
+    return physical
 
 
 def _physical(preparer: Preparer, node: plan.Aggregate) -> PhysicalNode:
-    below = preparer.node(node.input)
+    return _grouping(preparer, node, preparer.node(node.input))[0]
+
+
+def _grouping(preparer: Preparer, node: plan.Aggregate, below: PhysicalNode) -> tuple[PhysicalNode, Collect]:
     folds = [_fold(item.expression) for item in node.aggregates]
     columns = (*[item.column for item in node.keys], *[item.column for item in node.aggregates])
 
     def make(assembly: Assembly) -> Operator:
-        operator = assembly.operator(below)
+        return collect(assembly, assembly.operator(below))
+
+    def collect(assembly: Assembly, operator: Operator) -> Operator:
         keys = assembly.keys([item.expression for item in node.keys])
         aggregates = [
             (
@@ -77,9 +112,10 @@ def _physical(preparer: Preparer, node: plan.Aggregate) -> PhysicalNode:
         return {**shown, "Aggregates": [item.expression for item in node.aggregates]}
 
     subplans = preparer.subplans([item.expression for item in (*node.keys, *node.aggregates)])
-    cost = SORT_COST + ROW_COST * len(folds) + sum([subplan.cost for subplan in subplans])
+    cost = SORT_COST + ROW_COST * len(folds) + cost_of_all(subplans)
     rows = max(1.0, below.rows * GROUPED_FRACTION) if node.keys else 1.0
-    return PhysicalNode("Aggregate", make, columns, rows, below.cost + below.rows * cost, [below, *subplans], details)
+    cost = below.cost + below.rows * cost
+    return PhysicalNode("Aggregate", make, columns, rows, cost, [below, *subplans], details), collect
 
 
 def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:

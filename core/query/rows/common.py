@@ -97,9 +97,11 @@ class CommonTables:
             return WithRows(operator, tables) if tables else operator
 
         unread = [one.first for one in changes if not read[one.table.id]]
-        return PhysicalNode(
+        physical = PhysicalNode(
             "With", make, body.columns, body.rows, body.cost, [body, *unread], None, body.order, body.fixed
         )
+        physical.start_cost = body.start_cost
+        return physical
 
     def _keep(self, table: plan.CommonTable) -> _Kept:
         preparer, outer = self._preparer, facts(table.plan).columns
@@ -183,4 +185,5 @@ def once_for_a_run(node: plan.Node, physical: PhysicalNode) -> PhysicalNode:
         return CommonScanRows(assembly.common[key], assembly.block(physical.columns))
 
     physical.make, physical.once, physical.cost = make, physical.once + physical.cost, physical.rows * ROW_COST
+    physical.start_cost = 0.0
     return physical

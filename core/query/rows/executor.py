@@ -22,12 +22,12 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.common_rows import WithRows
 from phantomdb.core._ext.rows.plan_runs import PlanRun
-from phantomdb.core._ext.rows.row_collectors import DistinctRows, SortRows
+from phantomdb.core._ext.rows.row_collectors import SortRows
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
-from phantomdb.core._ext.rows.row_operators import ComputeRows, FilterRows, LimitRows, Operator, RowProgram, ValuesRows
+from phantomdb.core._ext.rows.row_operators import ComputeRows, FilterRows, Operator, RowProgram, ValuesRows
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidLimit, InvalidOffset, StatementTooComplex
+from phantomdb.core.errors.statements import FeatureNotSupported, StatementTooComplex
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
 from phantomdb.core.plans.facts import (
@@ -45,20 +45,18 @@ from phantomdb.core.plans.facts import (
 from phantomdb.core.plans.rewrite import reading_names, walk
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
+from phantomdb.core.query.rows import sorts
 from phantomdb.core.query.rows.ahead import ahead, first_rows
-from phantomdb.core.query.rows.common import CommonTables, once_for_a_run, with_dependencies
+from phantomdb.core.query.rows.common import CommonTables, with_dependencies
 from phantomdb.core.query.rows.parts import (
     ROW_COST,
-    SKIP_COST,
-    SORT_COST,
     Assembly,
-    Detail,
     NodeSummary,
     NotForRows,
     PhysicalNode,
     Preference,
+    cost_of_all,
 )
-from phantomdb.core.values.ordering import compared_by
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -76,7 +74,10 @@ READ_FACTOR = 4  # a run gives up after reading this many times the rows of the 
 OVERRUN_FACTOR = 2  # a run that reads this many times its cost casts doubt on the estimates
 MOST_KEYS = 1000  # that a subquery is expected to give, for IN to read by
 DELEGATED_COST = 20_000.0  # above it, a report inside a plan with effects is a query of its own
+_IN_ORDER = EFFECTS | LOCKS | MODIFIES  # what depends on the rows that are read, and on their order
 _REPORTS = (plan.Aggregate, plan.Distinct, plan.Window, plan.Limit)
+GOOD_COST = 200.0  # up to which a second way to run a node would save less than it takes to plan it
+MOST_ALTERNATIVES = 32  # such ways in one query, whose number could otherwise double with each level of nesting
 FILTER_FRACTION = 0.3  # of the rows, assumed for a condition without statistics
 
 
@@ -87,8 +88,8 @@ class RowPlan(PlanRun):
         self._preparer, self._root = preparer, root
         self.needs_rows = preparer.needs_rows
         self._idle = [self._program()]
-        self.estimated_rows, self.cost = root.rows, root.cost
-        self._expected = OVERRUN_FACTOR * (root.cost + root.once)
+        self.estimated_rows, self.cost = root.rows, root.cost + root.once
+        self._expected = OVERRUN_FACTOR * self.cost
         self.read_limit = read_limit
 
     def _program(self) -> tuple[RowProgram, EvaluationContext]:
@@ -173,6 +174,7 @@ class _Preparer:
         self._subqueries: list[plan.Subquery] = []  # kept, so that their ids are not reused
         self._nested: list[plan.Query] = []  # likewise
         self._common = CommonTables(self)
+        self._alternatives = 0
 
     # ---------------------------------------------------------------- shared by all modules
 
@@ -182,6 +184,14 @@ class _Preparer:
             self.known[table] = self.engine.figures.of(definition)
             self.needs_rows = self.needs_rows or self.engine.tables.layouts.of(definition).expiry is not None
         return self.known[table]
+
+    def tries_another(self, node: plan.Node, physical: PhysicalNode, row_count: float = 0.0) -> bool:
+        """Whether to plan the node in a second way, which may read fewer rows than `physical`. `row_count`: how many of
+        its rows are needed, if only that could make the other way cheaper."""
+        if physical.cost <= GOOD_COST or physical.rows <= 2 * row_count or facts(node).traits & _IN_ORDER:
+            return False
+        self._alternatives += 1
+        return self._alternatives <= MOST_ALTERNATIVES
 
     def is_used(self, column: plan.Column, answered: Sequence[plan.Expression]) -> bool:
         """Whether the query needs a column of a scan for more than the conditions that its access has `answered`."""
@@ -228,6 +238,11 @@ class _Preparer:
                 subquery.plan, Preference((), 1.0) if subquery.kind is plan.SubqueryKind.EXISTS else None
             )
             self.is_repeated = before
+            if subquery.kind is plan.SubqueryKind.EXISTS:
+                physical.cost = physical.cost_of(1.0)
+            if not is_correlated:  # its rows are kept
+                physical.once += physical.cost
+                physical.cost = ROW_COST * (physical.rows if _compares_each(subquery) else 1.0)
             cached = self._subplans[id(subquery)] = physical, is_correlated
             self._subqueries.append(subquery)
             physical.name = f"SubPlan {len(self._subplans)}: {physical.name}"
@@ -296,13 +311,13 @@ class _Preparer:
 
                 return row_joins.join(self, node, wanted)
             case plan.Sort():
-                return self.sort(node, None if wanted is None or wanted.order else wanted.row_count)
+                return sorts.sort(self, node, None if wanted is None or wanted.order else wanted.row_count)
             case plan.Limit():
-                return self.node(node.input, wanted) if node.is_barrier else self.limit(node)
+                return self.node(node.input, wanted) if node.is_barrier else sorts.limit(self, node)
             case plan.Aggregate():
                 from phantomdb.core.query.rows import aggregates
 
-                return aggregates.aggregate(self, node)
+                return aggregates.aggregate(self, node, wanted)
             case plan.Window():
                 from phantomdb.core.query.rows import windows
 
@@ -326,7 +341,7 @@ class _Preparer:
 
                 return scans.by_key(self, node)
             case plan.Distinct():
-                return self.distinct(node)
+                return sorts.distinct(self, node, wanted)
             case plan.SetOperation():
                 from phantomdb.core.query.rows import sets
 
@@ -379,7 +394,7 @@ class _Preparer:
             make,
             node.columns,
             float(len(node.rows)),
-            ROW_COST * len(node.rows) + _cost(subplans),
+            ROW_COST * len(node.rows) + cost_of_all(subplans),
             subplans,
         )
 
@@ -391,29 +406,28 @@ class _Preparer:
             return self.filtered(self.node(filtered(node.input, first)), last)
         if self._has_effects and isinstance(node.input, plan.Scan):
             conditions = [self._by_keys(condition, node.input) for condition in conditions]
-        joins = [condition for condition in conditions if _is_semi_join(condition)]
-        if joins:
-            conditions, wanted = [condition for condition in conditions if not _is_semi_join(condition)], None
-        if isinstance(node.input, plan.Scan):
+        if any(map(_is_semi_join, conditions)):
+            from phantomdb.core.query.rows import semi_joins
+
+            joins = [condition for condition in conditions if _is_semi_join(condition)]
+            others = [condition for condition in conditions if not _is_semi_join(condition)]
+            return semi_joins.semi_joins(self, node, self._under_filter(node.input, others, wanted), joins, wanted)
+        return self._under_filter(node.input, conditions, wanted)
+
+    def _under_filter(
+        self, node: plan.Node, conditions: list[plan.Expression], wanted: Preference | None
+    ) -> PhysicalNode:
+        if isinstance(node, plan.Scan):
             from phantomdb.core.query.rows import scans
 
-            below = scans.scan(self, node.input, conditions, wanted)
-        elif isinstance(node.input, plan.VirtualTable):
+            return scans.scan(self, node, conditions, wanted)
+        if isinstance(node, plan.VirtualTable):
             from phantomdb.core.query.rows import functions
 
-            below = functions.virtual_table(self, node.input, conditions)
-        elif isinstance(node.input, plan.CommonScan) and not self._is_beside_writes:
-            below = self.common_scan(node.input, conditions, wanted)
-        else:
-            below = self.filtered(self.node(node.input, wanted), conditions)
-        for condition in joins:
-            from phantomdb.core.query.rows import joins as row_joins
-
-            is_anti = isinstance(condition, plan.Call)
-            subquery: Any = condition.arguments[0] if isinstance(condition, plan.Call) else condition
-            joined = row_joins.semi_join(self, below, subquery, is_anti)
-            below = self.filtered(below, [condition]) if joined is None else joined
-        return below
+            return functions.virtual_table(self, node, conditions)
+        if isinstance(node, plan.CommonScan) and not self._is_beside_writes:
+            return self.common_scan(node, conditions, wanted)
+        return self.filtered(self.node(node, wanted), conditions)
 
     def _by_keys(self, condition: plan.Expression, scan: plan.Scan) -> plan.Expression:
         """Turns `id IN (subquery with few rows)` into a condition by which the scan can use an index."""
@@ -433,7 +447,7 @@ class _Preparer:
             return FilterRows(ahead(assembly, below, operator, _rehearsed(subplans, conditions)), tests)
 
         subplans = self.subplans(conditions)
-        cost = below.cost + below.rows * (ROW_COST * len(conditions) + _cost(subplans))
+        cost = below.cost + below.rows * (ROW_COST * len(conditions) + cost_of_all(subplans))
         rows = max(min(1.0, below.rows), below.rows * FILTER_FRACTION ** len(conditions))
         return PhysicalNode(
             "Filter",
@@ -445,6 +459,7 @@ class _Preparer:
             lambda: {"Condition": conditions},
             below.order,
             below.fixed,
+            start_cost=below.start_cost,
         )
 
     def project(self, node: plan.Project, wanted: Preference | None) -> PhysicalNode:
@@ -480,7 +495,7 @@ class _Preparer:
             return ComputeRows(operator, items, is_volatile) if items else operator
 
         subplans = self.subplans([item.expression for item in computed])
-        cost = below.cost + below.rows * (ROW_COST * len(computed) + _cost(subplans))
+        cost = below.cost + below.rows * (ROW_COST * len(computed) + cost_of_all(subplans))
         order = []
         for number, down, nulls in below.order:
             if number not in renamed:
@@ -497,108 +512,10 @@ class _Preparer:
             tuple(order),
             frozenset([renamed[number] for number in below.fixed if number in renamed]),
             skips=below.skips and not is_volatile,
+            start_cost=below.start_cost,
         )
 
-    # ---------------------------------------------------------------- order and limit
-
-    def sort(self, node: plan.Sort, row_count: float | None) -> PhysicalNode:
-        keys = tuple(
-            [
-                (key.expression.id, key.is_descending, key.nulls_first)
-                for key in node.keys
-                if isinstance(key.expression, plan.Column)
-            ]
-        )
-        wanted = Preference(keys, row_count) if len(keys) == len(node.keys) else None
-        below = self.node(node.input, wanted)
-        from phantomdb.core.query.planning.access import order_match
-
-        if wanted is not None and order_match(below.order, wanted.order, list(below.fixed)) is False:
-            return below
-
-        def make(assembly: Assembly) -> Operator:
-            operator = assembly.operator(below)
-            sort_keys = [
-                (
-                    assembly.expression(key.expression),
-                    compared_by(key.expression.type),
-                    key.is_descending,
-                    key.nulls_first,
-                )
-                for key in node.keys
-            ]
-            return SortRows(operator, sort_keys, assembly.unique_slots(below.columns))
-
-        subplans = self.subplans([key.expression for key in node.keys])
-        cost = below.cost + below.rows * (SORT_COST + _cost(subplans))
-        return PhysicalNode(
-            "Sort",
-            make,
-            below.columns,
-            below.rows,
-            cost,
-            [below, *subplans],
-            lambda: {"Sort Key": node.keys},
-            keys if wanted is not None else (),
-            below.fixed,
-        )
-
-    def limit(self, node: plan.Limit) -> PhysicalNode:
-        if node.with_ties:
-            from phantomdb.core.query.rows import sets
-
-            return sets.limit_with_ties(self, node, _number)
-        known = _known_count(node.count)
-        skipped = 0.0 if node.offset is None else _known_count(node.offset)
-        most = None if known is None or skipped is None else known + skipped
-        if isinstance(node.input, plan.Sort):
-            below = self.sort(node.input, most)
-        else:
-            below = self.node(node.input, Preference((), most))
-        details: dict[str, Detail] = {
-            name: [expression]
-            for name, expression in (("Count", node.count), ("Offset", node.offset))
-            if expression is not None
-        }
-
-        def make(assembly: Assembly) -> Operator:
-            operator = assembly.operator(below)
-            count = None if node.count is None else assembly.expression(node.count)
-            offset = None if node.offset is None else assembly.expression(node.offset)
-            return LimitRows(operator, count, offset, _number)
-
-        rows = below.rows if most is None else min(below.rows, most)
-        subplans = self.subplans([expression for expression in (node.count, node.offset) if expression is not None])
-        cost = below.cost + _cost(subplans)
-        if skipped and below.skips:
-            cost -= min(skipped, below.rows) * (1 - SKIP_COST)
-        physical = PhysicalNode(
-            "Limit", make, below.columns, rows, cost, [below, *subplans], lambda: details, below.order, below.fixed
-        )
-        return once_for_a_run(node, physical) if below.has_locks and not facts(node).columns else physical
-
-    # ---------------------------------------------------------------- duplicates, WITH
-
-    def distinct(self, node: plan.Distinct) -> PhysicalNode:
-        below = self.node(plan.Sort(node.input, node.order_by) if node.order_by else node.input)
-        on: Sequence[plan.Expression] = node.columns if node.on is None else node.on
-        columns = node.columns if node.on is None else below.columns
-        subplans = self.subplans(on)
-
-        def make(assembly: Assembly) -> Operator:
-            return DistinctRows(assembly.operator(below), assembly.keys(on))
-
-        return PhysicalNode(
-            "Distinct",
-            make,
-            columns,
-            below.rows,
-            below.cost + below.rows * (SORT_COST + _cost(subplans)),
-            [below, *subplans],
-            lambda: {} if node.on is None else {"On": on},
-            below.order,
-            below.fixed,
-        )
+    # ---------------------------------------------------------------- WITH
 
     def common_scan(
         self, node: plan.CommonScan, conditions: list[plan.Expression], wanted: Preference | None
@@ -621,10 +538,6 @@ def _rehearsed(subplans: Sequence[PhysicalNode], expressions: Sequence[plan.Expr
     """The subplans of the expressions, if these have no effects."""
     has_effects = subplans and any(facts(one).traits & (VOLATILE | ROUTINE | LOCKS) for one in expressions)
     return () if has_effects else subplans
-
-
-def _cost(subplans: Iterable[PhysicalNode]) -> float:
-    return sum([subplan.cost for subplan in subplans])
 
 
 def _expressions(node: plan.Node) -> Iterator[plan.Expression]:
@@ -671,6 +584,12 @@ def _is_semi_join(condition: plan.Expression) -> bool:
     )
 
 
+def _compares_each(subquery: plan.Subquery) -> bool:
+    """Whether a value is compared with each row of the subquery, and not looked up as by IN and NOT IN."""
+    looked_up = {plan.SubqueryKind.ANY: "=", plan.SubqueryKind.ALL: "<>"}
+    return subquery.kind in looked_up and subquery.operator != looked_up[subquery.kind]
+
+
 def _under(node: plan.Project, wanted: Preference | None) -> Preference | None:
     """The preference in terms of the columns below a projection."""
     if wanted is None:
@@ -679,21 +598,3 @@ def _under(node: plan.Project, wanted: Preference | None) -> Preference | None:
     if any(number not in meanings for number, _, _ in wanted.order):
         return None
     return Preference(tuple((meanings[number], down, first) for number, down, first in wanted.order), wanted.row_count)
-
-
-def _known_count(expression: plan.Expression | None) -> float | None:
-    """The value of LIMIT or OFFSET; a parameter is assumed to be small."""
-    match expression:
-        case plan.Literal(value=int() as value) | plan.Cast(argument=plan.Literal(value=int() as value)):
-            return float(value)
-        case plan.Parameter() | plan.Cast(argument=plan.Parameter()):
-            return 100.0
-    return None
-
-
-def _number(value: Any, is_count: bool) -> int | None:
-    if value is None:
-        return None
-    if value < 0:
-        raise InvalidLimit if is_count else InvalidOffset
-    return min(int(value), 1 << 62)

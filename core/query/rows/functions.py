@@ -94,17 +94,17 @@ def project_set(preparer: Preparer, node: plan.ProjectSet, wanted: Preference | 
 
     subplans = preparer.subplans([argument for function in node.functions for argument in function.arguments])
     count = below.rows * max(map(_row_count, node.functions))
-    read = count if wanted is None or wanted.order or wanted.row_count is None else min(count, wanted.row_count)
     return PhysicalNode(
         "ProjectSet",
         make,
         (*below.columns, *columns),
         count,
-        below.cost + below.rows * (ROW_COST + sum(subplan.cost for subplan in subplans)) + ROW_COST * read,
+        below.cost + below.rows * (ROW_COST + sum(subplan.cost for subplan in subplans)) + ROW_COST * count,
         [below, *subplans],
         lambda: {"Functions": ", ".join(_name(preparer, function) for function in node.functions)},
         below.order,
         below.fixed,
+        start_cost=below.start_cost,
     )
 
 

@@ -2,12 +2,16 @@
 
 Inner joins are split into their tables and conditions. The first table is the one with the fewest remaining rows; then
 the cheapest is added, until all are joined. Its rows are found for each earlier row by key or index (NestedLoop), or in
-a hash table of all its rows (HashJoin). Outer joins keep their order. EXISTS and IN in a condition are joins, too.
+a hash table of all its rows (HashJoin). Outer joins keep their order.
+
+Both ways keep the order of the earlier rows. So if only the first rows in some order are wanted, the table that has
+that order is tried as the first one, too.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 
 from phantomdb.core._ext.rows.row_collectors import AppendRows, HashJoin
 from phantomdb.core._ext.rows.row_operators import ANTI, INNER, LEFT, SEMI, NestedLoop, Operator
@@ -15,14 +19,16 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
-from phantomdb.core.query.rows.ahead import MOST_ROWS, ahead, first_rows
+from phantomdb.core.query.rows.ahead import ahead, first_rows
 from phantomdb.core.query.rows.common import once_for_a_run
+from phantomdb.core.query.rows.estimates import distinct_count
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer
-from phantomdb.core.values import BOOL
+from phantomdb.core.query.rows.sorts import sorted_by
 from phantomdb.core.values.ordering import equated_by
 
 MOST_TABLES = 8  # in a chain of inner joins
 LEAST_COST = 4.0  # a nested loop that costs no more is not compared with a hash join
+RISK_FACTOR = 10.0  # a loop that is chosen for its first rows may cost this many times a hash join if all are read
 _KINDS = {INNER: "inner", LEFT: "left", SEMI: "semi", ANTI: "anti"}
 Conditions = list[plan.Expression]
 
@@ -35,33 +41,13 @@ def join(preparer: Preparer, node: plan.Join, wanted: Preference | None = None) 
         relations, conditions = _flat(node)
         if len(relations) > MOST_TABLES and not preparer.is_forced:
             raise NotForRows
-        return _inner(preparer, relations, conditions, wanted)
+        return _inner(preparer, node, relations, conditions, wanted)
     sides = (node.right, node.left) if node.kind is plan.JoinKind.RIGHT else (node.left, node.right)
     mode = INNER if node.kind in (plan.JoinKind.INNER, plan.JoinKind.CROSS) else LEFT
     left = preparer.node(sides[0], wanted)
-    return _joined(
-        preparer,
-        left,
-        sides[1],
-        conjuncts(node.condition),
-        mode,
-        may_hash=not node.is_lateral,
-        batch_rows=first_rows(wanted),
-    )
-
-
-def semi_join(preparer: Preparer, left: PhysicalNode, subquery: plan.Subquery, is_anti: bool) -> PhysicalNode | None:
-    """The rows of `left` that meet [NOT] EXISTS, or x = ANY (subquery), which is IN. None: the condition is neither."""
-    if any(facts(expression).traits & SUBQUERY for expression in subquery.left):
-        return None
-    if subquery.kind is plan.SubqueryKind.EXISTS:
-        return _joined(preparer, left, subquery.plan, [], ANTI if is_anti else SEMI, may_hash=False)
-    if subquery.kind is plan.SubqueryKind.ANY and subquery.operator == "=" and not is_anti:
-        conditions: Conditions = [
-            plan.Call(BOOL, "=", (value, column)) for value, column in zip(subquery.left, subquery.outputs, strict=True)
-        ]
-        return _joined(preparer, left, subquery.plan, conditions, SEMI, may_hash=True)
-    return None
+    if wanted is not None and wanted.order and wanted.row_count is not None and not facts(node).traits & VOLATILE:
+        left = sorted_by(preparer, left, wanted.order) or left
+    return joined(preparer, left, sides[1], conjuncts(node.condition), mode, wanted, may_hash=not node.is_lateral)
 
 
 def _full(preparer: Preparer, node: plan.Join) -> PhysicalNode:
@@ -69,26 +55,26 @@ def _full(preparer: Preparer, node: plan.Join) -> PhysicalNode:
     if (facts(node.left).traits | facts(node.right).traits) & VOLATILE:
         raise NotForRows
     conditions = conjuncts(node.condition)
-    joined = _joined(preparer, preparer.node(node.left), node.right, conditions, LEFT, may_hash=True)
-    alone = _joined(preparer, preparer.node(node.right), node.left, conditions, ANTI, may_hash=True)
+    pairs = joined(preparer, preparer.node(node.left), node.right, conditions, LEFT)
+    alone = joined(preparer, preparer.node(node.right), node.left, conditions, ANTI)
     theirs = {column.id for column in alone.columns}
 
     def make(assembly: Assembly) -> Operator:
-        inputs, sources = [assembly.operator(joined)], [assembly.slots_of(joined.columns)]
+        inputs, sources = [assembly.operator(pairs)], [assembly.slots_of(pairs.columns)]
         inputs.append(assembly.operator(alone))
         null = assembly.new_slot()  # nobody writes there
-        sources.append([assembly.slots[column.id] if column.id in theirs else null for column in joined.columns])
-        base = assembly.block(joined.columns)
-        return AppendRows(inputs, sources, range(base, base + len(joined.columns)))
+        sources.append([assembly.slots[column.id] if column.id in theirs else null for column in pairs.columns])
+        base = assembly.block(pairs.columns)
+        return AppendRows(inputs, sources, range(base, base + len(pairs.columns)))
 
-    rows = joined.rows + alone.rows
+    rows = pairs.rows + alone.rows
     return PhysicalNode(
         "Full Join",
         make,
-        joined.columns,
+        pairs.columns,
         rows,
-        joined.cost + alone.cost + rows * ROW_COST,
-        [joined, alone],
+        pairs.cost + alone.cost + rows * ROW_COST,
+        [pairs, alone],
         lambda: {"Condition": conditions} if conditions else {},
     )
 
@@ -106,91 +92,115 @@ def _flat(node: plan.Node) -> tuple[list[plan.Node], Conditions]:
 
 
 def _inner(
-    preparer: Preparer, relations: Sequence[plan.Node], conditions: Conditions, wanted: Preference | None
+    preparer: Preparer,
+    node: plan.Join,
+    relations: Sequence[plan.Node],
+    conditions: Conditions,
+    wanted: Preference | None,
 ) -> PhysicalNode:
-    """Joins `relations`. Sets refer to conditions and relations by their indexes."""
-    own = [facts(relation).created for relation in relations]
-    # the relations that each condition reads; any other column belongs to outer rows
-    named = [
-        frozenset([number for number, columns in enumerate(own) if not columns.isdisjoint(facts(part).columns)])
-        for part in conditions
-    ]
-    waiting = set(range(len(relations)))
-    left_over = set(range(len(conditions)))
+    chain = _Chain(preparer, relations, conditions, wanted)
+    first = min(chain.starts, key=lambda number: chain.starts[number].rows * 3 + chain.starts[number].cost)
+    physical = chain.after(first, chain.starts[first])
+    if wanted is None or wanted.row_count is None or not wanted.order or physical.has_order(wanted.order):
+        return physical
+    for number, start in chain.starts.items():
+        if (ordered := sorted_by(preparer, start, wanted.order)) is not None:
+            if not preparer.tries_another(node, physical, wanted.row_count):
+                break
+            with suppress(NotForRows):
+                return cheaper(physical, chain.after(number, ordered), wanted)
+    return physical
 
-    def about(joined: set[int]) -> Conditions:
-        """The conditions that read only these relations."""
-        return [conditions[index] for index in sorted(left_over) if named[index] <= joined]
 
-    starts: dict[int, PhysicalNode] = {}
-    for number in waiting:
-        try:
-            starts[number] = preparer.under(relations[number], about({number}), wanted)
-        except NotForRows:
-            continue
-    if not starts:
-        raise NotForRows
-    first = min(starts, key=lambda number: starts[number].rows * 3 + starts[number].cost)
-    current, joined = starts[first], {first}
-    while True:
-        waiting -= joined
-        left_over = {index for index in left_over if not named[index] <= joined}
-        if not waiting:
-            return current
-        linked = {number for index in left_over if named[index] & joined for number in named[index] - joined}
-        best: tuple[float, int, PhysicalNode] | None = None
-        for number in sorted(waiting):
-            # a relation without a linking condition multiplies the rows, which pays only for a single row
-            if linked and number not in linked and (number not in starts or starts[number].rows > 1):
-                continue
+def cheaper(one: PhysicalNode, other: PhysicalNode, wanted: Preference | None) -> PhysicalNode:
+    """Of two ways to the same rows. The lower estimate of their number counts for both: a loop seldom knows how few of
+    its rows find a partner, and would promise the first ones too early."""
+    one.rows = other.rows = min(one.rows, other.rows)
+    return min(one, other, key=lambda physical: physical.cost_for(wanted) + physical.once)
+
+
+class _Chain:
+    """A chain of inner joins. Sets refer to its conditions and relations by their indexes. `starts`: each relation that
+    can be the first, under its own conditions."""
+
+    def __init__(
+        self, preparer: Preparer, relations: Sequence[plan.Node], conditions: Conditions, wanted: Preference | None
+    ) -> None:
+        self._preparer, self._relations, self._conditions, self._wanted = preparer, relations, conditions, wanted
+        own = [facts(relation).created for relation in relations]
+        # the relations that each condition reads; any other column belongs to outer rows
+        self._named = [
+            frozenset([number for number, columns in enumerate(own) if not columns.isdisjoint(facts(part).columns)])
+            for part in conditions
+        ]
+        self.starts: dict[int, PhysicalNode] = {}
+        for number, relation in enumerate(relations):
             try:
-                candidate = _joined(
-                    preparer,
-                    current,
-                    relations[number],
-                    about({*joined, number}),
-                    INNER,
-                    may_hash=True,
-                    batch_rows=first_rows(wanted),
-                )
+                self.starts[number] = preparer.under(relation, self._about({number}, range(len(conditions))), wanted)
             except NotForRows:
                 continue
-            if best is None or candidate.cost + candidate.rows < best[0]:
-                best = candidate.cost + candidate.rows, number, candidate
-        if best is None:
+        if not self.starts:
             raise NotForRows
-        _, added, current = best
-        joined.add(added)
+
+    def _about(self, relations: set[int], among: Iterable[int]) -> Conditions:
+        """Those of some conditions that read only these relations."""
+        return [self._conditions[index] for index in among if self._named[index] <= relations]
+
+    def after(self, first: int, current: PhysicalNode) -> PhysicalNode:
+        """Joins all other relations to the rows of the first."""
+        named, starts, wanted = self._named, self.starts, self._wanted
+        done = {first}
+        while waiting := [number for number in range(len(self._relations)) if number not in done]:
+            left_over = [index for index, relations in enumerate(named) if not relations <= done]
+            linked = {number for index in left_over if named[index] & done for number in named[index] - done}
+            best: tuple[float, int, PhysicalNode] | None = None
+            for number in waiting:
+                # a relation without a linking condition multiplies the rows, which pays only for a single row
+                if linked and number not in linked and (number not in starts or starts[number].rows > 1):
+                    continue
+                conditions = self._about({*done, number}, left_over)
+                try:
+                    candidate = joined(self._preparer, current, self._relations[number], conditions, INNER, wanted)
+                except NotForRows:
+                    continue
+                if best is None or candidate.cost + candidate.rows < best[0]:
+                    best = candidate.cost + candidate.rows, number, candidate
+            if best is None:
+                raise NotForRows
+            _, added, current = best
+            done.add(added)
+        return current
 
 
-def _joined(
+# -------------------------------------------------------------------- one join
+
+
+def joined(
     preparer: Preparer,
     left: PhysicalNode,
     right: plan.Node,
     conditions: Conditions,
     mode: int,
+    wanted: Preference | None = None,
     *,
-    may_hash: bool,
-    batch_rows: int = MOST_ROWS,
+    may_hash: bool = True,
 ) -> PhysicalNode:
     """The cheaper of a nested loop and a hash join."""
-    nested = None
     try:
-        nested = _nested(preparer, left, right, conditions, mode, batch_rows)
-        if not may_hash or nested.cost - left.cost <= LEAST_COST:
-            return nested
+        nested = _nested(preparer, left, right, conditions, mode, first_rows(wanted))
     except NotForRows:
-        if not may_hash:
+        if not may_hash or (hashed := _hashed(preparer, left, right, conditions, mode)) is None:
             raise
+        return hashed
+    if not may_hash or nested.cost - left.cost <= LEAST_COST:
+        return nested
     try:
         hashed = _hashed(preparer, left, right, conditions, mode)
     except NotForRows:
-        hashed = None
-    if nested is None or (hashed is not None and hashed.cost < nested.cost):
-        if hashed is None:
-            raise NotForRows
-        return hashed
-    return nested
+        return nested
+    if hashed is None:
+        return nested
+    return cheaper(nested, hashed, wanted if nested.cost <= RISK_FACTOR * hashed.cost else None)
 
 
 def _nested(
@@ -212,10 +222,8 @@ def _nested(
             before = ahead(assembly, left, before, [inner], batch_rows)
         return NestedLoop(before, after, mode, (), assembly.unique_slots(inner.columns) if mode == LEFT else ())
 
-    cost = left.cost + left.rows * (
-        inner.cost if one is None else min(inner.cost, inner.cost / max(1.0, inner.rows) + 2.0)
-    )
-    return _physical(left, inner, make, mode, cost, left.rows * inner.rows, f"Nested Loop ({_KINDS[mode]})", ())
+    costs = left.cost + left.rows * (inner.cost if one is None else inner.cost_of(1.0)), left.start_cost
+    return _physical(left, inner, make, mode, costs, left.rows * inner.rows, f"Nested Loop ({_KINDS[mode]})", ())
 
 
 def _must_run_once(inner: plan.Node) -> bool:
@@ -258,9 +266,11 @@ def _hashed(
             assembly.unique_slots(inner.columns),
         )
 
-    cost = left.cost + inner.cost + (left.rows + 2 * inner.rows) * ROW_COST
-    rows = left.rows * inner.rows / max(1.0, left.rows, inner.rows)
-    return _physical(left, inner, make, mode, cost, rows, f"Hash Join ({_KINDS[mode]})", conditions)
+    building = inner.cost + 2 * inner.rows * ROW_COST
+    costs = left.cost + building + left.rows * ROW_COST, left.start_cost + building
+    counts = [count for _, other in pairs if (count := distinct_count(preparer, right, other)) is not None]
+    rows = max(1.0, left.rows * inner.rows / max(counts or (1.0, left.rows, inner.rows)))
+    return _physical(left, inner, make, mode, costs, rows, f"Hash Join ({_KINDS[mode]})", conditions)
 
 
 def _pair(
@@ -292,28 +302,23 @@ def _physical(
     inner: PhysicalNode,
     make: Callable[[Assembly], Operator],
     mode: int,
-    cost: float,
+    costs: tuple[float, float],
     rows: float,
     name: str,
     conditions: Sequence[plan.Expression],
 ) -> PhysicalNode:
+    """`costs`: of all rows, and before the first."""
+
     def details() -> dict[str, Detail]:
         return {"Condition": conditions} if conditions else {}
 
+    (cost, start_cost), columns, fixed = costs, left.columns, left.fixed
     if mode in (SEMI, ANTI):
-        return PhysicalNode(
-            name, make, left.columns, max(1.0, left.rows * 0.5), cost, [left, inner], details, left.order, left.fixed
-        )
-    rows = max(rows, left.rows) if mode == LEFT else rows
-    fixed = left.fixed | inner.fixed if mode == INNER and left.rows <= 1 else left.fixed
+        rows = max(1.0, left.rows * 0.5)
+    else:
+        rows = max(rows, left.rows) if mode == LEFT else rows
+        columns, cost = (*columns, *inner.columns), cost + rows * ROW_COST
+        fixed = fixed | inner.fixed if mode == INNER and left.rows <= 1 else fixed
     return PhysicalNode(
-        name,
-        make,
-        (*left.columns, *inner.columns),
-        rows,
-        cost + rows * ROW_COST,
-        [left, inner],
-        details,
-        left.order,
-        fixed,
+        name, make, columns, rows, cost, [left, inner], details, left.order, fixed, start_cost=start_cost
     )

@@ -31,7 +31,7 @@ def lock(preparer: Preparer, node: plan.Lock, wanted: Preference | None) -> Phys
     physical = PhysicalNode(
         "Lock Rows", make, below.columns, below.rows, cost, [below], details, below.order, below.fixed
     )
-    physical.has_locks = True
+    physical.has_locks, physical.start_cost = True, below.start_cost
     return physical
 
 

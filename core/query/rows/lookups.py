@@ -17,7 +17,7 @@ from phantomdb.core.indexes.terms import Term, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
 from phantomdb.core.query.planning.access import choose
-from phantomdb.core.query.rows.parts import Assembly, Detail, PhysicalNode, Preparer
+from phantomdb.core.query.rows.parts import Assembly, Detail, PhysicalNode, Preference, Preparer
 from phantomdb.core.values import Kind
 
 FEWEST_ROWS = 10_000  # a smaller table is scanned, and needs no copy
@@ -32,7 +32,11 @@ _KINDS = frozenset(
 
 
 def lookup(
-    preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression], whole: PhysicalNode
+    preparer: Preparer,
+    node: plan.Scan,
+    conditions: Sequence[plan.Expression],
+    whole: PhysicalNode,
+    wanted: Preference | None,
 ) -> PhysicalNode | None:
     """A cheaper way to the rows of `whole`, which reads all of the table; None: there is none."""
     engine, table, figures = preparer.engine, preparer.catalog.table(node.table), preparer.figures(node.table)
@@ -52,7 +56,7 @@ def lookup(
         for number, some in by_column.items()
     )
     cost, chosen = START_COST + figures.row_count * COMPARED_COST + matches * MATCH_COST, by_column[column]
-    if cost >= whole.cost or not engine.copies.is_allowed:
+    if cost >= whole.cost_for(wanted) or not engine.copies.is_allowed:
         return None
 
     def make(assembly: Assembly) -> Operator:

@@ -3,6 +3,7 @@
     executor.py   prepares the nodes of a plan, and decides whether the row executor is the cheaper one
     scans.py      chooses how to read a table
     joins.py      chooses the order and the method of joins
+    sorts.py      asks these for the order and the number of rows that ORDER BY and LIMIT need
 
 A node of a plan becomes a PhysicalNode, with its estimates, its form in EXPLAIN and a function that creates its
 operator (core/_ext/rows/row_operators). A node may have several candidates, so an Assembly creates the operators of the
@@ -11,6 +12,7 @@ chosen ones alone, for each program.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -23,6 +25,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.query.planning.access import order_match
 from phantomdb.core.values.ordering import equated_by
 
 if TYPE_CHECKING:
@@ -37,6 +40,7 @@ ROW_COST = 0.2  # for each row that is computed, tested or joined
 SKIP_COST = 0.05  # for each row of a scan that OFFSET skips
 
 Detail = str | Sequence[plan.Expression | plan.SortKey]
+OrderKey = tuple[int, bool, bool]  # column, is descending, NULLs first
 RowOrder = tuple[tuple[int, bool, bool | None], ...]
 
 
@@ -55,10 +59,9 @@ class NodeSummary(Struct):
 
 
 class Preference(Struct, frozen=True):
-    """What suits the nodes above best: an order (column, is descending, NULLs first), and the number of rows they
-    read."""
+    """What suits the nodes above best: an order, and the number of rows they read."""
 
-    order: tuple[tuple[int, bool, bool], ...]
+    order: tuple[OrderKey, ...]
     row_count: float | None = None
 
 
@@ -67,7 +70,10 @@ class PhysicalNode:
     descending, NULLs first or None if there are none); `fixed`: columns with the same value in all rows; `once`: the
     part of the cost that arises only once if the node runs for each outer row; `skips`: it can skip rows without
     reading them; `asks_groups`: see ahead.py; `rejected`: the rows that its scans drop by plain comparisons;
-    `has_locks`: asking it for a row may lock one."""
+    `has_locks`: asking it for a row may lock one.
+
+    `cost` is that of all its rows. `start_cost` is the part that arises before the first row: all of it, unless the
+    node gives rows as it gets them."""
 
     __slots__ = (
         "asks_groups",
@@ -85,6 +91,7 @@ class PhysicalNode:
         "rejected",
         "rows",
         "skips",
+        "start_cost",
     )
 
     def __init__(
@@ -100,7 +107,9 @@ class PhysicalNode:
         fixed: frozenset[int] = frozenset(),
         once: float = 0.0,
         skips: bool = False,
+        start_cost: float = math.inf,
     ) -> None:
+        self.start_cost = min(start_cost, cost)
         self.name, self.make, self.columns, self.rows, self.cost = name, make, columns, rows, cost
         self.inputs, self.details, self.order, self.fixed, self.skips = inputs, details, order, fixed, skips
         self.once: float = once + sum([physical.once for physical in inputs])
@@ -109,9 +118,28 @@ class PhysicalNode:
         self.asks_groups = False
         self.operator: Operator | None = None  # the operator created last
 
+    def cost_of(self, row_count: float | None) -> float:
+        """The cost of its first rows; None: of all."""
+        if row_count is None or row_count >= self.rows:
+            return self.cost
+        return self.start_cost + (self.cost - self.start_cost) * row_count / self.rows
+
+    def cost_for(self, wanted: Preference | None) -> float:
+        """The cost of the wanted rows, with a sort if they come in another order."""
+        if wanted is None:
+            return self.cost
+        return self.cost_of(wanted.row_count) if self.has_order(wanted.order) else self.cost + self.rows * SORT_COST
+
+    def has_order(self, order: Sequence[OrderKey]) -> bool:
+        return order_match(self.order, order, list(self.fixed)) is False
+
     def summary(self) -> NodeSummary:
         details = {} if self.details is None else dict(self.details())
         return NodeSummary(self.name, details, [node.summary() for node in self.inputs], self.rows, self.operator)
+
+
+def cost_of_all(nodes: Iterable[PhysicalNode]) -> float:
+    return sum([node.cost for node in nodes])
 
 
 class Preparer(Protocol):
@@ -133,6 +161,7 @@ class Preparer(Protocol):
     def filtered(self, below: PhysicalNode, conditions: Sequence[plan.Expression]) -> PhysicalNode: ...
     def subplans(self, expressions: Iterable[plan.Expression]) -> list[PhysicalNode]: ...
     def figures(self, table: int) -> TableFigures: ...
+    def tries_another(self, node: plan.Node, physical: PhysicalNode, row_count: float = 0.0) -> bool: ...
     def is_used(self, column: plan.Column, answered: Sequence[plan.Expression]) -> bool: ...
 
 

@@ -71,6 +71,7 @@ def scan(
             lambda: {"Moment": [moment]},
             below.order,
             below.fixed,
+            start_cost=below.start_cost,
         ),
         above,
     )

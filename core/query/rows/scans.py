@@ -26,7 +26,7 @@ from phantomdb.core._ext.rows.row_reads import KeyedRead, PointRead, RangeRead, 
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.indexes.access import Access, KeyColumn
+from phantomdb.core.indexes.access import START_COST, Access, KeyColumn
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.indexes.terms import Choice, document_values
 from phantomdb.core.plans import plan
@@ -45,6 +45,7 @@ from phantomdb.core.query.rows.parts import (
     Preference,
     Preparer,
     RowOrder,
+    cost_of_all,
 )
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BYTES, Kind
@@ -83,7 +84,7 @@ def scan(
     table_scan = _Scan(preparer, node, conditions, wanted)
     physical = _cheapest(table_scan, wanted)
     if conditions and table_scan.access.is_everything and table_scan.trips is None:
-        return lookup(preparer, node, conditions, physical) or physical
+        return lookup(preparer, node, conditions, physical, wanted) or physical
     return physical
 
 
@@ -103,7 +104,6 @@ def _by_branches(
     others = [condition for condition in whole.conditions if condition is not either]
     keyed = replace(node, columns=(*node.columns, plan.ScanColumn(_OWN_KEY, plan.ROW_KEY)))
     limit = None if wanted is None else wanted.row_count
-    most = other.cost if limit is None else max(other.cost, whole.access.cost)
     sort_cost = SORT_COST if wanted is not None and wanted.order else 0.0
     parts: list[PhysicalNode] = []
     rows = cost = 0.0
@@ -122,11 +122,11 @@ def _by_branches(
         part = branch_scan.physical()
         rows += part.rows
         cost += part.cost + part.rows * (ROW_COST + SORT_COST + sort_cost)
-        if branch_scan.access.is_everything or cost >= most:
+        if branch_scan.access.is_everything or cost >= other.cost:
             return None
         parts.append(part)
     # with a limit, a full scan reads the more rows, the fewer of them match
-    if limit is not None and cost >= max(other.cost, whole.access.cost * min(1.0, limit / max(1.0, rows))):
+    if limit is not None and cost >= max(other.cost_for(wanted), whole.access.cost * min(1.0, limit / max(1.0, rows))):
         return None
 
     def make(assembly: Assembly) -> Operator:
@@ -288,6 +288,7 @@ class _Scan:
             below.order,
             below.fixed,
             below.cost + below.rows * SORT_COST,
+            start_cost=1.0,
         )
         return self.preparer.filtered(kept, late)
 
@@ -299,11 +300,8 @@ class _Scan:
         if index is not None and _entry_positions(self.layout, index, self._sources()) is not None:
             cost -= access.read_rows * 1.5
         rows = access.estimated_rows
-        if self.row_count is not None and direction is not None:
-            share = max(access.estimated_rows / max(access.read_rows, 1e-9), 1e-3)
-            cost = min(cost, cost * self.row_count / share / max(access.read_rows, 1.0) + 2.0)
         subplans = self.preparer.subplans(self.conditions)
-        cost += sum([subplan.cost for subplan in subplans]) * max(1.0, rows)
+        cost += cost_of_all(subplans) * max(1.0, rows)
         skips = (
             access.is_once
             and self.layout.expiry is None
@@ -320,6 +318,7 @@ class _Scan:
             self._known_order(access, direction or False),
             self._fixed_columns(access),
             skips=skips,
+            start_cost=START_COST + access.trip_cost + access.search_cost,
         )
         if (
             index is None

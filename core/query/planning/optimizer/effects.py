@@ -45,8 +45,15 @@ def _postponed(part: Any) -> Any:
         return part
     if isinstance(part, plan.Limit):  # WITH TIES needs its Sort right below
         return plan.Project(replace(part, input=below.input), below.items) if part.with_ties else part
+    return after_sort(part, EFFECTS)
+
+
+def after_sort(part: plan.Sort, traits: int) -> plan.Node:
+    """The sort, with those items of the SELECT list below it that have one of `traits` computed afterwards."""
+    if not isinstance(below := part.input, plan.Project):
+        return part
     keys = references(part.keys)
-    late = [item for item in below.items if facts(item.expression).traits & EFFECTS and item.column.id not in keys]
+    late = [item for item in below.items if facts(item.expression).traits & traits and item.column.id not in keys]
     if not late:
         return part
     early = [item for item in below.items if item not in late]

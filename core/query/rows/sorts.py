@@ -1,0 +1,185 @@
+"""ORDER BY, LIMIT and DISTINCT in the row executor.
+
+A LIMIT tells the nodes below how many rows it needs, and a sort tells them its order. If they can give their rows so,
+nothing is sorted, and the limit costs only as much as those first rows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from typing import Any
+
+from phantomdb.core._ext.rows.row_collectors import DistinctRows, SortRows
+from phantomdb.core._ext.rows.row_operators import LimitRows, Operator
+from phantomdb.core.errors.statements import InvalidLimit, InvalidOffset
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import SUBQUERY, facts
+from phantomdb.core.query.planning.optimizer.effects import after_sort
+from phantomdb.core.query.rows.common import once_for_a_run
+from phantomdb.core.query.rows.groups import Collect, by_groups
+from phantomdb.core.query.rows.parts import (
+    SKIP_COST,
+    SORT_COST,
+    Assembly,
+    Detail,
+    OrderKey,
+    PhysicalNode,
+    Preference,
+    Preparer,
+    cost_of_all,
+)
+from phantomdb.core.values.ordering import compared_by
+
+ASSUMED_COUNT = 50.0  # of a LIMIT or OFFSET that is a parameter or a column
+
+
+def sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> PhysicalNode:
+    """`row_count`: how many of the rows are needed."""
+    order = _order(node.keys)
+    is_by_columns = len(order) == len(node.keys)
+    below = preparer.node(node.input, Preference(order, row_count) if is_by_columns else None)
+    if is_by_columns and below.has_order(order):
+        return below
+    over = partial(_sorting, preparer, node.keys)
+    physical, _ = over(below)
+    if row_count is None or not preparer.tries_another(node, physical, row_count):
+        return physical
+    others = [physical]
+    if facts(node.input).traits & SUBQUERY and (late := after_sort(node, SUBQUERY)) is not node:
+        others.append(preparer.node(late, Preference((), row_count)))
+    elif order and len(node.keys) > 1:
+        others.append(by_groups(preparer, node.input, order[0], row_count, over) or physical)
+    return min(others, key=lambda other: other.cost_of(row_count))
+
+
+def sorted_by(preparer: Preparer, below: PhysicalNode, order: Sequence[OrderKey]) -> PhysicalNode | None:
+    """The rows of `below` in that order; None: it lacks one of the columns."""
+    columns = {column.id: column for column in below.columns}
+    if any(number not in columns for number, _, _ in order):
+        return None
+    if below.has_order(order):
+        return below
+    return _sorting(preparer, [plan.SortKey(columns[number], down, first) for number, down, first in order], below)[0]
+
+
+def _order(keys: Sequence[plan.SortKey]) -> tuple[OrderKey, ...]:
+    """The keys up to the first that is no column."""
+    order: list[OrderKey] = []
+    for key in keys:
+        if not isinstance(key.expression, plan.Column):
+            break
+        order.append((key.expression.id, key.is_descending, key.nulls_first))
+    return tuple(order)
+
+
+def _sorting(preparer: Preparer, keys: Sequence[plan.SortKey], below: PhysicalNode) -> tuple[PhysicalNode, Collect]:
+    def collect(assembly: Assembly, source: Operator) -> Operator:
+        compiled = [
+            (assembly.expression(key.expression), compared_by(key.expression.type), key.is_descending, key.nulls_first)
+            for key in keys
+        ]
+        return SortRows(source, compiled, assembly.unique_slots(below.columns))
+
+    subplans = preparer.subplans([key.expression for key in keys])
+    physical = PhysicalNode(
+        "Sort",
+        lambda assembly: collect(assembly, assembly.operator(below)),
+        below.columns,
+        below.rows,
+        below.cost + below.rows * (SORT_COST + cost_of_all(subplans)),
+        [below, *subplans],
+        lambda: {"Sort Key": keys},
+        _order(keys),
+        below.fixed,
+    )
+    return physical, collect
+
+
+def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
+    if node.with_ties:
+        from phantomdb.core.query.rows import sets
+
+        return sets.limit_with_ties(preparer, node, _number)
+    known = _known_count(node.count)
+    skipped = 0.0 if node.offset is None else _known_count(node.offset)
+    most = None if known is None or skipped is None else known + skipped
+    if isinstance(node.input, plan.Sort):
+        below = sort(preparer, node.input, most)
+    else:
+        below = preparer.node(node.input, Preference((), most))
+    details: dict[str, Detail] = {
+        name: [expression]
+        for name, expression in (("Count", node.count), ("Offset", node.offset))
+        if expression is not None
+    }
+
+    def make(assembly: Assembly) -> Operator:
+        operator = assembly.operator(below)
+        count = None if node.count is None else assembly.expression(node.count)
+        offset = None if node.offset is None else assembly.expression(node.offset)
+        return LimitRows(operator, count, offset, _number)
+
+    rows = below.rows if most is None else min(below.rows, most)
+    subplans = preparer.subplans([expression for expression in (node.count, node.offset) if expression is not None])
+    saved = min(skipped, below.rows) * (1 - SKIP_COST) if skipped and below.skips else 0.0
+    cost, start_cost = (below.cost_of(count) + cost_of_all(subplans) - saved for count in (most, skipped))
+    physical = PhysicalNode(
+        "Limit",
+        make,
+        below.columns,
+        rows,
+        cost,
+        [below, *subplans],
+        lambda: details,
+        below.order,
+        below.fixed,
+        start_cost=start_cost,
+    )
+    return once_for_a_run(node, physical) if below.has_locks and not facts(node).columns else physical
+
+
+def _known_count(expression: plan.Expression | None) -> float | None:
+    """The value of LIMIT or OFFSET; one that only a run knows is assumed to be small."""
+    while isinstance(expression, plan.Cast):
+        expression = expression.argument
+    if isinstance(expression, plan.Literal):
+        return max(0.0, float(expression.value)) if isinstance(expression.value, int) else None
+    return None if expression is None else ASSUMED_COUNT
+
+
+def _number(value: Any, is_count: bool) -> int | None:
+    if value is None:
+        return None
+    if value < 0:
+        raise InvalidLimit if is_count else InvalidOffset
+    return min(int(value), 1 << 62)
+
+
+def distinct(preparer: Preparer, node: plan.Distinct, wanted: Preference | None) -> PhysicalNode:
+    """Gives each row as soon as it has seen that no earlier one equals it."""
+    if wanted is not None and wanted.row_count is None:
+        wanted = None
+    if node.order_by:
+        is_wanted = wanted is not None and _order(node.order_by)[: len(wanted.order)] == wanted.order
+        below = sort(preparer, plan.Sort(node.input, node.order_by), wanted.row_count if wanted and is_wanted else None)
+    else:
+        below = preparer.node(node.input, wanted)
+    on: Sequence[plan.Expression] = node.columns if node.on is None else node.on
+    subplans = preparer.subplans(on)
+
+    def make(assembly: Assembly) -> Operator:
+        return DistinctRows(assembly.operator(below), assembly.keys(on))
+
+    return PhysicalNode(
+        "Distinct",
+        make,
+        node.columns if node.on is None else below.columns,
+        below.rows,
+        below.cost + below.rows * (SORT_COST + cost_of_all(subplans)),
+        [below, *subplans],
+        lambda: {} if node.on is None else {"On": on},
+        below.order,
+        below.fixed,
+        start_cost=below.start_cost,
+    )
