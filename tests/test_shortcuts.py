@@ -69,7 +69,8 @@ def fast_calls(db: Any) -> list[Callable[[], object]]:
         (BY_KEY, [1], "read"),
         ("SELECT max(name) FROM ware WHERE id > ?", [0], "query"),
         ("UPDATE ware SET name = ? WHERE id = ?", ["mug", 1], "change"),
-        ("SELECT name FROM ware WHERE id = :id", {"id": 1}, "none (sql_named_parameters)"),
+        ("SELECT name FROM ware WHERE id = :id", {"id": 1}, "read"),
+        ("SELECT max(name) FROM ware WHERE id > $2 AND id < $1", [9, 0], "query"),
         (BY_KEY + " FOR UPDATE", [1], "none (sql_row_locks)"),
         ("SELECT random(), name FROM ware", [], "none (sql_context)"),
         ("WITH gone AS (DELETE FROM ware WHERE id = 9 RETURNING id) SELECT * FROM gone", [], "none (sql_steps)"),
@@ -79,6 +80,26 @@ def fast_calls(db: Any) -> list[Callable[[], object]]:
 def test_explain_and_counters_agree_on_the_path(db: phantomdb.Database, text: str, parameters: Any, shown: str) -> None:
     assert (f"Fast Path: {shown}",) in db.sql(f"EXPLAIN {text}", parameters).fetchall()
     assert missed(db, lambda: db.sql(text, parameters)) == dict.fromkeys(re.findall(r"\((.*)\)", shown), 1)
+
+
+def test_named_parameters_are_found_by_their_names_in_every_run(db: phantomdb.Database) -> None:
+    text = "SELECT :b || name, :a + 1 FROM ware WHERE id = :a"
+    (first,), (second,) = db.sql("SELECT name FROM ware ORDER BY id").fetchall()
+    for _ in range(3):
+        assert db.sql(text, {"a": 1, "b": "x"}).fetchall() == [("x" + first, 2)]
+        assert db.sql(text, {"b": "y", "unused": 0, "a": 2}).fetchall() == [("y" + second, 3)]
+        assert db.sql(text, {"a": 1, "b": None}).fetchall() == [(None, 2)]
+        for wrong in ({"a": 1}, ["x", 1], {}):
+            with pytest.raises(phantomdb.PhantomError, match="no value was given"):
+                db.sql(text, wrong)
+
+
+def test_reordered_parameters_are_counted_in_every_run(db: phantomdb.Database) -> None:
+    for _ in range(3):
+        assert db.sql("SELECT $2 - $1", [1, 5]).fetchall() == [(4,)]
+        for wrong in ([1], [1, 5, 9], {0: 1, 1: 5}):
+            with pytest.raises(phantomdb.PhantomError, match="parameter"):
+                db.sql("SELECT $2 - $1", wrong)
 
 
 def test_a_change_of_many_rows_is_shown_and_counted(db: phantomdb.Database) -> None:
@@ -99,8 +120,9 @@ def test_a_first_run_and_a_fast_statement_that_gives_up_are_counted(db: phantomd
         with pytest.raises(phantomdb.PhantomError, match="duplicate"):
             db.sql("INSERT INTO ware VALUES (?, ?)", [1, "again"])
 
+    before = db.stats()["slow_paths"]["sql_first_run"]
     assert missed(db, refused) == {"sql_gave_up": 1}
-    assert db.stats()["slow_paths"]["sql_first_run"] == 1
+    assert db.stats()["slow_paths"]["sql_first_run"] == before + 1
 
 
 def test_documents_and_graphql_count_their_slower_ways(db: phantomdb.Database) -> None:

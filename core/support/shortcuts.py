@@ -17,7 +17,6 @@ Reason = Literal[
     "sql_first_run",
     "sql_gave_up",
     "sql_many_rows",
-    "sql_named_parameters",
     "sql_parameter_types",
     "sql_indirect",
     "sql_streamed",

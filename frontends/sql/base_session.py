@@ -21,6 +21,7 @@ from phantomdb.frontends.sql.parameters import (
     Parameters,
     TypedValues,
     equal_parameters,
+    given_values,
     parameter_types,
     parameter_values,
     passed_types,
@@ -63,6 +64,7 @@ class BaseSqlSession(ABC):
         self._sent = ""  # the text whose constants have just been lifted
         self._scope: Any = None  # of the session when _fast was chosen
         self._fast: FastStatements = Bounded(0)
+        self._orders = self._plans.orders
 
     # ---------------------------------------------------------------- running
 
@@ -76,6 +78,10 @@ class BaseSqlSession(ABC):
         self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
     ) -> Result:
         """Runs one statement; `key`: its fast_key, if it is the whole text."""
+
+    @abstractmethod
+    def run_part(self, statement: parse.Statement) -> Result:
+        """Runs one of the statements of a text without parameters."""
 
     @abstractmethod
     def define(self, statement: parse.Statement, variables: Callable[[Builder], Variables]) -> Result:
@@ -130,6 +136,8 @@ class BaseSqlSession(ABC):
             missed(obstacle)
             return
         assert fast is not None and key is not None
+        if bound.keys != tuple(range(len(bound.keys))):
+            key = self._plans.order(key[0], bound.keys), *map(type, given_values(bound.keys, parameters))
         other = self._fast.get(key[0])
         # the first one of a text is found by the text alone, further ones by the classes of the parameters, too
         is_first = other is None or other is fast or not other.is_for(fast.catalog)

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, fast_key
+from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, fast_key, given_values
 from phantomdb.plugin.fast import FastChange, FastQuery, FastRead, FastStatement, GuardedRun
 from phantomdb.plugin.plans import CONTEXT, ELSEWHERE, LOCKS, MODIFIES, ROUTINE, VOLATILE, plan, traits_of
 from phantomdb.plugin.values import is_wide
@@ -41,10 +40,9 @@ def obstacle_to_run(
     if session.only_executor is not None:
         return "sql_setting"
     if key is None:
-        return "sql_named_parameters" if isinstance(parameters, Mapping) else "sql_indirect"
-    if bound.keys != tuple(range(len(bound.keys))) or not (
-        bound.fast.is_exact or (are_among(PLAIN, key[1:]) and not any(map(is_wide, parameters)))
-    ):
+        return "sql_indirect"
+    values = given_values(bound.keys, parameters)
+    if not (bound.fast.is_exact or (are_among(PLAIN, set(map(type, values))) and not any(map(is_wide, values)))):
         return "sql_parameter_types"
     return None
 

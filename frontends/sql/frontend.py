@@ -33,12 +33,11 @@ from phantomdb.frontends.sql.syntax.lifting import (
     LongLists,
     Template,
     long_lists,
-    row_text,
     template_of,
     unified,
     with_parameter_lists,
 )
-from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS
+from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
 from phantomdb.plugin.errors import (
     CharacterNotInRepertoire,
     FeatureNotSupported,
@@ -125,6 +124,22 @@ class SqlSession(KnownTexts, BaseSqlSession):
             with long.placing():
                 return self.execute_stored(long.text, long.lists)
         return self._generally(text, shape, constants, self.execute_stored)
+
+    def run_part(self, statement: parse.Statement) -> Result:
+        rows = statement.constant_rows if self.session.engine.shortcuts.are_on else None
+        if rows is None:
+            return self.run(statement)
+        earlier, text = list(self.notices), self.configuration.text
+        self.notices.clear()
+        try:
+            result = self._insert_each(row_text(statement.text), unified(rows))
+        except QueryError as error:
+            if error.position is not None:
+                error.position += statement.start
+            raise
+        finally:
+            self.notices[:0], self.configuration.text = earlier, text
+        return self.run(statement) if result is None else result
 
     def _insert_each(self, text: str, rows: Sequence[Parameters]) -> Result | None:
         """Runs the INSERT of one row for each. None: a default could tell that from one statement for all."""
@@ -243,7 +258,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         self._fast, self._scope = self._plans.fast(self.session), self.session.scope
         key = fast_key(text, rows[0])
         fast = None if key is None else self._fast.get(text) or self._fast.get(key)
-        if isinstance(fast, FastChange):
+        if isinstance(fast, FastChange) and not isinstance(rows[0], dict):
             began_s = fast.start_clock()
             if (changed := fast.run_many(self.session, rows)) is not None:  # type: ignore[arg-type]
                 fast.note(self.session, began_s, changed)

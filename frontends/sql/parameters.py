@@ -130,10 +130,16 @@ def are_among(known: set[type], classes: Collection[type]) -> bool:
 
 
 def fast_key(text: str, parameters: Parameters) -> tuple[Any, ...] | None:
-    """The text and the classes of the parameters; None: they are named."""
+    """The text and the classes of the parameters; None: no fast statement takes them."""
     if parameters.__class__ is tuple or parameters.__class__ is list:
         return text, *map(type, parameters)
-    return None
+    return (text,) if parameters.__class__ is dict else None
+
+
+def given_values(keys: Sequence[int | str], parameters: Parameters) -> list[Any]:
+    """The values of $1, $2, ... as the user has given them."""
+    untyped: Any = parameters
+    return [untyped[key] for key in keys]
 
 
 def parameter_values(keys: Sequence[int | str], parameters: Parameters) -> list[Any]:

@@ -12,7 +12,7 @@ from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
 from phantomdb.frontends.sql.syntax.lifting import Template
 from phantomdb.plugin.catalog import TEMPORARY_SCHEMA
-from phantomdb.plugin.fast import FastStatement
+from phantomdb.plugin.fast import FastStatement, ParameterOrder
 from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.plans import plan
 
@@ -24,7 +24,8 @@ CACHED_TEXTS = 1000
 CACHED_PATHS = 100
 CACHED_CHARACTERS = 100_000  # of a text; longer ones are not kept, since their trees are large
 
-# The key is the text, or (text, class of each parameter) if the statement fits only those classes.
+# The key is the text, or (text, class of each parameter) if the statement fits only those classes. If the parameters
+# have names or another order, their ParameterOrder stands for the text.
 FastStatements = Bounded[Any, FastStatement]
 
 
@@ -55,6 +56,16 @@ class PlanCache:
         # By the identity of their `names`, which their results have, too, whichever way they have run.
         self.queries: Bounded[int, plan.Query] = Bounded(2 * CACHED_TEXTS)
         self.templates: Bounded[str, Template | None] = Bounded(self._room)  # by shape; None: seen once
+        self.orders: Bounded[str, ParameterOrder] = Bounded(self._room)  # by text
+
+    def order(self, text: str, keys: tuple[int | str, ...]) -> ParameterOrder:
+        """The same object for all runs of a text whose parameters are `keys`."""
+        if (order := self.orders.get(text)) is not None and order.keys == keys:
+            return order
+        indexes = [key for key in keys if isinstance(key, int)]
+        # One more name could turn a slice, a[:b], into a subscript.
+        count = max(indexes) + 1 if indexes else len(keys) if "[" in text else -1
+        return self.orders.put(text, ParameterOrder(keys, count))
 
     def fast(self, session: Session) -> FastStatements:
         """The fast statements that this session shares with those that look up names in the same schemas. A session

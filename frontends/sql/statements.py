@@ -232,11 +232,13 @@ class Statements:
         """Runs one of the statements of a text without parameters."""
         self._require_standard(statement)
         self._sql.configuration.text = text
-        return self._within(statement, lambda: self._sql.run(statement), is_last=is_last)
+        return self._within(statement, lambda: self._sql.run_part(statement), is_last=is_last)
 
     @staticmethod
     def _require_standard(statement: Statement) -> None:
-        if "$" not in statement.text and statement.word not in ("CREATE", "PREPARE") and statement.parameters:
+        if statement.word in ("CREATE", "PREPARE") or "$" in statement.text or statement.constant_rows is not None:
+            return
+        if statement.parameters:
             raise SyntaxFailure("syntax error: parameters are written $1, $2, ... here, not ? or :name")
 
     def run(self, description: Description, values: Sequence[Any], *, is_last: bool = True) -> Result:
@@ -265,7 +267,9 @@ class Statements:
             if not is_last and not session.in_transaction and not _control(statement):
                 self.begin()
             return work()
-        control, (_, node) = _control(statement), part(statement.node)
+        if not (control := _control(statement)):
+            return work()
+        _, node = part(statement.node)
         if control == "begin":
             settings.set_modes(session, node.get("options", []))
             self.is_implicit = False
@@ -423,6 +427,8 @@ class _Conversion:
 
 def _control(statement: Statement) -> _Control:
     """What a statement does to its transaction. "alone": it cannot run in one."""
+    if statement.word == "INSERT":  # its rows may never need parsing
+        return ""
     kind, node = part(statement.node)
     if kind == "TransactionStmt":
         return _CONTROLS.get(node["kind"], "")

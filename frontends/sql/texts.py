@@ -33,12 +33,12 @@ def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
         while not sql.session.in_transaction and end < len(statements) and not _stands_alone(statements[end]):
             end += 1
         if end == index:
-            result, index = sql.run(statements[index]), index + 1
+            result, index = sql.run_part(statements[index]), index + 1
             continue
         after = _kind_of(statements[end]) if end < len(statements) else ""
         is_kept, is_undone = after in _BEGINNINGS, after == "TRANS_STMT_ROLLBACK"
         if end - index == 1 and not is_kept and not is_undone:
-            result, index = sql.run(statements[index]), end
+            result, index = sql.run_part(statements[index]), end
             continue
         result, index = run_together(sql, statements[index:end], is_kept=is_kept, is_undone=is_undone), end
         if is_kept:
@@ -53,11 +53,15 @@ def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
 
 
 def _kind_of(statement: Statement) -> str:
+    if statement.word == "INSERT":  # its rows may never need parsing
+        return ""
     kind, node = part(statement.node)
     return str(node["kind"]) if kind == "TransactionStmt" else ""
 
 
 def _stands_alone(statement: Statement) -> bool:
+    if statement.word == "INSERT":
+        return False
     kind, node = part(statement.node)
     return (
         kind == "DiscardStmt"
@@ -100,7 +104,7 @@ def _run_until_done(
             for statement in statements:
                 if _kind_of(statement):
                     raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
-                result = sql.run(statement, parameters)
+                result = sql.run(statement, parameters) if parameters else sql.run_part(statement)
             if is_undone:
                 session.rollback()
             elif not is_kept:
@@ -118,7 +122,7 @@ def _run_until_done(
             drop_attempt()
             sql.notices[:] = [*notices, _ONE_BY_ONE]
             for statement in statements:
-                result = sql.run(statement)
+                result = sql.run_part(statement)
             return result
         except BaseException:
             session.rollback()

@@ -11,7 +11,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.query.fast.changes": "SessionChange",
         "phantomdb.core.query.fast.control": "TAGS as CONTROL_TAGS, Control",
         "phantomdb.core.query.fast.attempts": "Attempt, NeedsSession, needs_session",
-        "phantomdb.core._ext.rows.statement_runs": "GuardedRun, KnownTexts, RunCounter",
+        "phantomdb.core._ext.rows.statement_runs": "GuardedRun, KnownTexts, ParameterOrder, RunCounter",
         "phantomdb.core._ext.rows.row_reader": "STALE",
         "phantomdb.core._ext.rows.row_reads": "RangeQuery",
         "phantomdb.core._ext.rows.routine_values": "IS_NULL, WHOLE, Arguments",

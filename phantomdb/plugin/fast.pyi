@@ -7,7 +7,7 @@ from phantomdb.core.query.fast.queries import FastQuery, FastSearch
 from phantomdb.core.query.fast.changes import SessionChange
 from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS, Control
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession, needs_session
-from phantomdb.core._ext.rows.statement_runs import GuardedRun, KnownTexts, RunCounter
+from phantomdb.core._ext.rows.statement_runs import GuardedRun, KnownTexts, ParameterOrder, RunCounter
 from phantomdb.core._ext.rows.row_reader import STALE
 from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
@@ -31,6 +31,7 @@ __all__ = [
     "GuardedRun",
     "KnownTexts",
     "NeedsSession",
+    "ParameterOrder",
     "RangeQuery",
     "Reason",
     "RunCounter",

@@ -190,6 +190,14 @@ class KeyQuery:
     def read(self, core: TransactionCore, parameters: Sequence[Any]) -> list[_Row] | None:
         """None: the key needs a conversion."""
 
+class ParameterOrder:
+    """Which of the user's parameters are $1, $2, ... of a plan: `keys` are their names, or their indexes. `count`: how
+    many the user must give; -1: any number."""
+
+    @property
+    def keys(self) -> tuple[int | str, ...]: ...
+    def __init__(self, keys: tuple[int | str, ...], count: int) -> None: ...
+
 class KnownTexts:
     """Finds the fast statement of a text in the dictionary `_fast`, and runs it. Its subclass has `_execute_lifted` and
     `_execute` for other texts."""

@@ -2,6 +2,7 @@
 
     RunCounter                   counts its runs for pg_stat_statements
     KnownTexts                   from a text to its fast statement
+    ParameterOrder               from named or reordered parameters to those of a plan
     ReadRun, QueryRun, ChangeRun test the session and its transaction, read or change, make the Result
     ControlRun                   BEGIN, COMMIT and ROLLBACK
     ValuesChange, KeyChange,     the `apply` of a change: from parameters to the source rows of the row writer
@@ -515,28 +516,61 @@ cdef class ScanChange:
 
 # -------------------------------------------------------------------- texts
 
+@cython.final
+cdef class ParameterOrder:
+    """Which of the user's parameters are $1, $2, ... of a plan: `keys` are their names, or their indexes. `count`: how
+    many the user must give; -1: any number."""
+
+    cdef readonly tuple keys
+    cdef Py_ssize_t count
+    cdef bint is_named
+
+    def __init__(self, tuple keys not None, Py_ssize_t count):
+        self.keys, self.count, self.is_named = keys, count, type(keys[0]) is str
+
+    cdef list values(self, parameters):
+        """None: they do not fit."""
+        if (type(parameters) is dict) != self.is_named or 0 <= self.count != len(parameters):
+            return None
+        try:
+            return [parameters[key] for key in self.keys]
+        except KeyError:
+            return None
+
+
 cdef class KnownTexts:
     """Finds the fast statement of a text, and runs it."""
 
     cdef public SessionFields session
-    cdef public object configuration, notices, _plans, _scope, _fast
+    cdef public object configuration, notices, _plans, _scope, _fast, _orders
 
     def execute_stored(self, text, parameters=()):
         """Runs the statements of a text; gives the result of the last, with its values as they are stored."""
         cdef SessionFields session = <SessionFields?> self.session
-        cdef StatementRun fast
+        cdef ParameterOrder order
+        cdef bint is_named = type(parameters) is dict
         if self.notices:
             self.notices.clear()
         if session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(session), session.scope
-        if (type(parameters) is tuple or type(parameters) is list) and session.only_executor is None:
+        if (is_named or type(parameters) is tuple or type(parameters) is list) and session.only_executor is None:
             self.configuration.text = text
-            fast = (<dict> self._fast).get(text)
-            if fast is not None and (result := fast.run_counted(session, parameters)) is not None:
-                return result
-            fast = (<dict> self._fast).get(tuple([text] + [type(value) for value in parameters]))
-            if fast is not None and (result := fast.run_counted(session, parameters)) is not None:
-                return result
-            if not parameters and (result := self._execute_lifted(text)) is not None:
+            if not parameters:
+                if (result := self.run_known(session, text, ())) is None:
+                    result = self._execute_lifted(text)
+            elif is_named or (result := self.run_known(session, text, parameters)) is None:
+                order = (<dict> self._orders).get(text)
+                values = None if order is None else order.values(parameters)
+                result = None if values is None else self.run_known(session, order, values)
+            if result is not None:
                 return result
         return self._execute(text, parameters)
+
+    @cython.final
+    cdef inline object run_known(self, SessionFields session, key, parameters):
+        """The result of the fast statement for a text or a ParameterOrder; None: there is none, or it has given up."""
+        cdef StatementRun fast = (<dict> self._fast).get(key)
+        if fast is not None and (result := fast.run_counted(session, parameters)) is not None:
+            return result
+        fast = (<dict> self._fast).get(tuple([key] + [type(value) for value in parameters]))
+        return None if fast is None else fast.run_counted(session, parameters)

@@ -285,6 +285,31 @@ cdef object _text_value(const unsigned char *s, Token *token):
     return value if memchr(inner, c"'", size) == NULL else value.replace("''", "'")
 
 
+cdef object _escaped_value(const unsigned char *s, Token *token):
+    """The value of E'...'; None if it is unterminated, or has an escape by number, which the parser must check."""
+    cdef Py_ssize_t at = token.start + 2, end = token.stop - 1, size = 0
+    cdef bytearray room = bytearray(token.stop - token.start)
+    cdef char *value = room
+    cdef unsigned char c
+    if end < at or s[end] != c"'":
+        return None
+    while at < end:
+        c = s[at]
+        if c == c"'" or c == c'\\':
+            at += 1
+            if at == end:
+                return None
+        if c == c'\\':
+            c = s[at]
+            if c'0' <= c <= c'7' or c in (c'x', c'u', c'U', c'v') or c >= 128:
+                return None
+            c = 8 if c == c'b' else 12 if c == c'f' else 10 if c == c'n' else 13 if c == c'r' else 9 if c == c't' else c
+        value[size] = c
+        size += 1
+        at += 1
+    return PyUnicode_DecodeUTF8(value, size, NULL)
+
+
 cdef object _number_value(const unsigned char *s, Token *token, bint is_negative, unsigned char *kind):
     """An int or a Decimal, and its class: i for 32 bits, l for 64, d; None: it is spelled otherwise."""
     cdef Py_ssize_t i, size = token.stop - token.start
@@ -329,6 +354,9 @@ cdef object _constant(const unsigned char *s, Py_ssize_t size, Token *token, bin
     if token.kind == KIND_TEXT:
         kind[0] = c't'
         value = _text_value(s, token)
+    elif token.kind == KIND_ESCAPED and (s[token.start] | 32) == c'e':
+        kind[0] = c't'
+        value = _escaped_value(s, token)
     elif token.kind == KIND_NUMBER:
         value = _number_value(s, token, False, kind)
     elif may_be_signed and token.kind == KIND_OPERATOR and token.stop == token.start + 1 and (

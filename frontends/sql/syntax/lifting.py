@@ -116,22 +116,6 @@ def template_of(statement: Statement, count: int, fixed_columns: Collection[str]
     return Template(count, [number for number, (start, _) in enumerate(spans) if start in locations])
 
 
-def row_text(text: str) -> str:
-    """The text of an INSERT of constant rows, with one row of parameters in their place."""
-    tokens = sql_text.tokens(text)
-    data = text.encode()
-    values = next(number for number, (_, start, stop) in enumerate(tokens) if data[start:stop].upper() == b"VALUES")
-    width, depth = 1, 0
-    for _, start, stop in tokens[values + 1 :]:
-        word = data[start:stop]
-        depth += (word == b"(") - (word == b")")
-        if depth == 0:
-            break
-        width += word == b","
-    row = ", ".join(f"${number}" for number in range(1, width + 1))
-    return f"{data[: tokens[values][2]].decode()} ({row})"
-
-
 def unified(rows: list[tuple[Any, ...]]) -> list[tuple[Any, ...]]:
     """The rows, with Decimal for whole numbers in columns that have decimals, too: one class for each column."""
     columns = list(zip(*rows, strict=True))

@@ -155,7 +155,17 @@ class Statement(Struct, dict=True):
 
     def require_syntax(self) -> None:
         """SyntaxFailure and StatementTooComplex, as of `node`."""
+        if self.constant_rows is not None:
+            with suppress(QueryError):  # the whole text gives it the right position
+                Statement(row_text(self.text)).require_syntax()
+                return
         _ = self.node
+
+    @cached_property
+    def constant_rows(self) -> list[tuple[Any, ...]] | None:
+        """The rows of an INSERT that ends with several rows of constants, which need not be parsed."""
+        lifted = sql_text.lift(self.text) if self.word == "INSERT" else None
+        return lifted[2] if lifted is not None and lifted[0].endswith(sql_text.ROWS) else None
 
     @property
     def kind(self) -> str:
@@ -315,6 +325,22 @@ class Statement(Struct, dict=True):
             return self.placed(FeatureNotSupported(message, position=location))
         kind = StatementTooComplex if "stack depth" in message or "memory exhausted" in message else SyntaxFailure
         return self.placed(kind(f"{message}; PostgreSQL's SQL has: {hint}" if hint else message, position=location))
+
+
+def row_text(text: str) -> str:
+    """The text of an INSERT of constant rows, with one row of parameters in their place."""
+    tokens = sql_text.tokens(text)
+    data = text.encode()
+    values = next(number for number, (_, start, stop) in enumerate(tokens) if data[start:stop].upper() == b"VALUES")
+    width, depth = 1, 0
+    for _, start, stop in tokens[values + 1 :]:
+        word = data[start:stop]
+        depth += (word == b"(") - (word == b")")
+        if depth == 0:
+            break
+        width += word == b","
+    row = ", ".join(f"${number}" for number in range(1, width + 1))
+    return f"{data[: tokens[values][2]].decode()} ({row})"
 
 
 def split(text: str) -> list[Statement]:

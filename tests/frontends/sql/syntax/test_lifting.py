@@ -6,6 +6,7 @@ import datetime
 from collections.abc import Iterator
 from decimal import Decimal
 
+import pgparse
 import pytest
 
 from phantomdb.core._ext.text import sql_text
@@ -137,6 +138,41 @@ def test_many_rows_are_all_or_none(sql: SqlSession) -> None:
     assert sql.execute("SELECT count(*) FROM item WHERE id > 2000").fetchall() == [(0,)]
 
 
+ESCAPED = r"""E'' e'é' E'a''b' E'\'' E'\\' E'\\\'' E'\b\f\n\r\t' E'\q\8\"' E'\101' E'\x41' E'\u00e9' E'\v' E'\é'""".split()
+
+
+@pytest.mark.parametrize("constant", ESCAPED)
+def test_a_text_with_escapes_has_the_value_that_the_parser_gives_it(sql: SqlSession, constant: str) -> None:
+    (parsed,) = sql.execute(f"SELECT {constant}").fetchall()
+    sql.execute(f"INSERT INTO item (id, name) VALUES (901, {constant}), (902, {constant})")
+    for number in range(903, 907):
+        sql.execute(f"INSERT INTO item (id, name) VALUES ({number}, {constant})")
+    assert sql.execute("SELECT name FROM item WHERE id > 900").fetchall() == [parsed] * 6
+
+
+@pytest.mark.parametrize("unterminated", ["E'", r"E'\'", "E'''", r"E'a\\\'"])
+def test_an_unterminated_text_with_escapes_is_no_constant(unterminated: str) -> None:
+    assert sql_text.constants(f"SELECT {unterminated}") == []
+
+
+def test_rows_of_constants_beside_other_statements_are_not_parsed(sql: SqlSession, monkeypatch) -> None:
+    texts, parse = [], pgparse.parse
+    monkeypatch.setattr(pgparse, "parse", lambda text: texts.append(text) or parse(text))
+    text = "DROP TABLE IF EXISTS none; INSERT INTO item (id, name) VALUES (901, E'x\\n'), (902, 'y'); SELECT current_query()"
+    assert sql.execute(text).fetchall() == [(text,)]
+    assert len(sql.notices) == 1 and texts and not any("901" in parsed for parsed in texts)
+    assert sql.execute("SELECT name FROM item WHERE id > 900").fetchall() == [("x\n",), ("y",)]
+
+
+@pytest.mark.parametrize(("into", "wrong"), [("item (id, lost)", "lost"), ("item (id name)", "name")])
+def test_an_error_in_rows_beside_other_statements_has_its_place_and_undoes_them(sql, into, wrong) -> None:
+    text = f"DELETE FROM item; INSERT INTO {into} VALUES (901, 'x'), (902, 'y')"
+    with pytest.raises(QueryError) as caught:
+        sql.execute(text)
+    assert caught.value.position == text.index(wrong) + 1
+    assert sql.execute("SELECT count(*) FROM item").fetchall() == [(200,)]
+
+
 def test_texts_that_differ_only_in_values_have_one_shape() -> None:
     def shape(text: str) -> str:
         lifted = sql_text.lift(text)
@@ -147,8 +183,8 @@ def test_texts_that_differ_only_in_values_have_one_shape() -> None:
     assert shape("SELECT a FROM t WHERE b = 1") != shape("SELECT a FROM t WHERE b = 1.0")
     assert shape("SELECT 1") != shape("SELECT 3000000000")
     assert sql_text.lift("SELECT 'a'\n'b'") is None  # one text over two lines
-    assert sql_text.lift("SELECT E'\\'', \"a 1\", $$1$$, x1, $1, 0x1F") == (
-        "SELECT E'\\'', \"a 1\", $$1$$, x1, $1, 0x1F",
+    assert sql_text.lift("SELECT E'\\x41', \"a 1\", $$1$$, x1, $1, 0x1F") == (
+        "SELECT E'\\x41', \"a 1\", $$1$$, x1, $1, 0x1F",
         [],
         None,
     )
