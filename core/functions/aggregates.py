@@ -22,7 +22,7 @@ from phantomdb.core.errors.statements import (
     InvalidParameterValue,
     NumericValueOutOfRange,
 )
-from phantomdb.core.functions.cast_forms import ROUNDED_TYPE, duckdb_type
+from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, duckdb_type
 from phantomdb.core.functions.forms import DISTINCT, DIVIDE, EACH, ORDER, TAIL, once
 from phantomdb.core.functions.json.operators import document_of
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient
@@ -255,9 +255,16 @@ def _interval_sum_form(arguments: Sequence[str], _types: Sequence[Type], _result
 
 
 def _average_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str:
-    total = f"CAST(sum({DISTINCT}{arguments[0]}){TAIL} AS VARCHAR)"
-    count = f"CAST(nullif(count({DISTINCT}{arguments[0]}){TAIL}, 0) AS VARCHAR)"
-    return f"CAST({DIVIDE}({total}, {count}, {types[0].scale or 0}) AS {ROUNDED_TYPE})"
+    total, count = (f"{name}({DISTINCT}{arguments[0]}){TAIL}" for name in ("sum", "count"))
+    return f"{DIVIDE}(CAST({total} AS {duckdb_type(sum_type(types[0]))}), {count})"
+
+
+def sum_type(type_: Type) -> Type:
+    """What holds the sum of such values exactly, on its way to their average. Only the values know the scale of a
+    numeric without a declared one, so that goes as text."""
+    if type_.kind is Kind.DECIMAL and (type_.precision is None or (type_.scale or 0) < 0):
+        return TEXT
+    return decimal(DECIMAL_DIGITS_MAX, type_.scale or 0)
 
 
 aggregate("count", (), BIGINT, Count, "count(*){tail}", "number of rows", operation=Operation.COUNT, can_continue=True)

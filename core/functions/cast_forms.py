@@ -102,8 +102,8 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
         return f"CAST({sql} AS {duckdb_type(target)})"
     if Kind.TIMESTAMPTZ in (source.kind, target.kind):
         return _zone_cast(sql, source, target)
-    if source.kind is Kind.TEXT and not source.is_padded and (target.kind in _PLAIN_TEXTS or target.kind is Kind.INT):
-        return _read(sql, target)
+    if source.kind is Kind.TEXT and not source.is_padded and (plain := _plain_text(target)) is not None:
+        return _read(sql, target, plain)
     if source.kind in _EXACT and target.kind is Kind.DECIMAL:
         return _decimal_cast(sql, source, target)
     if source.kind is Kind.FLOAT and target.kind is Kind.FLOAT and target.bits >= source.bits:
@@ -157,9 +157,18 @@ def _with_offset(sql: str) -> str:
     return once([local(sql), f"({LOCAL}{sql}) - epoch_us({sql})) // 1000000"], body)
 
 
-def _read(sql: str, target: Type) -> str:
-    plain = _PLAIN_TEXTS.get(target.kind, r"-?\d{1,9}" if target.bits > 16 else r"-?\d{1,4}")
+def _plain_text(target: Type) -> str | None:
+    """A pattern of the texts that DuckDB reads as we do. Those of a numeric need no rounding."""
+    if target.kind is Kind.INT:
+        return r"-?\d{1,9}" if target.bits > 16 else r"-?\d{1,4}"
+    if target.kind is Kind.FLOAT and target.bits == 64:
+        return r"-?\d{1,20}(?:\.\d{1,20})?"
+    if target.kind is Kind.DECIMAL and 0 < (scale := target.scale or 0) < (target.precision or 0) <= DECIMAL_DIGITS_MAX:
+        return rf"-?\d{{1,{(target.precision or 0) - scale}}}(?:\.\d{{1,{scale}}})?"
+    return _PLAIN_TEXTS.get(target.kind)
 
+
+def _read(sql: str, target: Type, plain: str) -> str:
     def body(names: Sequence[str]) -> str:
         name = duckdb_type(target)
         return (

@@ -18,15 +18,7 @@ cdef extern from "Python.h":
     void Py_LeaveRecursiveCall()
 
 cdef enum:
-    MARK_START = 1
-    MARK_ENCODED = 2
     WHOLE_DIGITS_MAX = 18            # that 64 bits always hold
-
-cdef struct Scan:
-    const char *at                   # behind the bracket, comma or colon that precedes the next part
-    const char *end
-    const char *part                 # the part that next_part() has found
-    Py_ssize_t size
 
 
 cdef inline bint is_blank(char character) noexcept nogil:
@@ -36,8 +28,12 @@ cdef inline bint is_blank(char character) noexcept nogil:
 cdef char begin(Scan *scan, str text) except? -1:
     """Returns the first character of the value."""
     cdef Py_ssize_t size
-    scan.at = PyUnicode_AsUTF8AndSize(text, &size)
-    scan.end = scan.at + size
+    cdef const char *data = PyUnicode_AsUTF8AndSize(text, &size)
+    return scan_open(scan, data, size)
+
+
+cdef char scan_open(Scan *scan, const char *text, Py_ssize_t size) noexcept nogil:
+    scan.at, scan.end = text, text + size
     while scan.at < scan.end and is_blank(scan.at[0]):
         scan.at += 1
     if scan.at == scan.end:
@@ -47,7 +43,6 @@ cdef char begin(Scan *scan, str text) except? -1:
 
 
 cdef bint next_part(Scan *scan) noexcept nogil:
-    """Finds the next key, value or element. False: there is none."""
     cdef const char *at = scan.at
     cdef Py_ssize_t depth = 0
     while at < scan.end and is_blank(at[0]):

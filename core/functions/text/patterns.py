@@ -10,6 +10,7 @@ from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.forms import ASCII, fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
+from phantomdb.core.functions.text.pattern_forms import match_form, replace_form
 from phantomdb.core.functions.text.pattern_syntax import like_pattern, regular_expression, similar_pattern
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array
@@ -172,30 +173,6 @@ def _match(flags: str) -> Callable[[str, str], bool]:
     return lambda text, pattern: regular_expression(pattern, flags, is_test=True).search(text) is not None
 
 
-_PLAIN = pattern(r"'\^?[A-Za-z0-9 _,;:@#%&=<>~-]+\$?'")
-
-
-def _plain_form(is_negated: bool) -> Any:
-    """DuckDB's form for a pattern without operators, which is a search for plain text."""
-
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
-        text, pattern = arguments
-        if not _PLAIN.fullmatch(pattern):
-            return None
-        sought = "'" + pattern[1:-1].removeprefix("^").removesuffix("$") + "'"
-        if pattern[1] == "^" and pattern[-2] == "$":
-            test = f"({text} = {sought})"
-        elif pattern[1] == "^":
-            test = f"starts_with({text}, {sought})"
-        elif pattern[-2] == "$":
-            test = f"suffix({text}, {sought})"
-        else:
-            test = f"contains({text}, {sought})"
-        return f"(NOT {test})" if is_negated else test
-
-    return form
-
-
 for _symbol, _flags, _summary in (
     ("~", "", "whether the text matches the regular expression"),
     ("~*", "i", "whether the text matches the regular expression, ignoring case"),
@@ -205,7 +182,7 @@ for _symbol, _flags, _summary in (
         (TEXT, TEXT),
         BOOL,
         _match(_flags),
-        None if _flags else _plain_form(False),
+        match_form(ignores_case=bool(_flags), is_negated=False),
         _summary,
         is_long=True,
         searches_text=True,
@@ -216,7 +193,7 @@ for _symbol, _flags, _summary in (
         (TEXT, TEXT),
         BOOL,
         _not(_match(_flags)),
-        None if _flags else _plain_form(True),
+        match_form(ignores_case=bool(_flags), is_negated=True),
         "the opposite of " + _symbol,
         is_long=True,
         searches_text=True,
@@ -402,7 +379,7 @@ scalar(
     (TEXT, TEXT, TEXT, TEXT),
     TEXT,
     _regexp_replace,
-    None,
+    replace_form,
     "the text with the first match replaced; with flag g, all matches",
     optional=1,
     is_long=True,

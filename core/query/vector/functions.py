@@ -24,6 +24,7 @@ import re
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
+from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
@@ -61,7 +62,7 @@ from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.plans.facts import writes_in_zone
 from phantomdb.core.query.vector import zones as vector_zones
 from phantomdb.core.query.vector.arrow.values import arrow_type, decoder, encoder, exact_decimal, have_infinite
-from phantomdb.core.query.vector.documents import on_bytes
+from phantomdb.core.query.vector.kernels import average_kernel, json_kernel
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, array, casts, decimal
 from phantomdb.core.values.order_bytes import order_bytes
@@ -69,7 +70,7 @@ from phantomdb.core.values.order_bytes import order_bytes
 if TYPE_CHECKING:
     import duckdb
 
-_DIVIDE, _VARIANCE = "numeric quotient", "variance of sums"
+_VARIANCE = "variance of sums"
 _RAISED_MAX = 1000  # the most errors kept, in case translate() never collects them
 # Errors raised by our functions, by the number in the text DuckDB makes of them. Taken out by translate().
 _raised: Bounded[int, BaseException] = Bounded(_RAISED_MAX)
@@ -228,7 +229,7 @@ class StatementFunctions:
         """SQL text of a scalar function; the arguments have the types of `resolved`. `lists`: long constant arrays, by
         argument position. A definition gets them directly instead of once for each row."""
         text = self._form(resolved, arguments)
-        if text is None and lists and on_bytes(resolved) is None:
+        if text is None and lists and json_kernel(resolved) is None:
             return self._call_with_lists(resolved, arguments, lists)
         if text is None:
             return f"{self._definition(resolved)}{self._list(arguments, resolved.arguments, _asks(resolved))}"
@@ -338,10 +339,7 @@ class StatementFunctions:
             self.asks_context = self.asks_context or asks
             text = text.replace(f"{forms.PYTHON}(", f"{self._definition(resolved)}({f'{self._number}, ' * asks}")
         if forms.DIVIDE in text:
-            self._functions.ensure(
-                _DIVIDE, _divide, (NUMERIC, NUMERIC, INT), TEXT, is_strict=True, asks_context=False, is_volatile=False
-            )
-            text = text.replace(forms.DIVIDE, _quoted(_DIVIDE))
+            text = text.replace(forms.DIVIDE, self._average(resolved.arguments[0]))
         if forms.VARIANCE in text:
             self._functions.ensure(
                 _VARIANCE,
@@ -355,6 +353,23 @@ class StatementFunctions:
             )
             text = text.replace(forms.VARIANCE, _quoted(_VARIANCE))
         return self._with_zone(text)
+
+    def _average(self, type_: Type) -> str:
+        from phantomdb.core.functions.aggregates import sum_type
+
+        total = sum_type(type_)
+        name, define = f"average of {total}", partial(_average, total.scale or 0)
+        self._functions.ensure(
+            name,
+            define if total == TEXT else average_kernel(define),
+            (NUMERIC if total == TEXT else total, BIGINT),
+            NUMERIC,
+            scale=ROUNDED_SCALE,
+            is_strict=True,
+            asks_context=False,
+            is_volatile=False,
+        )
+        return _quoted(name)
 
     def _with_zone(self, text: str) -> str:
         """Fills in the marks of time zones."""
@@ -380,7 +395,7 @@ class StatementFunctions:
         overload = resolved.overload
         name = _name_of(resolved)
         # a variant that works on bytes gets documents undecoded
-        of_bytes = on_bytes(resolved)
+        of_bytes = json_kernel(resolved)
         arguments, result = resolved.arguments, resolved.result
         if of_bytes is not None:
             arguments, result = tuple(map(_with_bytes, arguments)), _with_bytes(result)
@@ -494,11 +509,11 @@ def _variance(*sums: Any) -> Decimal | None:
     return variance_of_sums(*sums)
 
 
-def _divide(a: Decimal, b: Decimal, least_digits: int) -> str:
-    """The quotient as text. `least_digits`: the scale of the dividend, whose text has lost its zeros at the end."""
-    digits = max(least_digits, scales.of_quotient(a, b))
-    value = numbers.quotient(a, b, digits)
-    return f"{value if digits <= ROUNDED_SCALE else exact_decimal(ROUNDED_SCALE)(value):f}"
+def _average(least_digits: int, total: Decimal, count: int) -> Decimal:
+    """`least_digits`: the scale of the values. May raise NumericTooWide."""
+    digits = max(least_digits, scales.of_quotient(total, Decimal(count)))
+    average: Decimal = exact_decimal(ROUNDED_SCALE)(numbers.quotient(total, Decimal(count), digits))
+    return average
 
 
 # -------------------------------------------------------------------- what DuckDB calls

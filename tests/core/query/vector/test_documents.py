@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from phantomdb.core._ext.values.document import encode
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions import registry
-from phantomdb.core.query.vector.documents import on_bytes
+from phantomdb.core.query.vector.kernels import json_kernel
 from phantomdb.core.values import JSON, JSON_NULL, TEXT, Interval, array
 from phantomdb.core.values.order_bytes import any_bytes, json_bytes, order_bytes
 from phantomdb.core.values.ordering import any_key, json_key, sort_key
@@ -69,7 +69,7 @@ def test_arrays_of_documents_keep_their_order_as_bytes() -> None:
 def test_fields_are_read_from_bytes_as_from_documents(document: Any, name: str) -> None:
     for operator in ("->", "->>"):
         resolved = registry.resolve(operator, (JSON, TEXT))
-        of_bytes = on_bytes(resolved)
+        of_bytes = json_kernel(resolved)
         assert of_bytes is not None
         expected = resolved.overload.python(JSON_NULL if document is None else document, name)
         if operator == "->" and expected is not None:

@@ -138,7 +138,9 @@ def test_many_rows_are_all_or_none(sql: SqlSession) -> None:
     assert sql.execute("SELECT count(*) FROM item WHERE id > 2000").fetchall() == [(0,)]
 
 
-ESCAPED = r"""E'' e'é' E'a''b' E'\'' E'\\' E'\\\'' E'\b\f\n\r\t' E'\q\8\"' E'\101' E'\x41' E'\u00e9' E'\v' E'\é'""".split()
+ESCAPED = (
+    r"""E'' e'é' E'a''b' E'\'' E'\\' E'\\\'' E'\b\f\n\r\t' E'\q\8\"' E'\101' E'\x41' E'\u00e9' E'\v' E'\é'""".split()
+)
 
 
 @pytest.mark.parametrize("constant", ESCAPED)
@@ -158,7 +160,8 @@ def test_an_unterminated_text_with_escapes_is_no_constant(unterminated: str) -> 
 def test_rows_of_constants_beside_other_statements_are_not_parsed(sql: SqlSession, monkeypatch) -> None:
     texts, parse = [], pgparse.parse
     monkeypatch.setattr(pgparse, "parse", lambda text: texts.append(text) or parse(text))
-    text = "DROP TABLE IF EXISTS none; INSERT INTO item (id, name) VALUES (901, E'x\\n'), (902, 'y'); SELECT current_query()"
+    insert = "INSERT INTO item (id, name) VALUES (901, E'x\\n'), (902, 'y')"
+    text = f"DROP TABLE IF EXISTS none; {insert}; SELECT current_query()"
     assert sql.execute(text).fetchall() == [(text,)]
     assert len(sql.notices) == 1 and texts and not any("901" in parsed for parsed in texts)
     assert sql.execute("SELECT name FROM item WHERE id > 900").fetchall() == [("x\n",), ("y",)]
