@@ -3,9 +3,9 @@
     the row executor       when it can, and few rows are expected
     the vector executor    all others, and those of which the row executor has read far more than was expected
 
-The row executor also takes queries of any size that depend on the digits of numerics (planning/digits.py), those that
-the vector executor hands back because it cannot hold a value, and those for which DuckDB might need more than a
-request's budget of memory (vector/bounds.py).
+The row executor also takes queries of any size that depend on the digits of numerics (planning/digits.py) or on the
+order of a function's rows (planning/orders.py), those that the vector executor hands back because it cannot hold a
+value, and those for which DuckDB might need more than a request's budget of memory (vector/bounds.py).
 """
 
 from __future__ import annotations

@@ -10,7 +10,6 @@ from tests.support.applications import Application, Program, installed, programs
 from tests.support.paths import ROOT
 
 ROWS = 2000
-FAILING = {"langgraph": "LIMIT in a correlated subquery loses the order of unnest() in the vector executor"}
 
 
 @pytest.mark.long
@@ -20,8 +19,6 @@ def test_two_workers_do_the_work_of_a_day(
     program: Program, server: str, request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
     """With PostgreSQL, it shows that a script expects what the program does there."""
-    if server == "url" and program.name in FAILING:
-        request.applymarker(pytest.mark.xfail(reason=FAILING[program.name], strict=True))
     url = request.getfixturevalue(server)
     application = Application(installed(program.script, program.packages), url, tmp_path)
     application.migrate()

@@ -181,12 +181,21 @@ def names_alone() -> dict[int, BuiltIn]:
     }
     shapes = ("cstring {}", "{} cstring", "internal {}", "{} bytea", "_cstring int4", "int4 cstring")
     for kind in ("array", "enum", "range", "multirange"):
-        names = (f"{kind}_{direction}" for direction in ("in", "out", "recv", "send"))
-        signatures |= {name: shape.format(f"any{kind}") for name, shape in zip(names, shapes, strict=False)}
+        ways = zip(("in", "out", "recv", "send"), shapes, strict=False)
+        signatures |= {f"{kind}_{way}": shape.format(f"any{kind}") for way, shape in ways}
+    # the functions that read a value, and are also told the oid of its type and its modifier
+    with_modifier = {f"{kind}_{way}" for kind in ("array", "range", "multirange", "record") for way in ("in", "recv")}
     for row in LISTED_TYPES.values():
-        for name, shape in zip(conversion_functions(row), shapes, strict=True):
+        names = conversion_functions(row)
+        if names[4] and not row.element:
+            with_modifier |= {names[0], names[2]}
+        for name, shape in zip(names, shapes, strict=True):
             if name and not row.element:
                 signatures.setdefault(name, shape.format(row.name))
+    for name, signature in signatures.items():
+        if name in with_modifier or name in ("enum_in", "enum_recv"):
+            first, result = signature.split()
+            signatures[name] = f"{first} oid {'int4' * (name in with_modifier)} {result}"
     typed = {name: list(map(type_named, signature.split())) for name, signature in signatures.items()}
     return {oid_of_name_alone(name): BuiltIn(name, types[:-1], types[-1]) for name, types in typed.items()}
 

@@ -47,7 +47,7 @@ class PreparedQuery(PreparedRun):
         self._engine, self.catalog, self.source = engine, catalog, query
         self.query = optimize(query)
         self._forced: RowPlan | None = None
-        self._needs_digits: dict[bool, bool] = {}  # by whether its rows are stored
+        self._needs_rows: dict[bool, bool] = {}  # by whether its rows are stored
         self._is_planned = False
         self._limits = ()
         self._steps: dict[int, float] = {}  # by which the limit of a table may be extended
@@ -88,13 +88,15 @@ class PreparedQuery(PreparedRun):
 
     def exact_plan(self, *, is_stored: bool = False, is_own: bool = False) -> RowPlan | None:
         """The plan for a query that the estimates leave to the vector executor, although its numerics would get other
-        digits there. None: they would not, or the row executor cannot run it. `is_stored`: the rows are written to a
-        table."""
-        if is_stored not in self._needs_digits:
+        digits there, or the rows of a function another order. None: they would not, or the row executor cannot run it.
+        `is_stored`: the rows are written to a table."""
+        if is_stored not in self._needs_rows:
             from phantomdb.core.query.planning.digits import needs_own_digits
+            from phantomdb.core.query.planning.orders import needs_order_of_function
 
-            self._needs_digits[is_stored] = needs_own_digits(self.query, is_stored=is_stored)
-        return self.row_plan(is_forced=True, is_own=is_own) if self._needs_digits[is_stored] else None
+            needs_digits = needs_own_digits(self.query, is_stored=is_stored)
+            self._needs_rows[is_stored] = needs_digits or needs_order_of_function(self.query)
+        return self.row_plan(is_forced=True, is_own=is_own) if self._needs_rows[is_stored] else None
 
     def _is_extended(self) -> bool:
         """Keeps a stale plan longer if it reads as few rows as expected, and runs often enough to notice when that

@@ -420,3 +420,17 @@ def test_pg_settings_shows_the_sessions_settings() -> None:
         db.sql("SET my.own = 'x'")
         found = db.sql("SELECT name, setting FROM pg_settings WHERE name IN ('my.own', 'server_encoding') ORDER BY 1")
         assert found.fetchall() == [("my.own", "x"), ("server_encoding", "UTF8")]
+
+
+@pytest.mark.parametrize(
+    ("signature", "type_name"),
+    [
+        ("array_in(cstring,oid,integer)", "_int4"),  # by which ActiveRecord finds arrays
+        ("range_in(cstring,oid,integer)", "int4range"),
+        ("varcharin(cstring,oid,integer)", "varchar"),
+        ("int4in(cstring)", "int4"),
+    ],
+)
+def test_the_input_function_of_a_type_is_found_by_its_signature(signature: str, type_name: str) -> None:
+    with phantomdb.open(":memory:") as database:
+        assert (type_name,) in database.sql(f"SELECT typname FROM pg_type WHERE typinput = '{signature}'::regprocedure")
