@@ -142,7 +142,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return self.run(statement) if result is None else result
 
     def _insert_each(self, text: str, rows: Sequence[Parameters]) -> Result | None:
-        """Runs the INSERT of one row for each. None: a default could tell that from one statement for all."""
+        """Runs the INSERT of one row for each. None: a default or a trigger could tell that from one statement."""
         if self.session.catalog.has_functions:
             from phantomdb.plugin.rows import stable_defaults
 
@@ -150,9 +150,23 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 statement = self.bind(self._plans.statements(text, rows[0])[0], rows[0]).statement
             except QueryError:  # the whole text will raise it, with its position
                 return None
-            if isinstance(statement, plan.Insert) and stable_defaults(self.session.catalog, statement.table):
+            catalog = self.session.catalog
+            if isinstance(statement, plan.Insert) and (
+                stable_defaults(catalog, statement.table)
+                or (getattr(catalog.get(statement.table), "triggers", ()) and not self._writes_at_once(statement, rows))
+            ):
                 return None
         return Result(tag="INSERT", row_count=self.execute_many(text, rows))
+
+    def _writes_at_once(self, statement: plan.Insert, rows: Sequence[Parameters]) -> bool:
+        """Whether execute_many() makes one statement of all rows."""
+        catalog, executor = self.session.catalog, self.session.executor
+        return (
+            self.session.limits(catalog) is None
+            and representative(rows) is not None
+            and executor.as_it_runs(statement) is statement
+            and executor.program(statement, catalog).takes_many
+        )
 
     def _generally(self, text: str, shape: str, constants: list[Any], run: Callable[[str, list[Any]], T]) -> T | None:
         """Calls `run` with the text in which parameters replace the constants. None: as above."""

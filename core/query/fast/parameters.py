@@ -116,9 +116,9 @@ def _taker(type_: Type, is_free: bool) -> Taker:
             return take(value)
         try:
             encode(value)
+            return own_value(value)
         except (PhantomError, TypeError, ValueError, OverflowError):
             return None
-        return value
 
     def take_list(value: object) -> object:
         if not isinstance(value, list):

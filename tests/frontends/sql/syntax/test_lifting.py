@@ -176,6 +176,15 @@ def test_an_error_in_rows_beside_other_statements_has_its_place_and_undoes_them(
     assert sql.execute("SELECT count(*) FROM item").fetchall() == [(200,)]
 
 
+@pytest.mark.parametrize("rows", ["(901, 1), (902, 2)", "(901, 1), (902, '2')"])
+def test_rows_of_constants_fire_a_trigger_for_the_statement_once(sql: SqlSession, rows: str) -> None:
+    sql.execute("""CREATE TABLE log (n int);
+        CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO log VALUES (1); RETURN NULL; END';
+        CREATE TRIGGER once AFTER INSERT ON item EXECUTE FUNCTION note()""")
+    sql.execute(f"INSERT INTO item (id, n) VALUES {rows}")
+    assert sql.execute("SELECT count(*) FROM log").fetchall() == [(1,)]
+
+
 def test_texts_that_differ_only_in_values_have_one_shape() -> None:
     def shape(text: str) -> str:
         lifted = sql_text.lift(text)
