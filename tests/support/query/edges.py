@@ -96,6 +96,7 @@ _VARIANTS = {
 }
 # The size of their results is an argument, so they get no large numbers. The same holds for functions that yield rows.
 _GROWING = frozenset({"repeat", "lpad", "rpad", "array_fill", "factorial", "with element", "with slice"})
+_OF_SETTINGS = "pg_show_all_settings"  # one of its rows names the executor
 # Only the planner calls these. One gives a bound of an index, which is no value of SQL; the other must get names.
 _OF_PLANS = frozenset({"like end", "set fields"})
 
@@ -129,7 +130,7 @@ def signatures() -> dict[str, list[Signature]]:
     KeyError: a function takes a type for which EDGES has no values."""
     found: dict[str, list[Signature]] = {}
     for overload in registry.all_overloads():
-        if overload.volatility is not Volatility.VOLATILE and overload.name not in _OF_PLANS:
+        if overload.volatility is not Volatility.VOLATILE and overload.name not in (*_OF_PLANS, _OF_SETTINGS):
             for types in _argument_types(overload):
                 found.setdefault(overload.name, []).append(Signature(overload.name, overload.kind, types))
     return {name: list(dict.fromkeys(choices)) for name, choices in found.items()}
