@@ -152,16 +152,17 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 return None
             catalog = self.session.catalog
             if isinstance(statement, plan.Insert) and (
-                stable_defaults(catalog, statement.table)
-                or (getattr(catalog.get(statement.table), "triggers", ()) and not self._writes_at_once(statement, rows))
+                stable_defaults(catalog, statement.table) or self._fires_for_each(statement, rows)
             ):
                 return None
         return Result(tag="INSERT", row_count=self.execute_many(text, rows))
 
-    def _writes_at_once(self, statement: plan.Insert, rows: Sequence[Parameters]) -> bool:
-        """Whether execute_many() makes one statement of all rows."""
+    def _fires_for_each(self, statement: plan.Insert, rows: Sequence[Parameters]) -> bool:
+        """Whether the table has triggers, and execute_many() would make a statement of each row."""
         catalog, executor = self.session.catalog, self.session.executor
-        return (
+        if not getattr(catalog.get(statement.table), "triggers", None):
+            return False
+        return not (
             self.session.limits(catalog) is None
             and representative(rows) is not None
             and executor.as_it_runs(statement) is statement
