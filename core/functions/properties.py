@@ -51,6 +51,7 @@ class Operation(StrEnum):
 
     # of texts, arrays, ranges, rows and documents
     LIKE = auto()
+    MATCH = auto()  # of a regular expression
     CONCATENATE = auto()
     ARRAY = auto()
     CONTAINS = auto()

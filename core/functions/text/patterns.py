@@ -184,6 +184,7 @@ for _symbol, _flags, _summary in (
         _match(_flags),
         match_form(ignores_case=bool(_flags), is_negated=False),
         _summary,
+        operation=Operation.OTHER if _flags else Operation.MATCH,
         is_long=True,
         searches_text=True,
         sees_padding=True,

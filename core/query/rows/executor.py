@@ -45,7 +45,6 @@ from phantomdb.core.plans.facts import (
 from phantomdb.core.plans.rewrite import reading_names, walk
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
-from phantomdb.core.query.rows import sorts
 from phantomdb.core.query.rows.ahead import ahead, first_rows
 from phantomdb.core.query.rows.common import CommonTables, with_dependencies
 from phantomdb.core.query.rows.parts import (
@@ -311,8 +310,12 @@ class _Preparer:
 
                 return row_joins.join(self, node, wanted)
             case plan.Sort():
+                from phantomdb.core.query.rows import sorts
+
                 return sorts.sort(self, node, None if wanted is None or wanted.order else wanted.row_count)
             case plan.Limit():
+                from phantomdb.core.query.rows import sorts
+
                 return self.node(node.input, wanted) if node.is_barrier else sorts.limit(self, node)
             case plan.Aggregate():
                 from phantomdb.core.query.rows import aggregates
@@ -341,6 +344,8 @@ class _Preparer:
 
                 return scans.by_key(self, node)
             case plan.Distinct():
+                from phantomdb.core.query.rows import sorts
+
                 return sorts.distinct(self, node, wanted)
             case plan.SetOperation():
                 from phantomdb.core.query.rows import sets

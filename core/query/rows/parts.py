@@ -25,7 +25,6 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.query.planning.access import order_match
 from phantomdb.core.values.ordering import equated_by
 
 if TYPE_CHECKING:
@@ -131,6 +130,10 @@ class PhysicalNode:
         return self.cost_of(wanted.row_count) if self.has_order(wanted.order) else self.cost + self.rows * SORT_COST
 
     def has_order(self, order: Sequence[OrderKey]) -> bool:
+        if not order:
+            return True
+        from phantomdb.core.query.planning.access import order_match  # it loads the modules for indexes
+
         return order_match(self.order, order, list(self.fixed)) is False
 
     def summary(self) -> NodeSummary:

@@ -24,13 +24,13 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, PhysicalNode, Preparer
-from phantomdb.core.values import BOOL, OID, TEXT, Kind, Type
+from phantomdb.core.values import BOOL, OID, REGPROC, TEXT, Kind, Type
 
 OBJECT_ROWS = 10_000.0  # assumed for a table with rows for the objects of schemas
 OTHER_ROWS = 100.0  # ... and for any other
 KEY_ROWS = 2.0  # ... with one value of a key
 LIST_VALUES = 5.0  # assumed for an array or a subquery
-_PLAIN_PATTERNS = {"like": r"((?:[^%_\\]|\\_)*)", "~": r"\^\((\w*)\)\$"}
+_PLAIN_PATTERNS = {Operation.LIKE: r"((?:[^%_\\]|\\_)*)", Operation.MATCH: r"\^\((\w*)\)\$"}
 
 
 class _Among(NamedTuple):
@@ -51,11 +51,11 @@ def _is_compared_plainly(column: Type, other: Type) -> bool:
 
 def _only_match(call: plan.Call) -> str | None:
     """The one text that a pattern matches. JDBC asks for a name with LIKE 'item', and psql with ~ '^(item)$'."""
-    if call.name not in _PLAIN_PATTERNS or len(call.arguments) != 2:
+    if call.operation not in _PLAIN_PATTERNS or len(call.arguments) != 2:
         return None
     written = call.arguments[1].argument if isinstance(call.arguments[1], plan.Cast) else call.arguments[1]
     text = written.value if isinstance(written, plan.Literal) else None
-    found = re.fullmatch(_PLAIN_PATTERNS[call.name], text) if isinstance(text, str) else None
+    found = re.fullmatch(_PLAIN_PATTERNS[call.operation], text) if isinstance(text, str) else None
     return None if found is None else found[1].replace("\\_", "_")
 
 
@@ -117,7 +117,7 @@ def system_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequen
     assert table is not None
     positions = [item.stored for item in node.columns]
     among, key = _best(table, node, conditions) or (None, "")
-    named = [at for at, column in enumerate(columns) if column.type.name == "regproc"]
+    named = [at for at, column in enumerate(columns) if column.type == REGPROC]
 
     def make(assembly: Assembly) -> Operator:
         assembly.needs_rows, evaluation, token = True, assembly.context, object()

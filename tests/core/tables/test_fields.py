@@ -76,7 +76,7 @@ def test_declared_fields_come_before_inferred_ones() -> None:
     declared = known_fields(fields_of_collection(json.dumps({"$jsonSchema": schema}), []))
     assert shown(declared.fields) == expected
     assert [field.name for field in declared if field.is_required] == ["_id", "name", "age"]
-    found = known_fields(fields_of_collection(json.dumps(schema), DOCUMENTS))
+    found = known_fields(fields_of_collection(json.dumps({"$jsonSchema": schema}), DOCUMENTS))
     assert list(shown(found.fields)) == [*expected, "tags", "no", "lines", "mixed", "total", "lists"]
     assert shown(found.fields)["at"] == ("jsonb", {"city": "text", "zip": "text", "geo": "double precision[]"})
     assert [field.name for field in found if field.is_required] == ["_id"]  # a document has neither name nor age

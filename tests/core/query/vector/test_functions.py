@@ -62,7 +62,7 @@ def call(statement: StatementFunctions, name: str, types: Sequence[Type], argume
 def test_native_operators_and_casts_print_as_plain_duckdb_sql(statement: StatementFunctions) -> None:
     assert call(statement, "+", (INT, INT), ["c1", "c2"]) == "(c1 + c2)"
     assert call(statement, "like", (TEXT, TEXT), ["c1", "'a%'"]) == "(c1 LIKE 'a%')"
-    assert call(statement, "~", (TEXT, TEXT), ["c1", "'^abc'"]) == "starts_with(c1, 'abc')"
+    assert call(statement, "~", (TEXT, TEXT), ["c1", "'^abc'"]) == "(regexp_matches(c1, '^abc', 's'))"
     assert call(statement, "*", (decimal(5, 2), decimal(5, 2)), ["c1", "c2"]) == "(c1 * c2)"
     assert statement.cast("c1", INT, decimal(10), False) == "CAST(c1 AS DECIMAL(10,0))"
 
