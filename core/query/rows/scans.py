@@ -224,6 +224,8 @@ class _Scan:
         if self.trips is not None:
             for access in accesses:
                 access.trip_cost = self.trips.cost(access)
+        elif self.row_count is not None and len(accesses) > 1:
+            accesses = self._without_gambles(accesses)
         self.access = accesses[0] if len(accesses) == 1 else min(accesses, key=self._cost)
         if self.access.may_have_arrays and (not self.wanted or self._direction(self.access) is None):
             self.access.order = ()
@@ -235,6 +237,19 @@ class _Scan:
         if not self.wanted or (access.is_unique and not access.choices):
             return False
         return order_match(access.order, self.wanted, access.fixed)
+
+    def _without_gambles(self, accesses: list[Access]) -> list[Access]:
+        """Leaves out each range that tests a condition which another answers by its key, in the same order. The
+        first rows of that other cost little more at worst, and far less if the value is rare or its rows come last, as
+        the open jobs of a queue do."""
+        tested = {
+            id(access): set(map(id, access.rest))
+            for access in accesses
+            if not (access.searched or access.choices or access.search_cost) and self._direction(access) is not None
+        }
+        return [
+            access for access in accesses if not any(other < tested.get(id(access), set()) for other in tested.values())
+        ]
 
     def _cost(self, access: Access) -> float:
         whole = access.cost

@@ -138,3 +138,18 @@ def test_both_executors_give_the_same_random_pages(db):
         query = f"""SELECT {distinct} {", ".join(keys)}{more} FROM post p {join} WHERE {chance.choice(conditions)}
             {group} ORDER BY {order} LIMIT {chance.choice([1, 20, 70])} OFFSET {chance.choice([0, 0, 9])}"""
         assert answer(db, query, "row") == answer(db, query, "vector"), query
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT * FROM job WHERE state = ? ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED",
+        "SELECT * FROM job WHERE state = ? AND note <> 'x' ORDER BY id LIMIT 1",
+        "SELECT EXISTS (SELECT * FROM job WHERE state = ? AND note <> 'x')",
+    ],
+)
+def test_a_rare_value_is_found_by_its_index_although_the_statistics_know_only_another(query):
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE job (id int PRIMARY KEY, state text, note text); CREATE INDEX ON job (state)")
+        db.sql("INSERT INTO job SELECT n, 'done', '' FROM generate_series(1, 3000) n; ANALYZE")
+        assert "job_state_idx" in "\n".join(line for (line,) in db.sql(f"EXPLAIN {query}", ["new"]))
