@@ -76,6 +76,7 @@ nav:
       - spark*.md
       - node.md
       - access.md
+      - owners.md
       - examples/notes/README.md
       - shell.md
       - console.md

@@ -6,7 +6,8 @@
 
 A program that has opened the database is its ADMIN. Other sessions get their role when they are created.
 `Session.run`, `Session.define` and the fast statements check it for all languages. Beside these three, a session may
-have a role of CREATE ROLE, which is known by its name and may do what is granted to it (core/access).
+have a role of CREATE ROLE, which is known by its name and may do what is granted to it, and change what it owns
+(core/access).
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ class Role(IntEnum):
 
 AnyRole = Role | str  # a text is the name of a role in the catalog
 BUILT_IN = {str(role): role for role in Role}
-OWNER = "phantomdb"  # the user who owns all objects, and has the role ADMIN
+OWNER = "phantomdb"  # the user who has the role ADMIN, and owns the objects that no other role owns
 PUBLIC = "public"  # in grants and policies: every role
 CLAIMS = "request.jwt.claims"  # the setting that has the claims of a session's user, as JSON
 

@@ -6,5 +6,9 @@ executor.py    the executor of a session that is not the admin's: no plan runs w
 rows.py        the same rules for frontends that read and write rows one by one
 changes.py     the same rules for change feeds; visible_rows.py: for the rows that a commit shows or hides
 reach.py       all that a role can reach, for an operator to review
+definitions.py which changes of the catalog a role may make; calls.py: what its stored definitions may call
+owners.py      the owners of new objects, and OWNER TO
+passwords.py   the verifiers of passwords
+privileges.py  the privileges of each kind of object
 roles.py, grants.py   CREATE ROLE, GRANT and the like, as functions of the catalog
 """

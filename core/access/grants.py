@@ -6,51 +6,17 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.privileges import class_of
 from phantomdb.core.access.rights import grants_of
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import (
     TEMPORARY_SCHEMA,
     Database,
     DefaultGrant,
-    Function,
     Grant,
     Schema,
     Securable,
-    Sequence,
-    Table,
-    View,
 )
-
-# For each kind of object its privileges, with the letters and in the order of PostgreSQL's ACLs.
-PRIVILEGES: dict[str, dict[str, str]] = {
-    "table": {
-        "insert": "a",
-        "select": "r",
-        "update": "w",
-        "delete": "d",
-        "truncate": "D",
-        "references": "x",
-        "trigger": "t",
-    },
-    "column": {"insert": "a", "select": "r", "update": "w", "references": "x"},
-    "sequence": {"select": "r", "update": "w", "usage": "U"},
-    "function": {"execute": "X"},
-    "schema": {"usage": "U", "create": "C"},
-    "database": {"create": "C", "temporary": "T", "connect": "c"},
-}
-_CLASSES: dict[type, str] = {
-    Table: "table",
-    View: "table",
-    Sequence: "sequence",
-    Function: "function",
-    Schema: "schema",
-    Database: "database",
-}
-
-
-def class_of(item: Securable) -> str:
-    """Its key in PRIVILEGES."""
-    return _CLASSES[type(item)]
 
 
 def with_grants(catalog: Catalog, number: int, grants: Collection[Grant], *, are_granted: bool) -> Catalog:
@@ -96,7 +62,9 @@ def with_defaults_applied(before: Catalog, catalog: Catalog) -> Catalog:
                 [
                     default.grant
                     for default in database.default_grants
-                    if default.kind == class_of(item) and default.schema in (0, schema.id)
+                    if default.kind == class_of(item)
+                    and default.schema in (0, schema.id)
+                    and default.creator == item.owned_by
                 ],
                 are_granted=True,
             )

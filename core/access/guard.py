@@ -10,13 +10,16 @@ Which policies apply to what is as in PostgreSQL's table "Policies Applied by Co
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from itertools import count
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core.access.calls import require_calls, require_calls_of_writes
+from phantomdb.core.access.rights import owner_rights, rights_of
 from phantomdb.core.access.values import Lifter, Row, SessionValues, run_values
 from phantomdb.core.catalog.dependencies import index_columns_of
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, Policy, StoredExpression, Table, View
@@ -28,6 +31,7 @@ from phantomdb.core.plans.facts import MODIFIES, SUBQUERY, facts, traits_of
 from phantomdb.core.plans.locks import carrying, with_keys
 from phantomdb.core.plans.rewrite import apart_from_changes, references, renumbered, transform, walk
 from phantomdb.core.query.planning.barriers import barrier
+from phantomdb.core.roles import AnyRole, Role
 from phantomdb.core.values import BOOL, BYTES
 
 if TYPE_CHECKING:
@@ -57,12 +61,12 @@ class Guarded(Struct, Generic[T], frozen=True):
 
 
 class _Reading(NamedTuple):
-    """How the relations in a part of a plan are read. `named`: the columns that the part reads. `is_owners`: it is the
-    query of a view. `is_written`: the role has written it, and so names schemas. `rows` replace `target`, the scan
-    of a change."""
+    """How the relations in a part of a plan are read. `named`: the columns that the part reads. `view`: it is the
+    query of this view, which reads as its owner. `is_written`: the role has written it, and so names schemas. `rows`
+    replace `target`, the scan of a change."""
 
     named: set[int]
-    is_owners: bool = False
+    view: View | None = None
     is_written: bool = False
     target: plan.Scan | None = None
     rows: plan.Node | None = None
@@ -70,10 +74,13 @@ class _Reading(NamedTuple):
 
 class Guard:
     """Guards one statement, or the checks for single rows. Its methods raise InsufficientPrivilege, and
-    InvalidObjectDefinition for a policy that needs itself. `applies_policies` False: row_security is off."""
+    InvalidObjectDefinition for a policy that needs itself. `applies_policies` False: row_security is off.
+    `rights` are those of the session, and inside a view those of its owner."""
 
     def __init__(self, rights: Rights, catalog: Catalog, applies_policies: bool) -> None:
         self.rights, self.catalog, self._applies_policies = rights, catalog, applies_policies
+        self._of_session = rights
+        self._lifts = True  # settings become parameters
         self._used = set(rights.role_ids)
         self._settings = Lifter()
         self._has_barriers = False
@@ -92,6 +99,22 @@ class Guard:
         if traits_of(statement) & MODIFIES:
             return self.finished(apart_from_changes(statement, self._statement, self._change))
         return self.finished(self._statement(statement))
+
+    def query_of(self, view: View) -> plan.Query:
+        """The query of a view as its owner reads it, for a statement that does not pass the guard."""
+        self._lifts = False
+        self._require_views_below(view)
+        query = renumbered(view.query, plan.extra_column, _common_tables.__next__)
+        return replace(query, plan=self._read(query.plan, _Reading(references(query), view)))
+
+    @contextmanager
+    def _with_rights(self, rights: Rights) -> Iterator[None]:
+        before, self.rights = self.rights, rights
+        self._used.update(rights.role_ids)
+        try:
+            yield
+        finally:
+            self.rights = before
 
     def finished(self, tree: T) -> Guarded[T]:
         tree, operands = self._settings.numbered(tree), Lifter()
@@ -138,11 +161,25 @@ class Guard:
                 return scan
             raise InsufficientPrivilege("permission denied for a table that has been dropped")
         self._used.add(table.id)
-        if reading.is_owners and not (isinstance(scan, plan.Scan) and scan.is_invokers):
+        if (reader := self._reader_of(scan, reading.view)) is None:
             return scan
+        with self._with_rights(reader):
+            return self._allowed(scan, table, reading)
+
+    def _reader_of(self, scan: plan.Scan | plan.RowsByKey, view: View | None) -> Rights | None:
+        """The rights with which a scan in the query of a view is read; None: the admin's."""
+        if view is None:
+            return self.rights
+        if isinstance(scan, plan.Scan) and scan.is_invokers:
+            return self._of_session
+        if isinstance(scan, plan.Scan) and scan.through:
+            view = self.catalog.view(scan.through)
+        return owner_rights(self.catalog, view)
+
+    def _allowed(self, scan: plan.Scan | plan.RowsByKey, table: Table, reading: _Reading) -> plan.Node:
         if reading.is_written:
             self.rights.require_use(table)
-        if is_past:
+        if isinstance(scan, plan.Scan) and scan.as_of is not None:
             self.rights.require_past(table, "AS OF")
         is_locked = any(item.column.id in self._locks for item in scan.columns)
         if is_locked:
@@ -200,7 +237,7 @@ class Guard:
                 query, locks = self._locked_through(view, query, self._locks[item.column.id])
                 items += [plan.Item(lock.key, lock.key) for lock in locks]
                 items.append(plan.Item(item.column, plan.Literal(BYTES, None)))
-        tree = self._read(query.plan, _Reading(references(query), is_owners=self._is_owners(view)))
+        tree = self._read(query.plan, _Reading(references(query), self._if_owners(view)))
         self._has_barriers = True
         return barrier(plan.Project(tree, tuple(items)))
 
@@ -214,25 +251,41 @@ class Guard:
             self._locks[own.key.id] = own
             return own
 
-        self._require_view("update", view, ())
+        self._require_locking(view)
         tree, locks = with_keys(query.plan, new_lock)
         self._locks_in_views[lock.key.id] = locks
         return replace(query, plan=tree), locks
+
+    def _require_locking(self, view: View) -> None:
+        """UPDATE on the view, and for its owner on the views that it names."""
+        self._require_view("update", view, ())
+        if view.owned_by and (reader := self._reader_in(view)) is not None:
+            with self._with_rights(reader):
+                for number, _ in view.reads:
+                    self._require_locking(self.catalog.view(number))
 
     def _require_view(self, privilege: str, view: View, positions: Iterable[int]) -> None:
         self.rights.require(privilege, view, positions)
         self.rights.require_whole(view)
         self._used.update(view.depends_on if view.partition else ())
 
-    def _is_owners(self, view: View) -> bool:
-        """A temporary view is its session's own, which need not be the admin's."""
-        return self.catalog.schema_by_id(view.schema).name != TEMPORARY_SCHEMA
+    def _if_owners(self, view: View) -> View | None:
+        """The view, if it has an owner to read as. A temporary one without an owner need not be the admin's."""
+        return view if view.owned_by or self.catalog.schema_by_id(view.schema).name != TEMPORARY_SCHEMA else None
+
+    def _reader_in(self, view: View) -> Rights | None:
+        """The rights with which a view uses what it names; None: the admin's."""
+        is_sessions = view.is_invoker or self._if_owners(view) is None
+        return self._of_session if is_sessions else owner_rights(self.catalog, view)
 
     def _require_views_below(self, view: View) -> None:
         """A view's query contains those of the views that it names, and so does not tell what it reads of them."""
         self._used.add(view.id)
-        for number, positions in view.reads:
-            self._require_view("select", self.catalog.view(number), positions)
+        require_calls(self.catalog, view, view.query)
+        if (reader := self._reader_in(view)) is not None:
+            with self._with_rights(reader):
+                for number, positions in view.reads:
+                    self._require_view("select", self.catalog.view(number), positions)
         for number in view.depends_on:
             if isinstance(below := self.catalog.get(number), View):
                 self._require_views_below(below)
@@ -243,6 +296,7 @@ class Guard:
         """A change that the view's triggers make. Their statements are guarded when they run."""
         self.rights.require_use(view)
         self._used.add(view.id)
+        require_calls(self.catalog, view, view.triggers)
         assigned = [] if isinstance(change, plan.Delete) else [item.target for item in change.assignments]
         self._require_view(type(change).__name__.lower(), view, assigned)
         unread = plan.extra_column(BYTES)  # the triggers see the whole row, but the role does not
@@ -266,45 +320,69 @@ class Guard:
         needs = _needs(table, change, named)
         self.rights.require_use(view or table)
         self._used.add(table.id)
-        is_own = view is None or self._require_views(view, needs)
-        for privilege, columns in needs if is_own else ():
-            self.rights.require(privilege, table, columns)
+        writer = self.rights if view is None else self._require_views(view, needs)
+        if writer is not None:
+            for privilege, columns in needs:
+                writer.require(privilege, table, columns)
         for given in _inserted(change):
             self.rights.require_sequences(table, given)
+        if not isinstance(change, plan.Delete):
+            require_calls_of_writes(self.catalog, table)
+        else:
+            require_calls(self.catalog, table, table.triggers)
 
         reads = ("select",) if any(privilege == "select" for privilege, _ in needs) else ()
         policies: list[plan.PolicyCheck] = []
-        if is_own and self.rights.has_policies(table):
-            policies = self._checks_of(table, change, reads)
         target = _target(change)
         rows: plan.Node | None = target
-        if target is not None:
-            commands = reads if isinstance(change, plan.Merge) else (type(change).__name__.lower(), *reads)
-            rows = self._filtered(target, table, commands) if is_own else target
-            rows = rows if view is None else self._shown_by(view, target, rows)
+        if writer is not None:
+            with self._with_rights(writer):
+                if writer.has_policies(table):
+                    policies = self._checks_of(table, change, reads)
+                if target is not None:
+                    commands = reads if isinstance(change, plan.Merge) else (type(change).__name__.lower(), *reads)
+                    rows = self._filtered(target, table, commands)
+        if view is not None and target is not None and rows is not None:
+            rows = self._shown_by(view, target, rows)
         after = self._read(change, _Reading(named, is_written=True, target=target, rows=rows))
         if isinstance(after, plan.Insert | plan.Update) and checks:
-            after = replace(after, checks=self._read(checks, _Reading(references(checks), is_owners=True)))
+            if view is None:
+                raise InsufficientPrivilege("permission denied: the checks of a view come without the view")
+            after = replace(after, checks=self._read_checks(checks, view))
         return replace(after, policies=tuple(policies)) if policies and not isinstance(after, plan.Delete) else after
 
-    def _require_views(self, view: View, needs: Sequence[tuple[str, Sequence[int]]]) -> bool:
-        """Checks a change through a view. Returns whether the table, too, is changed with the role's own rights."""
-        is_own = True
+    def _read_checks(self, checks: T, view: View | None) -> T:
+        """WITH CHECK OPTION. The conditions do not tell which view they are from, so they are read as the owner of
+        each."""
+        owners: dict[str, View] = {}
+        while view is not None:
+            owners.setdefault(view.owned_by, view)
+            view = view_below(self.catalog, view)
+        for reader in [one for one in owners.values() if one.owned_by] or owners.values():
+            checks = self._read(checks, _Reading(references(checks), reader))
+        return checks
+
+    def _require_views(self, view: View, needs: Sequence[tuple[str, Sequence[int]]]) -> Rights | None:
+        """Checks a change through a view. Returns the rights with which the table is changed; None: the admin's."""
+        writer: Rights | None = self.rights
         current: View | None = view
         while current is not None:
             self._used.add(current.id)
+            require_calls(self.catalog, current, current.query)
             positions = shown_rows(current).positions()
-            for privilege, columns in needs if is_own else ():
-                self._require_view(privilege, current, [positions.get(column, -1) for column in columns])
-            is_own = current.is_invoker or not self._is_owners(view)
+            if writer is not None:
+                with self._with_rights(writer):
+                    for privilege, columns in needs:
+                        self._require_view(privilege, current, [positions.get(column, -1) for column in columns])
+            writer = self._of_session if self._if_owners(view) is None else self._reader_in(current)
             above, current = current, view_below(self.catalog, current)
-            if is_own and any(privilege == "select" for privilege, _ in needs):  # of all that the view names
+            if writer is not None and any(privilege == "select" for privilege, _ in needs):  # of all that it names
                 self._require_views_below(above)
                 if current is None:
                     scan = shown_rows(above).scan
                     table = self.catalog.table(scan.table)
-                    self.rights.require("select", table, _named(table, scan.columns, references(above.query)))
-        return is_own
+                    writer.require("select", table, _named(table, scan.columns, references(above.query)))
+        return writer
 
     def _shown_by(self, view: View, target: plan.Scan, rows: plan.Node) -> plan.Node:
         """The rows of the table that the view shows."""
@@ -313,7 +391,7 @@ class Guard:
         if not conditions:
             return rows
         self._has_barriers = True
-        conditions = self._read(conditions, _Reading(references(conditions), is_owners=self._is_owners(view)))
+        conditions = self._read(conditions, _Reading(references(conditions), self._if_owners(view)))
         return barrier(plan.Filter(rows, conjunction(conditions) or plan.TRUE))
 
     def _checks_of(self, table: Table, change: plan.Change, reads: tuple[str, ...]) -> list[plan.PolicyCheck]:
@@ -389,6 +467,7 @@ class Guard:
         # As in PostgreSQL, a role needs no rights for a subquery that stands beside a plain `true`.
         permissive = [stored for policy, stored in policies if not policy.is_restrictive]
         is_open = any(map(_is_always_true, permissive))
+        require_calls(self.catalog, table, tuple([stored for _, stored in policies]))
         self._inside.append(table.id)
         conditions = [("", plan.TRUE if is_open else _any([self._condition(stored, column) for stored in permissive]))]
         conditions += [
@@ -416,9 +495,16 @@ class Guard:
             )
         else:
             columns = {number: column(number) for number in own}
-        condition = self._settings.without_settings(condition)
+        if self._lifts:
+            condition = self._settings.without_settings(condition)
         condition = self._read(condition, _Reading(references(condition)))
         return transform(condition, lambda part: columns.get(part.id, part) if isinstance(part, plan.Column) else part)
+
+
+def read_as_owner(catalog: Catalog, view: View, role: AnyRole = Role.ADMIN) -> plan.Query:
+    """The query of a view with the rights and policies of the roles that own it and the views in it. `role`: who reads
+    those with security_invoker. Raises the errors of Guard."""
+    return Guard(rights_of(catalog, role), catalog, applies_policies=True).query_of(view)
 
 
 def _is_always_true(stored: StoredExpression) -> bool:

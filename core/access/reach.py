@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core.access.grants import PRIVILEGES, class_of
 from phantomdb.core.access.guard import Guard
+from phantomdb.core.access.privileges import PRIVILEGES, class_of
 from phantomdb.core.access.rights import Rights, column_ids, grants_of, kind_of, memberships, rights_of
 from phantomdb.core.catalog.objects import Database, Function, Policy, Schema, Securable, Sequence, Table, View
 from phantomdb.core.errors.statements import QueryError
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 _COMMANDS = ("select", "insert", "update", "delete")
 _CHANGES = ("insert", "update", "delete", "truncate")
-_OF_ADMINS = ("create", "temporary", "references", "trigger")  # they can be granted, but only an admin defines anything
+_OF_DEFINITIONS = ("create", "temporary", "references", "trigger")
 
 
 class Privilege(Struct, frozen=True):
@@ -46,7 +46,7 @@ class AppliedPolicy(Struct, frozen=True):
 
 class Reached(Struct):
     """An object. `name`: with its schema; of a function, with the types of its arguments. `columns`: those that the
-    role may read. `is_definer`: a function or a view that works with the admin's rights. `policies`: None if row
+    role may read. `is_definer`: a function or a view that works with its owner's rights. `policies`: None if row
     security does not apply. `refusal`: why SELECT fails although it is granted. `definers`: the functions with SECURITY
     DEFINER that its triggers run. `routes`: the names under which a server offers it to users."""
 
@@ -106,7 +106,7 @@ def _nameable(catalog: Catalog, rights: Rights, database: Database) -> Iterator[
 
 def _privileges(rights: Rights, item: Securable) -> list[Privilege]:
     found: list[Privilege] = []
-    names = [name for name in PRIVILEGES[class_of(item)] if name not in _OF_ADMINS or rights.role is Role.ADMIN]
+    names = [name for name in PRIVILEGES[class_of(item)] if name not in _OF_DEFINITIONS or _defines(rights, name, item)]
     if rights.role is Role.READER:  # its session changes nothing, whatever is granted
         names = [name for name in names if name not in _CHANGES and (name, class_of(item)) != ("usage", "sequence")]
     for name in sorted(names, key=lambda name: name != "select"):
@@ -118,6 +118,13 @@ def _privileges(rights: Rights, item: Securable) -> list[Privilege]:
         grantees = {grant.role for grant in grants_of(item) if grant.privilege == name} & rights.names
         found.append(Privilege(name, columns, sorted(grantees or rights.names.intersection(BUILT_IN))))
     return found
+
+
+def _defines(rights: Rights, privilege: str, item: Securable) -> bool:
+    """Whether a privilege for definitions is of use to the role. Only an owner creates triggers."""
+    return rights.owns(item) or (
+        isinstance(rights.role, str) and privilege != "trigger" and rights.is_granted(privilege, item)
+    )
 
 
 def _columns(item: Securable) -> list[tuple[int, str]]:

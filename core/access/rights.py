@@ -1,20 +1,26 @@
 """What a role may do in one catalog.
 
-admin             owns everything, and no rule applies to it
+admin             may do everything, and no rule applies to it
 reader, writer    need no grants, but obey policies
-any other role    may do what is granted to it, to the roles that it inherits from, and to PUBLIC
+any other role    may do what is granted to it, to the roles that it inherits from, and to PUBLIC; it changes
+                  the definitions of what these roles own
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core.access.privileges import of_owner
+from phantomdb.core.catalog.kinds import KINDS
 from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA,
+    TEMPORARY_SCHEMA,
     Database,
     Function,
     Grant,
+    Owned,
     Policy,
     RoleDefinition,
     Schema,
@@ -31,14 +37,6 @@ if TYPE_CHECKING:
 
 _OF_READERS = frozenset({"select", "usage", "execute", "connect", "temporary"})
 _NOT_OF_WRITERS = frozenset({"create", "references", "trigger"})
-_KINDS: dict[type, str] = {
-    Table: "table",
-    View: "view",
-    Sequence: "sequence",
-    Function: "function",
-    Schema: "schema",
-    Database: "database",
-}
 
 
 def rights_of(catalog: Catalog, role: AnyRole) -> Rights:
@@ -53,16 +51,18 @@ def grants_of(item: Securable) -> tuple[Grant, ...]:
     """The grants on an object; before its first GRANT or REVOKE, those that it has by itself."""
     if item.grants is not None:
         return item.grants
+    own = tuple(of_owner(item, item.owned_by)) if item.owned_by else ()
     if isinstance(item, Database):
-        return (Grant(PUBLIC, "connect"),)
-    return (Grant(PUBLIC, "usage"),) if isinstance(item, Schema) and item.name == DEFAULT_SCHEMA else ()
+        return *own, Grant(PUBLIC, "connect")
+    is_open = isinstance(item, Schema) and item.name in (DEFAULT_SCHEMA, TEMPORARY_SCHEMA)
+    return (*own, Grant(PUBLIC, "usage")) if is_open else own
 
 
-def kind_of(item: Securable) -> str:
+def kind_of(item: Owned) -> str:
     """The word for an object in messages."""
     if isinstance(item, Table) and item.materialized is not None:
         return "materialized view"
-    return "procedure" if isinstance(item, Function) and item.is_procedure else _KINDS[type(item)]
+    return "procedure" if isinstance(item, Function) and item.is_procedure else KINDS[type(item)].word
 
 
 def column_ids(relation: Table | View) -> list[int]:
@@ -96,15 +96,34 @@ class Rights:
         self.role, self._objects = role, catalog.objects
         self.names = frozenset((*inherited, PUBLIC))
         self.role_ids = frozenset([item.id for item in inherited.values() if item is not None])
+        self.role_id = own.id if own is not None and isinstance(role, str) else 0
         self.level = max((BUILT_IN[name] for name in inherited if name in BUILT_IN), default=None)
         self._bypasses = role is Role.ADMIN or (own is not None and own.bypasses_policies)
         self.may_read_past = role is Role.ADMIN or (own is not None and own.reads_past)
+        self.creates_databases = own is not None and own.creates_databases
+        self._has_password = own is not None and bool(own.password)
         self.is_limited = isinstance(role, str) or (
             not self._bypasses
             and any(isinstance(item, Table) and item.has_row_security for item in catalog.objects.values())
         )
         self.key = role if self.is_limited else None
         self.cache: dict[object, Any] = {}  # what the other modules derive from these rights
+
+    # ---------------------------------------------------------------- ownership
+
+    def owns(self, item: Owned) -> bool:
+        """Whether it may alter and drop the object, and grant privileges on it."""
+        return self.role is Role.ADMIN or item.owned_by in self.names
+
+    def require_owner(self, item: Owned) -> None:
+        if not self.owns(item):
+            raise not_owner(item)
+
+    @cached_property
+    def is_application(self) -> bool:
+        """Whether it has a password or owns something, as the role of an application does, and not that of its
+        users."""
+        return self._has_password or any(isinstance(item, Owned) and self.owns(item) for item in self._objects.values())
 
     # ---------------------------------------------------------------- grants
 
@@ -125,6 +144,10 @@ class Rights:
             )
         ):
             return True
+        return self.is_granted(privilege, item, column)
+
+    def is_granted(self, privilege: str, item: Securable, column: int | None = None) -> bool:
+        """The same without what reader, writer and admin may do anyway."""
         return any(
             grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
             for grant in grants_of(item)
@@ -182,7 +205,8 @@ class Rights:
 
     def has_policies(self, table: Table) -> bool:
         """Whether row security applies to the role in this table, with or without a policy for it."""
-        return table.has_row_security and not self._bypasses
+        is_exempt = self._bypasses or (table.owned_by in self.names and not table.forces_row_security)
+        return table.has_row_security and not is_exempt
 
     def policies(self, table: Table, command: str) -> list[Policy]:
         """Those that apply to the role for "select", "insert", "update" or "delete", by name."""
@@ -224,7 +248,11 @@ class Rights:
 
     def require_figures(self, what: str, tables: Iterable[Table] | None = None) -> None:
         """Refuses plans and estimates, which tell of hidden rows. `tables`: those that they are about; None: any."""
-        if self.is_limited and (isinstance(self.role, str) or tables is None or not all(map(self.sees_all, tables))):
+        if not self.is_limited:
+            return
+        named = None if tables is None else list(tables)
+        is_foreign = isinstance(self.role, str) and not (all(map(self.owns, named or ())) and self.is_application)
+        if is_foreign or named is None or not all(map(self.sees_all, named)):
             raise InsufficientPrivilege(f'permission denied: {what} would tell role "{self.role}" of hidden rows')
 
     def require_whole(self, view: View) -> None:
@@ -253,3 +281,15 @@ def denied(item: Securable) -> InsufficientPrivilege:
         f"permission denied for {kind_of(item)} {item.name}",
         table=item.name if isinstance(item, Table | View) else None,
     )
+
+
+def not_owner(item: Owned) -> InsufficientPrivilege:
+    word = "table" if isinstance(item, View) and item.partition else kind_of(item)
+    return InsufficientPrivilege(
+        f"must be owner of {word} {item.name}", table=item.name if isinstance(item, Table | View) else None
+    )
+
+
+def owner_rights(catalog: Catalog, item: Owned) -> Rights | None:
+    """The rights of the object's owner; None: it is the admin."""
+    return rights_of(catalog, item.owned_by) if item.owned_by else None

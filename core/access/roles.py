@@ -10,7 +10,7 @@ from phantomdb.core.access.rights import kind_of, memberships
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import NAMED_COUNT
-from phantomdb.core.catalog.objects import Database, RoleDefinition, Securable, Table
+from phantomdb.core.catalog.objects import Database, Owned, RoleDefinition, Securable, Table
 from phantomdb.core.errors.statements import (
     DependentObjects,
     DuplicateObject,
@@ -91,6 +91,9 @@ def rename_role(catalog: Catalog, name: str, new_name: str) -> Catalog:
     definition = _own(catalog, name)
     _require_free(catalog, new_name)
     catalog = _with_rights(catalog.with_object(replace(definition, name=new_name)), name, new_name)
+    for item in list(catalog.objects.values()):
+        if isinstance(item, Owned) and item.owned_by == name:
+            catalog = catalog.with_object(replace(item, owned_by=new_name))
     for other in catalog.roles():
         if name in other.member_of:
             catalog = add_member(_leaving(catalog, other, name), new_name, other.name)
@@ -102,12 +105,12 @@ def _leaving(catalog: Catalog, member: RoleDefinition, role: str) -> Catalog:
 
 
 def drop_role(catalog: Catalog, name: str) -> Catalog:
-    """UndefinedObject; DependentObjects: a grant or a policy names it."""
+    """UndefinedObject; DependentObjects: it owns an object, or a grant or a policy names it."""
     definition = _own(catalog, name)
     if users := list(_users(catalog, name)):
         raise DependentObjects(
-            f'role "{name}" cannot be dropped because some objects depend on it; DROP OWNED BY '
-            "removes its grants and policies",
+            f'role "{name}" cannot be dropped because some objects depend on it; REASSIGN OWNED BY passes on '
+            "its objects, and DROP OWNED BY removes them with its grants and policies",
             detail="\n".join(users[:NAMED_COUNT]),
         )
     for other in catalog.roles():
@@ -117,8 +120,8 @@ def drop_role(catalog: Catalog, name: str) -> Catalog:
 
 
 def drop_owned(catalog: Catalog, name: str) -> Catalog:
-    """A role owns nothing, so this revokes its grants and takes it out of policies. UndefinedObject,
-    DependentObjects."""
+    """The part of DROP OWNED that drops no object: revokes the role's grants on what others own, and takes it out of
+    policies. UndefinedObject, DependentObjects."""
     require_role(catalog, name)
     if name in ADMINS:
         raise DependentObjects(
@@ -129,9 +132,11 @@ def drop_owned(catalog: Catalog, name: str) -> Catalog:
 
 def _users(catalog: Catalog, name: str) -> Iterator[str]:
     for item in catalog.objects.values():
-        if isinstance(item, Securable) and any(grant.role == name for grant in item.grants or ()):
+        if isinstance(item, Owned) and item.owned_by == name:
+            yield f"owner of {kind_of(item)} {item.name}"
+        elif isinstance(item, Securable) and any(grant.role == name for grant in item.grants or ()):
             yield f"privileges for {kind_of(item)} {item.name}"
-        if isinstance(item, Database) and any(default.grant.role == name for default in item.default_grants):
+        if isinstance(item, Database) and any(name in (one.grant.role, one.creator) for one in item.default_grants):
             yield f"default privileges in database {item.name}"
         for policy in item.policies if isinstance(item, Table) else ():
             if name in policy.roles:
@@ -146,7 +151,7 @@ def _with_rights(catalog: Catalog, name: str, successor: str | None) -> Catalog:
 
     for item in [item for item in catalog.objects.values() if isinstance(item, Securable)]:
         after = item
-        if item.grants:
+        if item.grants and (successor is not None or item.owned_by != name):
             after = replace(
                 after,
                 grants=tuple([replace(grant, role=role) for grant in item.grants if (role := renamed(grant.role))]),
@@ -156,9 +161,9 @@ def _with_rights(catalog: Catalog, name: str, successor: str | None) -> Catalog:
                 after,
                 default_grants=tuple(
                     [
-                        replace(default, grant=replace(default.grant, role=role))
+                        replace(default, grant=replace(default.grant, role=role), creator=creator)
                         for default in after.default_grants
-                        if (role := renamed(default.grant.role))
+                        if (role := renamed(default.grant.role)) and (creator := renamed(default.creator)) is not None
                     ]
                 ),
             )

@@ -12,6 +12,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from phantomdb.core._ext.rows.row_changes import set_checks
+from phantomdb.core.access.calls import require_calls_of_writes
 from phantomdb.core.access.guard import Guard, Guarded
 from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.catalog.dependencies import index_columns_of
@@ -258,6 +259,7 @@ class GuardedWriter(TableWriter):
         self._shared, self._table, self._rights = rows, rules.table, rows.rights
         self._own: GuardedRows | None = None
         self._rights.require_use(rules.table)
+        require_calls_of_writes(rows.catalog, rules.table)
         rows.session.require_writing("change rows")
         super().__init__(rules, rows.unguarded, unfinished)
         rows.fence_all(self._rights.role_ids, writes=True)

@@ -80,6 +80,7 @@ class Catalog:
     __slots__ = (
         "_extensions",
         "_functions",
+        "_has_roles",
         "_listed",
         "_names",
         "_users",
@@ -99,6 +100,7 @@ class Catalog:
         self._listed: dict[int, list[CatalogObject]] = {}  # the databases, roles and schemas, by scope; likewise
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
         items = list(objects)
+        self._has_roles = any(isinstance(item, RoleDefinition) for item in items)
         self.objects = PersistentMap((item.id, item) for item in items)
         names: dict[_Name, int] = {}
         users: dict[int, frozenset[int]] = {}
@@ -249,6 +251,11 @@ class Catalog:
     def roles(self) -> list[RoleDefinition]:
         return [item for item in self._kept_members(_ROLES) if isinstance(item, RoleDefinition)]
 
+    @property
+    def has_roles(self) -> bool:
+        """False: there is certainly no role of CREATE ROLE, so all objects are the admin's."""
+        return self._has_roles
+
     def schemas(self, database: int) -> list[Schema]:
         return [item for item in self._kept_members(database) if isinstance(item, Schema)]
 
@@ -395,6 +402,7 @@ class Catalog:
         old = self.objects.get(number)
         after = Catalog.__new__(Catalog)
         after.new_id, after.rights = self.new_id, {}
+        after._has_roles = self._has_roles or isinstance(item, RoleDefinition)
         after._functions = None if isinstance(item or old, Function) else self._functions
         after._extensions = None if isinstance(item or old, Extension) else self._extensions
         after._listed = {} if isinstance(item or old, Database | RoleDefinition | Schema) else self._listed

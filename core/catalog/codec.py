@@ -349,6 +349,7 @@ def _check_of(hint: Any) -> Check:
         return lambda value: (
             type(value) in leaves
             or any(check(value) for check in others)
+            or (datetime.datetime in leaves and isinstance(value, datetime.datetime))  # infinity
             or (takes_uuids and (is_uuid(value) or isinstance(value, datetime.date)))
         )
     if origin is tuple and arguments[-1] is ...:

@@ -424,6 +424,7 @@ def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_re
     if old is not None:
         _check_replacement(old, view)
         view = replace(view, comment=old.comment, column_comments=old.column_comments, triggers=old.triggers)
+        view = replace(view, owned_by=old.owned_by)
         over = views_over(catalog, old.id)
         if view.id in depends_on or any(item.id in depends_on and catalog.get(item.id) is item for item in over):
             raise InvalidDefinition(f'view "{view.name}" would depend on itself', table=view.name)

@@ -5,6 +5,7 @@ item_pkey   item_grp_name_key   item_grp_idx   item_price_check   item_order_id_
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 
 from phantomdb.core.catalog.catalog import Catalog
@@ -13,6 +14,7 @@ from phantomdb.core.errors.statements import InvalidDefinition, ProgramLimitExce
 from phantomdb.core.plans import plan
 
 MAX_NAME_BYTES = 63  # of UTF-8; as in PostgreSQL, whose parser truncates longer names
+USER_SCHEMA = "$user"  # in a search path: the schema with the name of the role
 
 
 def checked(name: str) -> str:
@@ -22,6 +24,17 @@ def checked(name: str) -> str:
     if len(name.encode()) > MAX_NAME_BYTES:
         raise ProgramLimitExceeded(f'the name "{name}" is longer than {MAX_NAME_BYTES} bytes')
     return name
+
+
+def split_names(text: str) -> list[str]:
+    """Names with commas between, folded, as in the setting search_path."""
+    names = []
+    for written in re.findall(r'(?:"(?:[^"]|"")*"|[^,])+', text):
+        name, quoted = written.strip().lower(), written.strip()
+        if len(quoted) > 1 and quoted[0] == quoted[-1] == '"':
+            name = quoted[1:-1].replace('""', '"')
+        names.append(name)
+    return names
 
 
 def for_schema(name: str) -> str:

@@ -66,19 +66,23 @@ _FIELDS = {
     }.items()
 }
 
-_CLASSES_5 = frozenset("Collation Extension UserRange Aggregate Support Transition Cap PipelineView".split())
+_CLASSES_5 = frozenset("Collation Extension UserRange Aggregate Support Transition Cap PipelineView RoleSetting".split())
 _FIELDS_5 = {
+    **dict.fromkeys(("Database", "Schema", "Sequence", "Domain", "Composite"), frozenset({"owned_by"})),
+    "RoleDefinition": frozenset({"password", "valid_until", "creates_databases", "settings"}),
+    "DefaultGrant": frozenset({"creator"}),
     "Type": frozenset({"collation", "user_ranges"}),
-    "Enumeration": frozenset({"positions"}),
+    "Enumeration": frozenset({"positions", "owned_by"}),
     "ForeignKey": frozenset({"is_match_full", "set_on_delete"}),
-    "Function": frozenset({"is_generic", "aggregate"}),
+    "Function": frozenset({"is_generic", "aggregate", "owned_by"}),
     "IndexColumn": frozenset({"exclusion"}),
     "Index": frozenset({"structure", "key_formats", "collation", "is_hidden", "is_prepared_unique"}),
-    "Table": frozenset({"key_formats", "skips_foreign_keys", "validation_level", "validation_action", "cap"}),
+    "Table": frozenset({"key_formats", "skips_foreign_keys", "validation_level", "validation_action", "cap", "owned_by"}),
     "Trigger": frozenset(
         "role is_instead old_table new_table is_constraint is_deferrable is_deferred built_in".split()
     ),
-    "View": frozenset({"triggers"}),
+    "View": frozenset({"triggers", "owned_by"}),
+    "plan.Scan": frozenset({"through"}),
     "plan.Update": frozenset({"old"}),
     "plan.Delete": frozenset({"old"}),
 }

@@ -8,10 +8,13 @@
 The catalog stores an expression (default, check, generated column, index, predicate) twice: `text`, as the user wrote
 it, for display, and `bound`, the plan's expression over column ids (core/plans/plan.py), for execution. So renaming a
 column changes no expression, and core needs no parser.
+
+`owned_by` is the name of the role that owns an object; it is empty if the admin does (core/access/owners.py).
 """
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Callable
 from enum import StrEnum
 
@@ -46,6 +49,14 @@ class StoredExpression(PublicStruct, frozen=True):
         return StoredExpression(self.text, change(self.bound), self.with_calls and change(self.with_calls))
 
 
+class RoleSetting(PublicStruct, frozen=True):
+    """ALTER ROLE ... SET: a setting with which the role's connections begin."""
+
+    name: str
+    value: str
+    database: int = 0  # only in this one; 0: in all
+
+
 class RoleDefinition(PublicStruct, frozen=True):
     """CREATE ROLE. Grants, policies and memberships name a role by its name. Reader and writer (core/roles.py) have a
     definition only once they are altered."""
@@ -56,7 +67,11 @@ class RoleDefinition(PublicStruct, frozen=True):
     inherits: bool = True  # it has the rights of these without SET ROLE
     bypasses_policies: bool = False  # BYPASSRLS
     reads_past: bool = False  # REPLICATION: AS OF, and feeds from an earlier commit
-    can_log_in: bool = False  # only shown: keys and tokens decide who logs in
+    can_log_in: bool = False  # by its password; keys and tokens do not ask
+    password: str = ""  # its verifier: core/access/passwords.py
+    valid_until: datetime.datetime | None = None  # of the password
+    creates_databases: bool = False  # CREATEDB
+    settings: tuple[RoleSetting, ...] = ()
 
 
 class Grant(PublicStruct, frozen=True):
@@ -73,6 +88,7 @@ class DefaultGrant(PublicStruct, frozen=True):
     kind: str  # "table" (views, too), "sequence", "function", "schema"
     grant: Grant
     schema: int = 0  # only in this one; 0: anywhere
+    creator: str = ""  # FOR ROLE: it holds for the objects of this role; empty: of the admin
 
 
 class Policy(PublicStruct, frozen=True):
@@ -95,6 +111,7 @@ class Database(PublicStruct, frozen=True):
     default_grants: tuple[DefaultGrant, ...] = ()
     extensions: tuple[str, ...] = ()  # those that need no Extension: extensions.py
     comment: str = ""
+    owned_by: str = ""
 
 
 class Schema(PublicStruct, frozen=True):
@@ -103,6 +120,7 @@ class Schema(PublicStruct, frozen=True):
     name: str
     grants: tuple[Grant, ...] | None = None
     comment: str = ""
+    owned_by: str = ""
 
 
 class Extension(PublicStruct, frozen=True):
@@ -113,6 +131,7 @@ class Extension(PublicStruct, frozen=True):
     schema: int
     name: str
     comment: str = ""
+    owned_by: str = ""
 
 
 class Column(PublicStruct, frozen=True):
@@ -354,7 +373,7 @@ class Table(PublicStruct, frozen=True):
     is_populated: bool = True  # False: a materialized view WITH NO DATA
     grants: tuple[Grant, ...] | None = None
     has_row_security: bool = False
-    forces_row_security: bool = False  # only shown: the owner is the admin, whom no rule concerns
+    forces_row_security: bool = False  # its policies apply to its owner, too, unless that is the admin
     policies: tuple[Policy, ...] = ()
     spread_by: tuple[int, ...] = ()  # column ids of PARTITION BY HASH: spreading.py
     partitioning: Partitioning | None = None
@@ -365,6 +384,7 @@ class Table(PublicStruct, frozen=True):
     validation_level: str = ""  # "strict", "moderate" or "off"
     validation_action: str = ""  # "error" or "warn"
     cap: Cap | None = None
+    owned_by: str = ""
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)
@@ -417,11 +437,13 @@ class View(PublicStruct, frozen=True):
     grants: tuple[Grant, ...] | None = None
     is_invoker: bool = False  # security_invoker: it reads with the rights of its user
     is_barrier: bool = False  # security_barrier, only shown: every view is one
-    reads: tuple[tuple[int, tuple[int, ...]], ...] = ()  # if `is_invoker`: the views that it names, with their columns
+    # The views that it names, with their columns; empty if it reads as the admin.
+    reads: tuple[tuple[int, tuple[int, ...]], ...] = ()
     comment: str = ""
     column_comments: tuple[tuple[int, str], ...] = ()  # (position from 1, text)
     partition: Partition | None = None
     triggers: tuple[Trigger, ...] = ()
+    owned_by: str = ""
 
     def has_trigger_instead(self, event: str) -> bool:
         return any(trigger.is_instead and trigger.is_on(event) for trigger in self.triggers)
@@ -438,6 +460,7 @@ class PipelineView(PublicStruct, frozen=True):
     pipeline: bytes  # encoded as documents are
     collation: str = ""  # an ICU locale
     comment: str = ""
+    owned_by: str = ""
 
 
 class Sequence(PublicStruct, frozen=True):
@@ -455,6 +478,7 @@ class Sequence(PublicStruct, frozen=True):
     declared_bits: int = 0  # of its type, unless its limits tell them
     comment: str = ""
     restart_counter: int = 0  # the id of the counter that its last RESTART has made: see sequences.py
+    owned_by: str = ""
 
     @property
     def bits(self) -> int:
@@ -473,6 +497,7 @@ class Domain(PublicStruct, frozen=True):
     default: StoredExpression | None = None
     checks: tuple[Check, ...] = ()
     comment: str = ""
+    owned_by: str = ""
 
 
 VALUE_ID = 1
@@ -546,10 +571,11 @@ class Function(PublicStruct, frozen=True):
     domains: tuple[int | None, ...] = ()  # of `columns`, or else of the result
     settings: tuple[tuple[str, str], ...] = ()  # SET: (name, value) for the time of a call
     grants: tuple[Grant, ...] | None = None
-    is_definer: bool = False  # SECURITY DEFINER: it runs as the admin
+    is_definer: bool = False  # SECURITY DEFINER: it runs as its owner
     comment: str = ""
     is_generic: bool = False  # each call decides its polymorphic types, and those declared as `record`: signatures.py
     aggregate: Aggregate | None = None
+    owned_by: str = ""
 
     @property
     def signature(self) -> str:
@@ -568,7 +594,8 @@ class Function(PublicStruct, frozen=True):
 
 Securable = Database | Schema | Table | View | Sequence | Function
 SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | UserRange | Domain | Collation
-CatalogObject = SchemaObject | PipelineView | Database | Schema | Extension | RoleDefinition
+Owned = SchemaObject | PipelineView | Database | Schema | Extension
+CatalogObject = Owned | RoleDefinition
 
 
 class TableStatistics(PublicStruct, frozen=True):

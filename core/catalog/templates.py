@@ -29,6 +29,7 @@ T = TypeVar("T")
 ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.Database: ("id",),
     objects.DefaultGrant: ("schema",),
+    objects.RoleSetting: ("database",),
     objects.Schema: ("id", "database"),
     objects.Extension: ("id", "database", "schema"),
     objects.Column: ("sequence", "domain"),
@@ -46,7 +47,7 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.Support: ("function",),
     objects.Transition: ("domain",),
     UserRange: ("id", "schema", "partner"),
-    plan.Scan: ("table",),
+    plan.Scan: ("table", "through"),
     plan.ViewScan: ("view",),
     plan.RowsByKey: ("table",),
     plan.RowLock: ("table",),
@@ -60,8 +61,8 @@ def copy_database(catalog: Catalog, name: str, template: str) -> Change:
     original = catalog.database(template)
     if original is None:
         raise UndefinedDatabase(f'template database "{template}" does not exist')
-    # As in PostgreSQL, rights on the database itself and its comment are not copied.
-    items: list[CatalogObject] = [replace(original, name=names.checked(name), grants=None, comment="")]
+    # As in PostgreSQL, the owner, rights and comment of the database itself are not copied.
+    items: list[CatalogObject] = [replace(original, name=names.checked(name), grants=None, comment="", owned_by="")]
     schemas = [schema for schema in catalog.schemas(original.id) if schema.name != TEMPORARY_SCHEMA]
     schema_ids = {schema.id for schema in schemas}
     items += [*schemas, *catalog.extensions(original.id).values()]

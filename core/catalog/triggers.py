@@ -70,7 +70,17 @@ def table_for(view: View) -> Table:
     named = zip(view.column_names, view.column_types, strict=True)
     columns = tuple([Column(number, name, type_) for number, (name, type_) in enumerate(named, 1)])
     ids = tuple([column.id for column in columns])
-    return Table(view.id, view.schema, view.name, columns, (ROW_ID,), ids, len(ids) + 1, triggers=view.triggers)
+    return Table(
+        view.id,
+        view.schema,
+        view.name,
+        columns,
+        (ROW_ID,),
+        ids,
+        len(ids) + 1,
+        triggers=view.triggers,
+        owned_by=view.owned_by,
+    )
 
 
 def _owner(catalog: Catalog, number: int) -> Table | View:

@@ -155,6 +155,23 @@ RowWork = (
 )
 
 
+def relations_of(work: RowWork) -> tuple[int, ...]:
+    """The ids of all that the work reads or writes, the source first; of DropRange, a table's or an index's."""
+    match work:
+        case DropRange():
+            return (work.id,)
+        case RewriteRows() | ConvertColumn():
+            return work.before.id, work.after.id
+        case TransferRows() | CopyRows():
+            return (work.table,) if work.target is None else (work.table, work.target)
+        case CopyCounter():
+            return work.sequence, work.target
+        case RebindView():
+            return (work.view,)
+        case _:
+            return (work.table,)
+
+
 class Change(NamedTuple):
     """The new catalog, the work on rows in order, and the id of the created object."""
 

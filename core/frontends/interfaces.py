@@ -65,6 +65,9 @@ class Host(Protocol):
     @property
     def needs_key(self) -> bool: ...
 
+    def password_scram(self, user: str) -> Scram | None:
+        """The login of a role with a password, whether or not the server needs keys. None: `user` names none."""
+
     def scram(self, user: str) -> Scram | None:
         """None: the client may have a key that is older than SCRAM here, and must send it."""
 

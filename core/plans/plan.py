@@ -274,6 +274,7 @@ class Scan(Node, frozen=True):
     columns: tuple[ScanColumn, ...]
     as_of: Expression | None = None  # a timestamp, or a moment; None: the transaction's snapshot
     is_invokers: bool = False  # in the query of a view: it is read with the rights of the view's user
+    through: int = 0  # ... or else with those of the owner of this inner view; 0: of the view itself
 
 
 class ViewScan(Node, frozen=True):
@@ -690,7 +691,7 @@ def calls_python(part: object) -> bool:
 CONSTRUCT_RANGE = "construct range"  # the constructor of a user's range type; its first argument is a NULL of that type
 
 
-def shown_name(call: Call | AggregateCall | TableFunction) -> str:
+def shown_name(call: AnyCall) -> str:
     """The name of a call for people; that of a Python function is the first text of its declaration."""
     if isinstance(call, Call) and call.operation is Operation.CONSTRUCT_RANGE:
         return str(call.type)

@@ -132,14 +132,23 @@ class QueryEngine:
                 return True
         return False
 
-    def detached_routines(self, caller: object = None) -> DetachedRoutines:
+    def detached_routines(self, caller: object = None, table: Table | None = None) -> DetachedRoutines:
         """Runs users' functions for work that has no session, with the role and settings of the session `caller`."""
         from phantomdb.core.query.sessions.routines import DetachedRoutines
 
-        return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0), caller)
+        return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0), caller, table)
 
-    def background_context(self) -> StatementContext:
-        """For computing the expressions of indexes without a session."""
+    def background_context(self, table: int = 0) -> StatementContext:
+        """For computing the expressions of indexes without a session; those of a `table` as its owner."""
+        catalog = self.tables.catalogs.as_of(0)
+        if isinstance(owned := catalog.get(table), Table) and owned.owned_by:
+            return StatementContext(
+                user=owned.owned_by,
+                role=owned.owned_by,
+                catalog=catalog,
+                routines=self.detached_routines(table=owned),
+                functions=self.functions,
+            )
         return StatementContext(routines=self.detached_routines(), functions=self.functions)
 
     def _new_session(self, database: str) -> CallingSession:

@@ -52,13 +52,21 @@ class IgnoresLastField:
     """A base, before Struct, for a struct whose last field only describes it: equality and hash leave that out."""
 
     __slots__ = ()
+    _COMPARED = slice(-1)
 
     def __eq__(self: Any, other: Any) -> bool:
         if other.__class__ is not self.__class__:
             return NotImplemented
-        return self is other or astuple(self)[:-1] == astuple(other)[:-1]
+        return self is other or astuple(self)[self._COMPARED] == astuple(other)[self._COMPARED]
 
     __ne__ = object.__ne__  # the negation of __eq__; Struct's own would compare all fields
 
     def __hash__(self: Any) -> int:
-        return hash(astuple(self)[:-1])
+        return hash(astuple(self)[self._COMPARED])
+
+
+class IgnoresCommentAndOwner(IgnoresLastField):
+    """The same for a catalog object that ends with these two fields, and of which types contain copies."""
+
+    __slots__ = ()
+    _COMPARED = slice(-2)

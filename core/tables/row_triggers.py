@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from copy import copy
 from typing import Any, Literal, Protocol
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
@@ -29,6 +30,9 @@ class Routines(Protocol):
     def is_replica(self) -> bool:
         """Whether session_replication_role is `replica`."""
 
+    def as_owner(self, table: Table) -> AbstractContextManager[None]:
+        """A context with the rights of the role that owns the table."""
+
     def defer(self, trigger: BlockTrigger, new: Row | None, old: Row | None) -> bool:
         """Leaves a constraint trigger to the commit if it is deferred at present, and returns whether it has."""
 
@@ -44,12 +48,36 @@ class BlockTrigger:
 
     def __init__(self, table: Table, trigger: Trigger, inputs: Mapping[int, int]) -> None:
         self.table, self.trigger = table, trigger
+        self.is_of_action = False
+        self._of_action: BlockTrigger | None = None
         self.is_before = not trigger.is_after
         self.keeps_rows = bool(trigger.old_table or trigger.new_table)
         self._condition = None if trigger.condition is None else _compiled(_when(trigger, trigger.condition), inputs)
         self._columns = frozenset([inputs[column] for column in trigger.columns])
         # these are computed after the triggers that may change the row, which see NULL
         self._generated = [at for at, column in enumerate(table.columns) if column.generated and not trigger.is_after]
+
+    def of_action(self) -> BlockTrigger:
+        """The same trigger for rows that the action of a foreign key has changed. Whoever has changed their parent has
+        not chosen to run it, so it runs as the owner of its table, even if it is deferred."""
+        if self._of_action is None:
+            self._of_action = copy(self)
+            self._of_action.is_of_action = True
+        return self._of_action
+
+    def _fired(self, routines: Routines, operation: str, new: Row | None, old: Row | None) -> Row | None:
+        if not self.is_of_action:
+            return routines.fire(self.table, self.trigger, operation, new, old)
+        with routines.as_owner(self.table):
+            return routines.fire(self.table, self.trigger, operation, new, old)
+
+    def _holds(self, routines: Routines, values: list[Any]) -> bool:
+        """WHEN."""
+        assert self._condition is not None
+        if not self.is_of_action:
+            return self._condition(values) is True
+        with routines.as_owner(self.table):
+            return self._condition(values) is True
 
     def is_for(self, event: Event, assigned: Collection[int]) -> bool:
         """Whether the trigger is for this kind of change, and for the columns that an update assigns."""
@@ -61,9 +89,7 @@ class BlockTrigger:
         return role == "always" or routines.is_replica is (role == "replica")
 
     def _is_due(self, routines: Routines, new: Sequence[Any] | None, old: Sequence[Any] | None) -> bool:
-        return self._is_active(routines) and (
-            self._condition is None or self._condition(_side_by_side(new, old)) is True
-        )
+        return self._is_active(routines) and (self._condition is None or self._holds(routines, _side_by_side(new, old)))
 
     def fire(
         self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
@@ -89,21 +115,21 @@ class BlockTrigger:
         """Runs the function for a row, whatever WHEN says."""
         if new is None or old is None:
             return (
-                routines.fire(self.table, self.trigger, "DELETE", None, tuple(old or ()))
+                self._fired(routines, "DELETE", None, tuple(old or ()))
                 if new is None
-                else routines.fire(self.table, self.trigger, "INSERT", tuple(new), None)
+                else self._fired(routines, "INSERT", tuple(new), None)
             )
         if self._generated:
             new = [None if at in self._generated else value for at, value in enumerate(new)]
-        return routines.fire(self.table, self.trigger, "UPDATE", tuple(new), tuple(old))
+        return self._fired(routines, "UPDATE", tuple(new), tuple(old))
 
     def fire_once(self, routines: Routines | None, operation: str, changes: Changes = ()) -> None:
         """FOR EACH STATEMENT. `changes`: the rows of its transition tables."""
         if routines is None or not self._is_active(routines):
             return
-        if self._condition is None or self._condition([*[None] * (2 * len(self.table.columns)), operation]) is True:
+        if self._condition is None or self._holds(routines, [*[None] * (2 * len(self.table.columns)), operation]):
             with routines.with_transition(changes) if self.keeps_rows else nullcontext():
-                routines.fire(self.table, self.trigger, operation, None, None)
+                self._fired(routines, operation, None, None)
 
 
 class RedundancyTrigger(BlockTrigger):

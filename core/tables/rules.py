@@ -16,9 +16,11 @@ from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core._ext.rows.write_rules import IndexRule, Operation, RowRules
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.errors.statements import CardinalityViolation, NumericValueOutOfRange, TriggeredDataChange
+from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables import violations
@@ -60,6 +62,10 @@ class TableRules(RowRules):
     def __init__(self, layouts: LayoutCache, catalog: Catalog, table: int, fires_triggers: bool) -> None:
         self.layouts, self.catalog, self._fires_triggers = layouts, catalog, fires_triggers
         self.table = catalog.table(table)
+        # whether changing a row may call a function on behalf of the role that owns the table
+        self.runs_code_of_role = bool(self.table.owned_by) and (
+            bool(self.table.triggers) or any(plan.called_routine(part) is not None for part in parts(self.table))
+        )
         self.fences = (table, *[key.target for key in self.table.foreign_keys])  # the definitions that it relies on
         self.layout = layout = layouts.of(self.table)
         self.indexes = tuple([IndexRule(index, index.document_index()) for index in layout.indexes])

@@ -50,9 +50,11 @@ class Upkeep:
     node of a cluster looks for unfinished work in resume() instead."""
 
     def __init__(
-        self, tables: TableStore, new_context: Callable[[], context.StatementContext] = context.StatementContext
+        self,
+        tables: TableStore,
+        new_context: Callable[[int], context.StatementContext] = lambda _table: context.StatementContext(),
     ) -> None:
-        """`new_context`: gives what is needed to run the functions that indexes call."""
+        """`new_context`: gives what is needed to run the functions that the indexes of a table call."""
         self._tables, self._new_context = tables, new_context
         self._condition = threading.Condition()  # guards the fields below
         self._is_stopped = False
@@ -119,8 +121,9 @@ class Upkeep:
         keys = KeySpace(self._tables.store.engine, CATALOG_PREFIX)
         total = Swept()
         for key, _ in keys.scan(UPKEEP, after(UPKEEP)):
-            with self._context():
-                swept = sweep_table(self._tables, int.from_bytes(key[1:], "big"), check)
+            table = int.from_bytes(key[1:], "big")
+            with self._context(table):
+                swept = sweep_table(self._tables, table, check)
             total = total.plus(swept)
             with self._condition:  # every sweep counts kept rows again
                 self._swept = Swept(self._swept.removed + swept.removed, total.kept)
@@ -210,8 +213,8 @@ class Upkeep:
                 self._waiting.remove(item)
         return True
 
-    def _context(self) -> context.use:
-        return context.use(self._new_context())
+    def _context(self, table: int) -> context.use:
+        return context.use(self._new_context(table))
 
     def _build(self, item: BuildIndex, check: Callable[[], None] = lambda: None) -> None:
         def progress(rows: int) -> None:
@@ -220,7 +223,7 @@ class Upkeep:
         with self._condition:
             self._running[item] = 0
         try:
-            with self._context():
+            with self._context(item.table):
                 build_index(self._tables, item.table, item.index, progress, check)
         finally:
             with self._condition:

@@ -24,7 +24,7 @@ from msgspec.structs import astuple
 
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedFunction
 from phantomdb.core.support.encodings import decoded, encoded
-from phantomdb.core.support.structs import IgnoresLastField, PublicStruct
+from phantomdb.core.support.structs import IgnoresCommentAndOwner, PublicStruct
 from phantomdb.core.types.index import FAMILIES, OF_ALIAS
 
 if TYPE_CHECKING:
@@ -77,6 +77,7 @@ class Enumeration(PublicStruct, frozen=True):
     # The numbers by which the labels sort, if they are not 1, 2, 3, ... A label that is added between two others gets a
     # fraction, so that the keys in indexes stay as they are.
     positions: tuple[Decimal, ...] = ()
+    owned_by: str = ""
 
     def __eq__(self, other: object) -> bool:
         return self is other or (isinstance(other, Enumeration) and self._identity == other._identity)
@@ -95,7 +96,7 @@ class Enumeration(PublicStruct, frozen=True):
         return self.positions or range(1, len(self.labels) + 1)
 
 
-class Composite(IgnoresLastField, PublicStruct, frozen=True):
+class Composite(IgnoresCommentAndOwner, PublicStruct, frozen=True):
     """The fields of a row that is one value (core/values/records.py). CREATE TYPE name AS (fields) makes a
     catalog object of it. The rows of a table or view have its id and name, and other rows the id 0."""
 
@@ -105,9 +106,10 @@ class Composite(IgnoresLastField, PublicStruct, frozen=True):
     names: tuple[str, ...]
     types: tuple[Type, ...]
     comment: str = ""
+    owned_by: str = ""
 
 
-class Collation(IgnoresLastField, PublicStruct, frozen=True):
+class Collation(IgnoresCommentAndOwner, PublicStruct, frozen=True):
     """An order of texts, and part of the type of those that have it. CREATE COLLATION makes a catalog object of it; a
     built-in one has the id 0. Texts that a deterministic one takes for equal are still told apart by code point."""
 
@@ -117,9 +119,10 @@ class Collation(IgnoresLastField, PublicStruct, frozen=True):
     locale: str  # of ICU (collators.py); "": by code point
     is_deterministic: bool = True
     comment: str = ""
+    owned_by: str = ""
 
 
-class UserRange(IgnoresLastField, PublicStruct, frozen=True):
+class UserRange(IgnoresCommentAndOwner, PublicStruct, frozen=True):
     """CREATE TYPE name AS RANGE makes two of these catalog objects, a range type and its multirange type. Both are
     parameters of the types of their values (ranges/user_types.py)."""
 
@@ -130,6 +133,7 @@ class UserRange(IgnoresLastField, PublicStruct, frozen=True):
     partner: int  # the id of the other one
     is_multirange: bool = False
     comment: str = ""
+    owned_by: str = ""
 
 
 @cache

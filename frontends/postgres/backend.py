@@ -66,17 +66,19 @@ PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000  # unnamed statements that a session 
 _QUERY, _FUNCTION_CALL, _SYNC, _FLUSH, _COPY_DATA, _COPY_DONE, _COPY_FAIL = b"QFSHdcf"
 _READY = {status: message(b"Z", status) for status in (b"I", b"T", b"E")}
 _FATAL = (DatabaseClosed, FeedLost, NotLeader, SessionTerminated)
+# These programs do not run a transaction again after a conflict.
+_DEFAULTS = {"default_transaction_isolation": "read committed"}
 _ENDINGS = ("COMMIT", "END", "ROLLBACK", "ABORT")
 _COUNTED = {"SELECT", "UPDATE", "DELETE", "MERGE", "COPY", "FETCH", "MOVE"}
 
 
 class Backend:
-    """`defaults`: the settings that the client has asked for. Raises their errors."""
+    """`chosen`: the settings that the client has asked for. Raises their errors."""
 
-    def __init__(self, host: Host, output: Output, session: Session, defaults: dict[str, str]) -> None:
+    def __init__(self, host: Host, output: Output, session: Session, chosen: dict[str, str]) -> None:
         self._host, self._output, self._session = host, output, session
         self._sql = Statements(session)
-        self._sql.start_with(defaults)
+        self._sql.start_with(_DEFAULTS, chosen)
         self._reports = Reports(self._sql, output)
         self._portals: dict[str, Portal] = {}
         self._text_formats = TextFormats(self._sql)

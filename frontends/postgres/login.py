@@ -1,6 +1,7 @@
 """The beginning of a connection: the startup message, the key, and requests to cancel another connection's statement.
 
-startup --> no keys on this server ------------------------------------------> session
+startup --> the user is a role with a password: SASL with that password -----> session
+        '-> no keys on this server --------------------------------------------^
         '-> SASL: challenge, proof (SCRAM-SHA-256) ----------------------------^
         '-> the key as a password, for keys that are older than SCRAM here ----^
 """
@@ -27,8 +28,6 @@ _OK, _PASSWORD, _SASL, _SASL_CONTINUE, _SASL_FINAL = 0, 3, 10, 11, 12
 _PASSWORD_MESSAGE = ord("p")
 # Tools connect to "postgres" when they need just any database.
 _MAINTENANCE, _MAIN = "postgres", "main"
-# These programs do not run a transaction again after a conflict.
-_DEFAULTS = {"default_transaction_isolation": "read committed"}
 
 _cancellable: dict[bytes, tuple[bytes, Callable[[], None]]] = {}  # by process id: the secret, the function
 
@@ -82,9 +81,10 @@ class Login:
     def _ask_for_key(self) -> Backend | None:
         if not self._options.get("user"):
             raise InvalidAuthorization("no PostgreSQL user name specified in startup packet")
-        if not self._host.needs_key:
+        scram = self._host.password_scram(self._options["user"])
+        if scram is None and not self._host.needs_key:
             return self._enter(None)
-        if (scram := self._host.scram(self._options["user"])) is None:
+        if (scram := scram or self._host.scram(self._options["user"])) is None:
             self._expected = lambda body: self._enter(Fields(body).text())
             self._request(_PASSWORD)
         else:
@@ -117,9 +117,7 @@ class Login:
         if options.pop("replication", "off").lower() not in ("off", "false", "no", "0"):
             raise FeatureNotSupported("PostgreSQL's replication; phantomdb backup copies a database")
         session.reports_conflicts_early = True
-        backend = Backend(
-            self._host, self._output, session, _DEFAULTS | settings_in(options.pop("options", "")) | options
-        )
+        backend = Backend(self._host, self._output, session, settings_in(options.pop("options", "")) | options)
         self._number, secret = INT32.pack(session.backend.number), secrets.token_bytes(4)
         _cancellable[self._number] = secret, self._host.interrupt
         self._output.put(message(b"K", self._number + secret))

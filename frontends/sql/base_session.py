@@ -259,7 +259,7 @@ class BaseSqlSession(ABC):
             may_have_effects=True,
         )
         queries.names.rights = session.limits(queries.names.catalog)
-        queries.names.keeps_views = queries.names.rights is not None
+        queries.names.keeps_views, queries.names.runs_as = queries.names.rights is not None, session.role
         queries.asks_system_columns, queries.running = statement.asks_system_columns, Running(session)
         return queries
 

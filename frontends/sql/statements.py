@@ -27,10 +27,12 @@ from phantomdb.frontends.sql.syntax.parse import Statement, part, split
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
+from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Domain
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
     NoActiveTransaction,
+    QueryError,
     SyntaxFailure,
     UndefinedObject,
 )
@@ -106,13 +108,34 @@ class Statements:
 
     # ---------------------------------------------------------------- settings
 
-    def start_with(self, defaults: Mapping[str, str]) -> None:
-        """Sets the values that RESET returns to, for a client that converts text to its `encoding`."""
-        configuration = self._sql.configuration
-        configuration.converts_text = True
+    def start_with(self, defaults: Mapping[str, str], chosen: Mapping[str, str] | None = None) -> None:
+        """Sets the values that RESET returns to, for a client that converts text to its `encoding`: the `defaults` of
+        its protocol, then those of ALTER ROLE ... SET, then those that it has `chosen`. A role's setting that fails
+        gives a warning, since nobody could log in to mend it."""
+        self._sql.configuration.converts_text = True
         for name, value in defaults.items():
-            settings.set_value(self.session, name.lower(), value)
-            configuration.defaults[name.lower()] = settings.value_of(self.session, name.lower())
+            self._start_with(name, value)
+        for name, value in self._settings_of_role().items():
+            try:
+                self._start_with(name, value)
+            except QueryError as error:
+                self.session.notices.append(warning(f'the setting "{name}" of the role is left out: {error}'))
+        for name, value in (chosen or {}).items():
+            self._start_with(name, value)
+
+    def _start_with(self, name: str, value: str) -> None:
+        settings.set_value(self.session, name.lower(), value)
+        self._sql.configuration.defaults[name.lower()] = settings.value_of(self.session, name.lower())
+
+    def _settings_of_role(self) -> dict[str, str]:
+        """Those for this database come before those for all."""
+        if self.session.role is Role.ADMIN:
+            return {}
+        catalog = self.session.catalog
+        role, database = catalog.role(str(self.session.role)), catalog.database(self.session.name)
+        if role is None or database is None:
+            return {}
+        return {one.name: one.value for where in (0, database.id) for one in role.settings if one.database == where}
 
     def setting(self, name: str) -> str:
         return settings.value_of(self.session, name.lower())

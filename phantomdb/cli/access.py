@@ -73,7 +73,7 @@ def _remarks(reached: Reached) -> Iterator[str]:
     if reached.columns and reached.kind != "collection":
         yield f"reads {', '.join(reached.columns)}"
     if reached.is_definer:
-        yield "works with the admin's rights" if reached.kind == "view" else "SECURITY DEFINER"
+        yield "works with its owner's rights" if reached.kind == "view" else "SECURITY DEFINER"
     if reached.refusal is not None:
         yield f"SELECT fails: {reached.refusal}"
     if reached.policies is not None:

@@ -1,4 +1,4 @@
-"""Grants and policies in scripts. pg_dump writes these, but not the roles that they name."""
+"""Owners, grants and policies in scripts. pg_dump writes these, but not the roles that they name."""
 
 from __future__ import annotations
 
@@ -8,18 +8,28 @@ _START = r"\s*(?:--[^\n]*\n\s*)*"
 RIGHTS = re.compile(_START + r"(GRANT|REVOKE|ALTER\s+DEFAULT\s+PRIVILEGES|CREATE\s+POLICY)\b", re.IGNORECASE)
 # How a dump says who owns the objects that follow.
 OWNER = re.compile(_START + r"((?:RE)?SET\s+SESSION\s+AUTHORIZATION)\b", re.IGNORECASE)
+OWNER_TO = re.compile(_START + r"ALTER\b[^;]*\bOWNER\s+TO\b", re.IGNORECASE)
 GRANT_OPTION = re.compile(r"\s+WITH\s+GRANT\s+OPTION(?=\s*;?\s*$)", re.IGNORECASE)
 
 
 def grantees_of(text: str) -> list[str]:
-    """The roles to which a statement gives privileges on objects or a policy, or from which it takes them.
-    SyntaxFailure."""
+    """The roles to which a statement gives objects, privileges or a policy, or from which it takes them. The owner
+    "postgres" is left out, since it stands for the admin. SyntaxFailure."""
     from phantomdb.frontends.sql.syntax.parse import Statement, part
 
     kind, node = part(Statement(text).node)
-    node = node.get("action", node)
+    owners = [
+        one["newowner"]
+        for one in (node, *(item["AlterTableCmd"] for item in node.get("cmds", ())))
+        if "newowner" in one
+    ]
+    for option in node.get("options", ()) if kind == "AlterDefaultPrivilegesStmt" else ():
+        if option["DefElem"]["defname"] == "roles":
+            owners += [item["RoleSpec"] for item in option["DefElem"]["arg"]["List"]["items"]]
+    node = node.get("action", node) if kind == "AlterDefaultPrivilegesStmt" else node
     roles = node.get("roles", ()) if kind == "CreatePolicyStmt" else node.get("grantees", ())
-    return [role["RoleSpec"]["rolename"] for role in roles if "rolename" in role["RoleSpec"]]
+    named = [owner["rolename"] for owner in owners if owner.get("rolename", "postgres") != "postgres"]
+    return named + [role["RoleSpec"]["rolename"] for role in roles if "rolename" in role["RoleSpec"]]
 
 
 def may_be_skipped(text: str) -> bool:

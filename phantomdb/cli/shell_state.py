@@ -118,11 +118,11 @@ class ShellState:
         self.last = text
         if self.is_script and (owner := script_rights.OWNER.match(text)):
             self.complain(
-                f"NOTICE:  {owner[1].upper()} has no effect in a script: the admin owns all objects; SET "
-                "ROLE takes the rights of a role"
+                f"NOTICE:  {owner[1].upper()} has no effect in a script: OWNER TO gives an object an owner, and "
+                "SET ROLE takes the rights of a role"
             )
             return
-        if self.is_script and script_rights.RIGHTS.match(text):
+        if self.is_script and (script_rights.RIGHTS.match(text) or script_rights.OWNER_TO.match(text)):
             text = self._with_roles(text)
         if self.is_script and _ENCODING.match(text):  # the script has been decoded already
             return
@@ -162,17 +162,17 @@ class ShellState:
             self._names = None
 
     def _with_roles(self, text: str) -> str:
-        """Creates the roles that a grant or policy of a script names; returns the statement as it can run here."""
+        """Creates the roles that a statement of a script names; returns the statement as it can run here."""
         with suppress(PhantomError):  # the statement itself reports what is wrong
             for name in script_rights.grantees_of(text):
                 if not self.query("SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = ?", [name]).rows and (
                     not name.startswith("pg_")
                 ):
                     self.run(partial(self.sql.execute, f"CREATE ROLE {quote_ident(name)}"))
-                    self.complain(f'NOTICE:  role "{name}" is created; nobody has it until a key or a token names it')
+                    self.complain(f'NOTICE:  role "{name}" is created; it has no password, key or token yet')
         text, count = script_rights.GRANT_OPTION.subn("", text)
         if count:
-            self.complain("NOTICE:  WITH GRANT OPTION is left out: only the admin grants")
+            self.complain("NOTICE:  WITH GRANT OPTION is left out: only the owner grants")
         return text
 
     def _executed(self, text: str, parameters: Sequence[Any]) -> tuple[str, Rows | None, int, list[str]]:

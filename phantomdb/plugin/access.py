@@ -5,10 +5,15 @@ from phantomdb.plugin._names import publish
 __all__, __getattr__ = publish(
     globals(),
     {
-        "phantomdb.core.roles": "OWNER, PUBLIC, AnyRole, Role",
-        "phantomdb.core.access.rights": "Rights, column_ids, denied, rights_of",
+        "phantomdb.core.roles": "BUILT_IN, OWNER, PUBLIC, AnyRole, Role",
+        "phantomdb.core.access.rights": "Rights, column_ids, denied, memberships, rights_of",
         "phantomdb.core.access.rows": "GuardedRows, hide_values",
-        "phantomdb.core.access.grants": "PRIVILEGES, class_of, with_default_grants, with_grants",
+        "phantomdb.core.access.privileges": "PRIVILEGES, class_of",
+        "phantomdb.core.access.calls": "require_calls",
+        "phantomdb.core.access.guard": "read_as_owner",
+        "phantomdb.core.access.owners": "leader_of, owned_by, with_owner",
+        "phantomdb.core.access.passwords": "stored_password",
+        "phantomdb.core.access.grants": "with_default_grants, with_grants",
         "phantomdb.core.access.roles": """
         ADMINS, add_member, create_role, definition_of as role_definition, drop_owned, drop_role, exists as role_exists,
         remove_member, rename_role, require_role""",

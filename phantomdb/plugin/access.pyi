@@ -1,10 +1,15 @@
 # Made by docs/make_plugin.py.
 """Roles and grants. Plans and `session.rows` obey them without a frontend's help."""
 
-from phantomdb.core.roles import OWNER, PUBLIC, AnyRole, Role
-from phantomdb.core.access.rights import Rights, column_ids, denied, rights_of
+from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, AnyRole, Role
+from phantomdb.core.access.rights import Rights, column_ids, denied, memberships, rights_of
 from phantomdb.core.access.rows import GuardedRows, hide_values
-from phantomdb.core.access.grants import PRIVILEGES, class_of, with_default_grants, with_grants
+from phantomdb.core.access.privileges import PRIVILEGES, class_of
+from phantomdb.core.access.calls import require_calls
+from phantomdb.core.access.guard import read_as_owner
+from phantomdb.core.access.owners import leader_of, owned_by, with_owner
+from phantomdb.core.access.passwords import stored_password
+from phantomdb.core.access.grants import with_default_grants, with_grants
 from phantomdb.core.access.roles import (
     ADMINS,
     add_member,
@@ -20,6 +25,7 @@ from phantomdb.core.access.roles import (
 
 __all__ = [
     "ADMINS",
+    "BUILT_IN",
     "OWNER",
     "PRIVILEGES",
     "PUBLIC",
@@ -35,12 +41,19 @@ __all__ = [
     "drop_owned",
     "drop_role",
     "hide_values",
+    "leader_of",
+    "memberships",
+    "owned_by",
+    "read_as_owner",
     "remove_member",
     "rename_role",
+    "require_calls",
     "require_role",
     "rights_of",
     "role_definition",
     "role_exists",
+    "stored_password",
     "with_default_grants",
     "with_grants",
+    "with_owner",
 ]

@@ -8,7 +8,8 @@ __all__, __getattr__ = publish(
         "phantomdb.core.catalog.catalog": "Catalog, Relation, relation_named",
         "phantomdb.core.catalog.objects": """
         DEFAULT_SCHEMA, FLEXIBLE_FIELDS, FLEXIBLE_KEY, OLD, OPERATION, ROW_ID, TEMPORARY_SCHEMA, VALUE_ID, Action,
-        Bound, CatalogObject, Check, Column, ColumnStatistics, Database, DefaultGrant, Domain, ForeignKey, Function,
+        Bound, CatalogObject, Owned, RoleSetting,
+        Check, Column, ColumnStatistics, Database, DefaultGrant, Domain, ForeignKey, Function,
         FunctionParameter, Grant, Index, IndexColumn, IndexState, Partitioning, Place, Policy, Schema, Securable,
         Sequence, StoredExpression, Table, Trigger, View,
         Aggregate, Extension, SchemaObject, Support, Transition, SYSTEM_SCHEMA_ID, Cap, PipelineView""",

@@ -1,7 +1,8 @@
-"""SCRAM-SHA-256 (RFC 5802 and 7677): a client proves that it has a key without sending it.
+"""SCRAM-SHA-256 (RFC 5802 and 7677): a client proves that it has a key or password without sending it.
 
 The server must name the salt before it knows which key the client has. All keys therefore share one salt, and a proof
 is tried against each of them. That is safe because a key has 256 random bits: no table of guesses can contain it.
+The password of a role has a salt of its own, which the name of the user selects.
 """
 
 from __future__ import annotations
@@ -13,6 +14,8 @@ import hmac
 import re
 import secrets
 
+from phantomdb.core.access.passwords import Verifier
+from phantomdb.core.catalog.objects import RoleDefinition
 from phantomdb.protocol.errors import Unauthorized
 
 SALT, ITERATIONS = b"phantomdb.scram.", 4096
@@ -24,8 +27,8 @@ _FINAL = re.compile(rb"(c=([^,]*),r=([^,]*)(?:,[^p][^,]*)*),p=([^,]*)")
 
 def verifier_of(key: str) -> bytes:
     """What the server stores: StoredKey and ServerKey. Neither lets anybody log in."""
-    salted = hashlib.pbkdf2_hmac("sha256", key.encode(), SALT, ITERATIONS)
-    return hashlib.sha256(_signed(salted, b"Client Key")).digest() + _signed(salted, b"Server Key")
+    verifier = Verifier.of(key, SALT, ITERATIONS)
+    return verifier.stored_key + verifier.server_key
 
 
 def _signed(key: bytes, text: bytes) -> bytes:
@@ -33,9 +36,11 @@ def _signed(key: bytes, text: bytes) -> bytes:
 
 
 class Exchange:
-    """The server's side of one login. Its methods raise Unauthorized for a malformed message."""
+    """The server's side of one login. Its methods raise Unauthorized for a malformed message. `role`: the client must
+    prove the password of this role, and not a key."""
 
-    def __init__(self) -> None:
+    def __init__(self, role: RoleDefinition | None = None) -> None:
+        self.role, self._password = role, None if role is None else Verifier.parsed(role.password)
         self._header = self._nonce = self._said = self._proof = b""
         self.signature = b""  # the server's last message, once a key has been proved
 
@@ -44,7 +49,8 @@ class Exchange:
         if (match := _FIRST.fullmatch(first)) is None:
             raise Unauthorized("malformed SCRAM message; channel binding is not supported")
         self._header, self._nonce = match[1], match[3] + base64.b64encode(secrets.token_bytes(18))
-        answer = b"r=%s,s=%s,i=%d" % (self._nonce, base64.b64encode(SALT), ITERATIONS)
+        iterations, salt = (ITERATIONS, SALT) if self._password is None else self._password[:2]
+        answer = b"r=%s,s=%s,i=%d" % (self._nonce, base64.b64encode(salt), iterations)
         self._said = match[2] + b"," + answer
         return answer
 
@@ -63,6 +69,9 @@ class Exchange:
         ):
             raise Unauthorized("malformed SCRAM message")
         self._said, self._proof = self._said + b"," + match[1], proof
+
+    def proves_password(self) -> bool:
+        return self._password is not None and self.proves(self._password.stored_key + self._password.server_key)
 
     def proves(self, verifier: bytes) -> bool:
         """Whether the client has the key of this verifier."""

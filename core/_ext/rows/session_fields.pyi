@@ -69,7 +69,7 @@ class SessionFields:
     engine: QueryEngine
     backend: Backend
     all_rows: RowTransaction | None
-    scope: tuple[tuple[str, ...], str, AnyRole, bool, Styles | None, int]
+    scope: tuple[tuple[str, ...], str, AnyRole, bool, Styles | None, int, int]
     configuration: Configuration | None
     only_executor: ExecutorName | None
     statement_timeout_s: float | None
@@ -107,7 +107,7 @@ class AttemptFields:
     open_rows: RowTransaction | None
     catalog: Catalog
     core: TransactionCore
-    scope: tuple[tuple[str, ...], str, AnyRole, bool, Styles | None, int]
+    scope: tuple[tuple[str, ...], str, AnyRole, bool, Styles | None, int, int]
     trigger_depth: int
     def __init__(
         self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None

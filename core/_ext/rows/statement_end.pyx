@@ -8,10 +8,16 @@ All children of a round are found before the first is changed, because an update
 Then foreign keys and exclusion constraints are checked, since all rows of the statement exist by now; deferred ones
 wait for the commit. Last, the triggers AFTER the changes run. Under session_replication_role = replica, foreign keys
 neither act nor are checked.
+
+The children in another table that a role owns are changed with the rights of that role, and so their triggers run.
 """
+from contextlib import nullcontext
+
 from .keys_ahead cimport is_spread
 from .row_writer cimport RowWriter, Unfinished, Work
 from .write_rules cimport Operation, ReferenceRule, RowRules
+
+cdef object NO_SESSION = nullcontext()
 
 cdef enum:
     FETCHED_ROWS = 2048              # children in groups that are asked for at once
@@ -32,6 +38,8 @@ cpdef int finish(RowWriter writer) except -1:
     cdef tuple item
     if unfinished is None:
         return 0
+    cdef set owned = None            # the ids of the tables that were changed as their owners
+    cdef RowWriter child
     gone, defaulted = {}, []
     if (unfinished.cascades or unfinished.departures or unfinished.orphans) and (
             writer.routines is not None and writer.routines.is_replica):
@@ -46,7 +54,14 @@ cpdef int finish(RowWriter writer) except -1:
         if unfinished.departures:
             writer.rules.plan_actions(writer.core, writer.rows, taken(unfinished.departures), changes, gone)
         for table, rows in changes.items():
-            change_children(beside(writer, writer.rules.of_table(table)), rows)
+            child = beside(writer, writer.rules.of_table(table))
+            if child.rules.number == writer.rules.number or not (<object> child.rules).runs_code_of_role:
+                change_children(child, rows)
+                continue
+            owned = owned or set()
+            owned.add(table)
+            with writer.routines.as_owner((<object> child.rules).table) if writer.routines is not None else NO_SESSION:
+                change_children(child, rows)
     for reference, start, stop, old in defaulted:           # the default may be the value that was just removed
         if (<ReferenceRule> reference).children_between(writer.core, start, stop, 1):
             gone.setdefault(reference, []).append(reference.departure(old, None))
@@ -57,15 +72,18 @@ cpdef int finish(RowWriter writer) except -1:
     for reference, row_key in taken(unfinished.orphans):
         reference.check_orphan(writer.core, writer.rows, row_key)
     if unfinished.changes or unfinished.announced:
-        fire_triggers(writer.routines, unfinished)
+        fire_triggers(writer.routines, unfinished, owned)
     return 0
 
 
-cdef int fire_triggers(object routines, Unfinished unfinished) except -1:
+cdef int fire_triggers(object routines, Unfinished unfinished, set owned) except -1:
     """Runs the triggers AFTER each row, and then those AFTER the statement."""
     cdef list changes = taken(unfinished.changes), announced = list(unfinished.announced)
     cdef dict transitions = {}       # trigger -> (new, old) of all rows, if it has transition tables
     unfinished.announced.clear()
+    if owned:
+        changes = [([acting(trigger, owned) for trigger in triggers], new, old) for triggers, new, old in changes]
+        announced = [(acting(trigger, owned), event) for trigger, event in announced]
     for triggers, new, old in changes:
         for trigger in triggers:
             if trigger.keeps_rows:
@@ -77,6 +95,10 @@ cdef int fire_triggers(object routines, Unfinished unfinished) except -1:
         if not trigger.is_before:
             trigger.fire_once(routines, event, transitions.get(trigger, ()))
     return 0
+
+
+cdef object acting(object trigger, set owned):
+    return trigger.of_action() if trigger.table.id in owned else trigger
 
 
 cdef RowWriter beside(RowWriter first, RowRules rules):

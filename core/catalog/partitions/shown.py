@@ -129,6 +129,7 @@ def _like(view: View, table: Table) -> Table:
         (ROW_ID,),
         tuple([column.id for column in table.columns]),
         table.next_column_id,
+        owned_by=view.owned_by,
         indexes=table.indexes,
         checks=table.checks,
         foreign_keys=table.foreign_keys,

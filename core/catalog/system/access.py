@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from phantomdb.core.access.grants import PRIVILEGES
+from phantomdb.core.access.privileges import PRIVILEGES
 from phantomdb.core.access.rights import column_ids, grants_of, memberships
 from phantomdb.core.access.roles import ADMINS
 from phantomdb.core.catalog.objects import (
@@ -22,14 +22,14 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.information.tables import named, yes
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, oid
-from phantomdb.core.catalog.system.ownership import acl_items, current_rights, role_oids
+from phantomdb.core.catalog.system.ownership import acl_items, current_rights, role_oid, role_oids
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.context import current
 from phantomdb.core.roles import PUBLIC, Role
 
 _COMMANDS = {"all": "*", "select": "r", "insert": "a", "update": "w", "delete": "d"}
 _KINDS = {"table": "r", "sequence": "S", "function": "f", "schema": "n"}
-_GRANT = f"grantor name={OWNER_NAME}, grantee name"
+_GRANT = "grantor name, grantee name"
 _TABLE = "table_catalog name, table_schema name, table_name name"
 _PRIVILEGE = "privilege_type text, is_grantable text"
 
@@ -54,7 +54,9 @@ def _roles(context: VirtualContext) -> Iterator[Row]:
             "rolname": name,
             "rolsuper": is_admin,
             "rolcreaterole": is_admin,
-            "rolcreatedb": is_admin,
+            "rolcreatedb": is_admin or definition.creates_databases,
+            "rolvaliduntil": definition.valid_until,
+            "rolconfig": _configuration(definition, 0) or None,
             "rolinherit": definition.inherits,
             "rolcanlogin": definition.can_log_in,
             "rolreplication": definition.reads_past,
@@ -76,9 +78,26 @@ def _users(context: VirtualContext) -> Iterator[Row]:
             "usesuper": row["rolsuper"],
             "userepl": row["rolreplication"],
             "usebypassrls": row["rolbypassrls"],
+            "valuntil": row["rolvaliduntil"],
+            "useconfig": row["rolconfig"],
         }
         for row in _roles(context)
         if row["rolcanlogin"]
+    )
+
+
+def _configuration(role: RoleDefinition, database: int) -> list[str]:
+    return [f"{one.name}={one.value}" for one in role.settings if one.database == database]
+
+
+@table("pg_catalog.pg_db_role_setting", "setdatabase oid, setrole oid, setconfig text[]")
+def _role_settings(context: VirtualContext) -> Iterator[Row]:
+    numbers = role_oids(context.catalog)
+    return (
+        {"setdatabase": where and oid(where), "setrole": numbers[role.name], "setconfig": _configuration(role, where)}
+        for role in context.catalog.roles()
+        for where in sorted({one.database for one in role.settings})
+        if not where or context.catalog.get(where) is not None
     )
 
 
@@ -175,21 +194,23 @@ def _policies(context: VirtualContext) -> Iterator[Row]:
 
 @table(
     "pg_catalog.pg_default_acl",
-    f"""oid oid, defaclrole oid={OWNER}, defaclnamespace oid, defaclobjtype char,
+    """oid oid, defaclrole oid, defaclnamespace oid, defaclobjtype char,
     defaclacl text[]""",
 )
 def _default_grants(context: VirtualContext) -> Iterator[Row]:
     """A row for all schemas replaces the default rights, and so has the owner's; one for a schema adds to them."""
-    found: dict[tuple[int, str], list[Grant]] = {}
+    found: dict[tuple[int, str, str], list[Grant]] = {}
     for default in context.directory.database.default_grants if context.directory.database else ():
-        of_owner = [] if default.schema else [Grant(OWNER_NAME, name) for name in PRIVILEGES[default.kind]]
-        found.setdefault((default.schema, default.kind), of_owner).append(default.grant)
-    for (schema, kind), grants in found.items():
+        creator = default.creator or OWNER_NAME
+        of_owner = [] if default.schema else [Grant(creator, name) for name in PRIVILEGES[default.kind]]
+        found.setdefault((default.schema, default.kind, creator), of_owner).append(default.grant)
+    for (schema, kind, creator), grants in found.items():
         yield {
-            "oid": hashed_oid(schema, kind),
+            "oid": hashed_oid(schema, kind, creator),
+            "defaclrole": role_oid(context.catalog, creator),
             "defaclnamespace": schema and oid(schema),
             "defaclobjtype": _KINDS[kind],
-            "defaclacl": acl_items(kind, grants),
+            "defaclacl": acl_items(kind, grants, creator),
         }
 
 
@@ -198,16 +219,19 @@ def _shown(context: VirtualContext, item: Securable, kind: str, *, has_public: b
     rights = current_rights(context.catalog)
     stored = context.catalog.get(item.id)
     assert isinstance(stored, Securable)
-    for grant in (*(Grant(OWNER_NAME, name) for name in PRIVILEGES[kind]), *grants_of(stored)):
+    of_admin = [] if stored.owned_by else [Grant(OWNER_NAME, name) for name in PRIVILEGES[kind]]
+    owner = stored.owned_by or OWNER_NAME
+    for grant in (*of_admin, *grants_of(stored)):
         if grant.privilege in PRIVILEGES[kind] and (
-            rights.role is Role.ADMIN or (has_public if grant.role == PUBLIC else grant.role in rights.names)
+            rights.owns(stored) or (has_public if grant.role == PUBLIC else grant.role in rights.names)
         ):
             yield (
                 grant.column,
                 {
+                    "grantor": owner,
                     "grantee": "PUBLIC" if grant.role == PUBLIC else grant.role,
                     "privilege_type": grant.privilege.upper(),
-                    "is_grantable": yes(grant.role == OWNER_NAME),
+                    "is_grantable": yes(grant.role == owner),
                 },
             )
 

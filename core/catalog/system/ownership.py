@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from phantomdb.core.access.grants import PRIVILEGES, class_of
+from phantomdb.core.access.privileges import PRIVILEGES, class_of
 from phantomdb.core.access.rights import Rights, grants_of, rights_of
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import CatalogObject, Grant, Schema, Securable, Table, View
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, CatalogObject, Grant, Owned, Schema, Securable, Table, View
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, oid
 from phantomdb.core.catalog.system.table import VirtualContext
 from phantomdb.core.context import current
@@ -16,11 +16,28 @@ from phantomdb.core.roles import BUILT_IN, PUBLIC, Role
 
 def owned(catalog: Catalog, item: CatalogObject, prefix: str) -> dict[str, object]:
     """The columns for owner and rights, whose names begin with `prefix`."""
-    return {f"{prefix}owner": OWNER, f"{prefix}acl": acl_of(catalog, item)}
+    return {f"{prefix}owner": owner_oid(catalog, item), f"{prefix}acl": acl_of(catalog, item)}
 
 
-def owner_name(context: VirtualContext, _item: CatalogObject) -> str:
-    """An admin is the owner, whatever its key is called."""
+def owner_of(catalog: Catalog, item: CatalogObject) -> str:
+    """The name of the role that owns the object. `item` may be a copy, or a partition that is shown as a table."""
+    stored = catalog.get(item.id)
+    return stored.owned_by if isinstance(stored, Owned) and stored.owned_by else OWNER_NAME
+
+
+def owner_oid(catalog: Catalog, item: CatalogObject) -> int:
+    return role_oid(catalog, owner_of(catalog, item))
+
+
+def role_oid(catalog: Catalog, name: str) -> int:
+    """Of a role that can own something."""
+    return OWNER if (role := catalog.role(name)) is None else oid(role.id)
+
+
+def owner_name(context: VirtualContext, item: CatalogObject) -> str:
+    """An admin is the owner of the admin's objects, whatever its key is called."""
+    if (owner := owner_of(context.catalog, item)) != OWNER_NAME:
+        return owner
     return context.user if current().role is Role.ADMIN else OWNER_NAME
 
 
@@ -42,28 +59,31 @@ def acl_of(catalog: Catalog, item: CatalogObject, column: int = 0) -> list[str] 
     """The rights on an object or its column; None: those of acldefault()."""
     stored = catalog.get(item.id)  # a partition is shown as a table
     if not isinstance(stored, Securable) or (
-        stored.grants is None and not (isinstance(stored, Schema) and grants_of(stored))
+        stored.grants is None and not (isinstance(stored, Schema) and stored.name == DEFAULT_SCHEMA)
     ):
         return None
     grants = [grant for grant in grants_of(stored) if grant.column == column]
     if column:
-        return acl_items("column", grants) or None
+        return acl_items("column", grants, stored.owned_by or OWNER_NAME) or None
+    if stored.owned_by:
+        return acl_items(class_of(stored), grants, stored.owned_by)
     of_owner = [Grant(OWNER_NAME, privilege) for privilege in PRIVILEGES[class_of(stored)]]
     return acl_items(class_of(stored), [*of_owner, *grants]) if grants or not isinstance(stored, Table | View) else None
 
 
-def acl_items(kind: str, grants: Iterable[Grant]) -> list[str]:
+def acl_items(kind: str, grants: Iterable[Grant], grantor: str = OWNER_NAME) -> list[str]:
     """Such as "member=arw/phantomdb". `kind`: a key of PRIVILEGES."""
     held: dict[str, set[str]] = {}
     for grant in grants:
         held.setdefault(grant.role, set()).add(grant.privilege)
     return [
-        f"{_quoted(role)}={''.join(letter for name, letter in PRIVILEGES[kind].items() if name in privileges)}/"
-        f"{OWNER_NAME}"
+        f"{quoted(role)}={''.join(letter for name, letter in PRIVILEGES[kind].items() if name in privileges)}/"
+        f"{quoted(grantor)}"
         for role, privileges in held.items()
     ]
 
 
-def _quoted(role: str) -> str:
+def quoted(role: str) -> str:
+    """The name as a list of rights has it."""
     is_plain = role.isascii() and role.replace("_", "a").isalnum()
     return "" if role == PUBLIC else role if is_plain else '"' + role.replace('"', '""') + '"'

@@ -11,12 +11,12 @@ from functools import partial
 from typing import Any
 
 from phantomdb.core import context
-from phantomdb.core.access.grants import PRIVILEGES
+from phantomdb.core.access.privileges import PRIVILEGES
 from phantomdb.core.access.rights import Rights, column_ids, memberships, rights_of
 from phantomdb.core.access.roles import require_role
 from phantomdb.core.catalog.objects import Securable, Table, View
 from phantomdb.core.catalog.system import lookup, oids
-from phantomdb.core.catalog.system.ownership import current_rights, role_oids
+from phantomdb.core.catalog.system.ownership import current_rights, quoted, role_oids
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedColumn, UndefinedObject
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register
 from phantomdb.core.functions.text.quoting import parse_ident
@@ -104,6 +104,8 @@ def _has(
     number = find(named) if isinstance(named, str) else named
     asked, item = _asked(rights, text, PRIVILEGES[kind]), lookup.catalog().get(oids.id_of(number))
     if isinstance(item, Securable):
+        if rights.owns(item):  # it has every option
+            asked = _asked(rights_of(lookup.catalog(), Role.ADMIN), text, PRIVILEGES[kind])
         return any(may(rights, privilege, item) for privilege in asked)
     if oids.id_of(number) or not number:
         return None
@@ -185,8 +187,8 @@ define("pg_get_userbyid", (OID,), NAME, _role_name, "the name of a role")
 # -------------------------------------------------------------------- lists of rights
 
 
-def _default_rights(kind: str, _owner: int) -> list[str]:
-    owner = oids.OWNER_NAME
+def _default_rights(kind: str, number: int) -> list[str]:
+    owner = quoted(_role_name(number))
     return [
         f"{role}={rights}/{owner}"
         for role, rights in zip(("", owner), _DEFAULT_RIGHTS.get(kind, ("", "")), strict=True)
@@ -197,11 +199,12 @@ def _default_rights(kind: str, _owner: int) -> list[str]:
 def _exploded(items: list[str]) -> Iterator[tuple[int, int, str, bool]]:
     numbers = role_oids(lookup.catalog()) | {"": 0}
     for item in items:
-        written, _, letters = (item or "").rpartition("/")[0].rpartition("=")
-        role = written[1:-1].replace('""', '"') if written.startswith('"') else written
+        held, _, by = (item or "").rpartition("/")
+        written, _, letters = held.rpartition("=")
+        role, grantor = (name[1:-1].replace('""', '"') if name.startswith('"') else name for name in (written, by))
         if role not in numbers or not letters or not _NAMES.keys() >= set(letters):
             raise InvalidParameterValue(f'"{item}" is no item of a list of rights')
-        yield from ((oids.OWNER, numbers[role], _NAMES[letter], False) for letter in letters)
+        yield from ((numbers.get(grantor, oids.OWNER), numbers[role], _NAMES[letter], False) for letter in letters)
 
 
 define("acldefault", (TEXT, OID), array(TEXT), _default_rights, "the rights on an object before any GRANT")

@@ -40,7 +40,9 @@ def analyze(session: Session, table: int) -> TableStatistics:
 
 def _saved(session: Session, rows: RowTransaction, table: int) -> TableStatistics:
     if isinstance(session.role, str):
-        session.require(Role.WRITER, "ANALYZE")
+        if not session.rights.owns(rows.catalog.table(table)):
+            session.require(Role.WRITER, "ANALYZE")
+        rows = rows.unguarded
     rows.fence(table)  # nothing is saved if the table is dropped meanwhile
     statistics = _gathered(session, rows, rows.catalog.table(table))
     save_statistics(rows.catalog_space, statistics)

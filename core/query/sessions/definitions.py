@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import Table
+from phantomdb.core.catalog.objects import Owned, Table
+from phantomdb.core.plans import plan
 from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.locks import Mode, Target
@@ -30,6 +32,17 @@ def _is_reshaped(before: Catalog, after: Catalog, number: int) -> bool:
     ]
 
 
+def _owner(catalog: Catalog, number: int) -> str:
+    item = catalog.get(number)
+    return item.owned_by if isinstance(item, Owned) else ""
+
+
+def _require_calls(catalog: Catalog, table: Table) -> None:
+    from phantomdb.core.access.calls import require_calls_of_writes
+
+    require_calls_of_writes(catalog, table)
+
+
 class DefiningSession(SessionState):
     """The part of Session (session.py) that definitions use."""
 
@@ -37,15 +50,16 @@ class DefiningSession(SessionState):
 
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
         """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
-        are validated at every isolation level. InsufficientPrivilege: the session's role is below `least`, and the
-        change affects more than its temporary objects."""
+        are validated at every isolation level. InsufficientPrivilege: the session's role is below `least`, the change
+        affects more than its temporary objects, and it is none that the role may make as an owner."""
         from phantomdb.core.indexes.formats import with_key_formats
 
         _ = self.engine.upkeep  # upkeep starts with the first definition
         rows = rows.unguarded
-        if isinstance(self.role, str):  # not even temporary ones
-            self.require(Role.WRITER, "change definitions")
+        if least is not Role.READER:
+            self.require_defining()
         change = with_key_formats(rows.catalog, apply(rows.catalog), self.engine.store.allowed_format())
+        change, needed = self._with_owners(rows.catalog, change, least)
         rows.require_no_deferred_triggers(partial(_is_reshaped, rows.catalog, change.catalog))
         self._note_private(rows.catalog, change.catalog)
         database = change.catalog.database(self.name)
@@ -54,9 +68,58 @@ class DefiningSession(SessionState):
 
             change = change._replace(catalog=with_defaults_applied(rows.catalog, change.catalog))
         if change.work:
-            return self._define_with_work(rows, change, least)
-        self._set_catalog(rows, change.catalog, least)
+            change = self._define_with_work(rows, change, needed)
+        else:
+            self._set_catalog(rows, change.catalog, needed)
+        if isinstance(self.role, str):
+            self.follow_user_schema(rows.catalog)
         return change
+
+    def require_defining(self) -> None:
+        """Refuses the users of an application, who have come with claims, whatever their role owns."""
+        if isinstance(self.role, str) and self.backend.is_user:
+            self.require(Role.WRITER, "change definitions")
+
+    def _with_owners(self, before: Catalog, change: Change, least: Role) -> tuple[Change, Role | None]:
+        """The change with the owners of its objects, and the role that it takes to save it. None: it has passed the
+        check for a role of CREATE ROLE."""
+        numbers = list(change.catalog.objects.differences(before.objects))
+        if self.is_restricted:
+            temporary = {item.id for item in self._temporary.inside(change.catalog)}
+            if not temporary.isdisjoint(numbers):
+                self.require_unrestricted("define temporary objects")
+        creator = self.role if isinstance(self.role, str) and not self._is_writers(before, change, least) else ""
+        if creator or before.has_roles:
+            from phantomdb.core.access.owners import with_owners
+
+            change = change._replace(catalog=with_owners(before, change.catalog, creator))
+        if not creator:
+            if any(_owner(change.catalog, number) not in ("", _owner(before, number)) for number in numbers):
+                self.require(Role.ADMIN, "give objects to a role")  # not even temporary ones
+            return change, least
+        from phantomdb.core.access.definitions import DefinitionCheck
+
+        rights = self.limits(before)
+        assert rights is not None
+        DefinitionCheck(rights, before, change, self.search_path, partial(self._may_call_python, before)).require()
+        return change, None
+
+    def _is_writers(self, before: Catalog, change: Change, least: Role) -> bool:
+        """Whether a role of CREATE ROLE needs no ownership for the change: any session tidies up its temporary
+        objects, and a member of writer does what a writer may."""
+        if least is Role.READER:
+            return True
+        rights = self.limits(before)
+        if rights is None or rights.level is not Role.WRITER:
+            return False
+        temporary = {item.id for catalog in (before, change.catalog) for item in self._temporary.inside(catalog)}
+        numbers = set(change.catalog.objects.differences(before.objects))
+        return least is Role.WRITER or (bool(numbers) and numbers <= temporary)
+
+    def _may_call_python(self, catalog: Catalog, call: plan.AnyCall) -> bool:
+        functions = self.engine.functions
+        function = None if functions is None else functions.find(plan.shown_name(call), len(call.arguments))
+        return function is not None and function.allows(self.role, catalog)
 
     def lock_for_emptying(self, rows: RowTransaction, tables: Sequence[int], *, has_readers: bool = False) -> None:
         """Takes the locks of TRUNCATE. `has_readers`: transactions that only read the tables may go on."""
@@ -72,9 +135,9 @@ class DefiningSession(SessionState):
 
         lock_for_definition(self, rows, locks)
 
-    def _define_with_work(self, rows: RowTransaction, change: Change, least: Role) -> Change:
+    def _define_with_work(self, rows: RowTransaction, change: Change, least: Role | None) -> Change:
         from phantomdb.core.catalog.keys import id_range
-        from phantomdb.core.catalog.work import EndAtCommit
+        from phantomdb.core.catalog.work import DropRange, EndAtCommit, relations_of
         from phantomdb.core.tables import work as row_work
         from phantomdb.core.tables.rows import cover_validated
 
@@ -86,7 +149,13 @@ class DefiningSession(SessionState):
         own = {item.id for item in self._temporary.inside(change.catalog)}
         change, later = row_work.put_off_builds(rows, change, own)
         self._set_catalog(rows, change.catalog, least)
-        after = row_work.execute(rows, change.work)
+        for item in change.work:
+            table = next(filter(None, map(rows.catalog.get, relations_of(item))), None)
+            if isinstance(table, Table) and isinstance(self.role, str) and not isinstance(item, DropRange):
+                _require_calls(rows.catalog, table)
+            with self.as_owner(table) if isinstance(table, Table) else nullcontext():
+                row_work.execute(rows, (item,))
+        after = rows.catalog
         if after is not change.catalog:
             rows.catalog = change.catalog  # execute() has set a catalog that is not saved yet
             self._set_catalog(rows, after)
@@ -96,7 +165,7 @@ class DefiningSession(SessionState):
                 self._temporary.at_commit[item.table] = item.is_dropped
         return change
 
-    def _set_catalog(self, rows: RowTransaction, catalog: Catalog, least: Role = Role.READER) -> None:
+    def _set_catalog(self, rows: RowTransaction, catalog: Catalog, least: Role | None = None) -> None:
         """Sets the catalog that the transaction sees, and saves it unless the store has it, as after a rollback to a
         savepoint. InsufficientPrivilege: it must be saved, and the session's role is below `least`."""
         if catalog.version == rows.catalog.version:
@@ -104,7 +173,8 @@ class DefiningSession(SessionState):
         if (unsaved := self.unsaved(rows, catalog)) is not None:
             from phantomdb.core.catalog.locks import locks_for
 
-            self.require(least, "change definitions")
+            if least is not None:
+                self.require(least, "change definitions")
             self._lock_definitions(rows, locks_for(self.engine.tables.catalogs.at(rows.transaction), unsaved))
             self.engine.tables.catalogs.change(rows.transaction, unsaved, self._private)
             if self.backend.statement is not None:

@@ -9,7 +9,7 @@ again if the routine has taken a lock that another transaction may have held sin
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from threading import local
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import ref
@@ -50,6 +50,7 @@ class CallingSession(Protocol):
     def interpreter(self) -> Interpreter: ...
 
     def take_identity(self, other: Any) -> None: ...
+    def as_owner(self, table: Table) -> AbstractContextManager[None]: ...
 
 
 class SessionRoutines:
@@ -73,6 +74,14 @@ class SessionRoutines:
     @property
     def is_replica(self) -> bool:
         return self._running()[0].settings.get("session_replication_role") == "replica"
+
+    def as_owner(self, table: Table) -> AbstractContextManager[None]:
+        """See row_triggers.Routines. InsufficientPrivilege: the table calls what its owner may not execute."""
+        from phantomdb.core.access.calls import require_calls_of_writes
+
+        session, rows = self._running()
+        require_calls_of_writes(rows.catalog, table)
+        return session.as_owner(table)
 
     def defer(self, trigger: BlockTrigger, new: Row | None, old: Row | None) -> bool:
         return self._running()[1].pending.defer_trigger(trigger, new, old)
@@ -141,15 +150,20 @@ class SessionRoutines:
 
 class DetachedRoutines:
     """Runs functions where no session can be used: for the upkeep of indexes, and in the threads of the vector
-    executor. They read what is committed, and change nothing. `open_session` takes the name of a database."""
+    executor. They read what is committed, and change nothing. `open_session` takes the name of a database.
+    `table`: the work is on this table, and so has the rights of its owner."""
 
     trigger_depth = 0
 
     def __init__(
-        self, open_session: Callable[[str], CallingSession], catalog: Callable[[], Catalog], caller: object = None
+        self,
+        open_session: Callable[[str], CallingSession],
+        catalog: Callable[[], Catalog],
+        caller: object = None,
+        table: Table | None = None,
     ) -> None:
         self._open_session, self._catalog, self._caller = open_session, catalog, caller
-        self._threads = local()
+        self._threads, self._table = local(), table
 
     def call(
         self,
@@ -169,10 +183,13 @@ class DetachedRoutines:
                 session.take_identity(self._caller)
             session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
         session = sessions[function]
-        return session.run(
-            lambda rows: SessionRoutines(ref(session), rows.unguarded).call(function, arguments, False, columns, types),
-            writes=False,
-        )
+        with nullcontext() if self._table is None else session.as_owner(self._table):
+            return session.run(
+                lambda rows: SessionRoutines(ref(session), rows.unguarded).call(
+                    function, arguments, False, columns, types
+                ),
+                writes=False,
+            )
 
 
 class SettingsOnDemand:

@@ -7,6 +7,7 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.catalog import relation_named
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import (
@@ -34,8 +35,13 @@ class SessionSequences:
         catalog = self._rows.catalog
         database = catalog.database(self._session.name)
         relation = None if database is None else relation_named(catalog, database.id, self._session.search_path, name)
-        if relation is None:
+        if relation is None or database is None:
             raise UndefinedTable(f'relation "{name}" does not exist')
+        if (definer := self._session.definer) is not None and relation.owned_by not in ("", definer.role):
+            # the caller's search path must not hide the definer's own sequence
+            paths = ([schema] for schema in (*self._session.search_path, DEFAULT_SCHEMA))
+            others = filter(None, (relation_named(catalog, database.id, path, name) for path in paths))
+            relation = next((other for other in others if other.owned_by in ("", definer.role)), relation)
         if not isinstance(relation, SequenceObject):
             raise WrongObjectType(f'"{name}" is not a sequence')
         return relation
@@ -93,7 +99,9 @@ class SessionLocks:
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
         committed. LockNotAvailable: lock_timeout has expired. NotLeader: there is no leader to grant it."""
         session, transaction = self._session, self._rows.transaction
-        session.require(Role.WRITER, "take advisory locks")  # or a reader could hold up writers
+        is_application = isinstance(session.role, str) and not session.backend.is_user and session.rights.is_application
+        if not (is_application and session.may_write):
+            session.require(Role.WRITER, "take advisory locks")  # or a reader could hold up writers
         transaction.term.require()
         target, mode = self._lock(numbers, is_shared)
         owner = transaction.holder if is_local else session.advisory_holder.owner

@@ -171,6 +171,10 @@ class Session(DefiningSession):
         """The rows of a query that has passed the guard."""
         return self._unguarded.rows_of(query, rows.unguarded, parameters)
 
+    def execute_unguarded(self, rows: RowTransaction, statement: plan.Statement) -> Result:
+        """Runs a statement whose rights have been checked."""
+        return self._unguarded.execute(statement, rows.unguarded, (), "")
+
     def changes(
         self,
         tables: Iterable[int | str] | None = None,
@@ -825,7 +829,7 @@ class Session(DefiningSession):
         from phantomdb.core.catalog.kinds.dropping import drop_objects
 
         if ids:
-            self.define(rows, lambda catalog: drop_objects(catalog, ids, cascade=True))
+            self.define(rows, lambda catalog: drop_objects(catalog, ids, cascade=True), least=Role.READER)
 
     def _end_temporary(self, rows: RowTransaction) -> None:
         """Applies the ON COMMIT clauses of temporary tables."""
@@ -837,7 +841,9 @@ class Session(DefiningSession):
                 from phantomdb.core.catalog.partitions.definition import drop, emptied
 
                 self.define(
-                    rows, partial(drop, number=number, cascade=True) if is_dropped else partial(emptied, number=number)
+                    rows,
+                    partial(drop, number=number, cascade=True) if is_dropped else partial(emptied, number=number),
+                    least=Role.READER,
                 )
             elif is_dropped:
                 self._drop(rows, [number])

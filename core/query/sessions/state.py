@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
-from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Literal, NoReturn, Protocol
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from typing import TYPE_CHECKING, Literal, NamedTuple, NoReturn, Protocol
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from phantomdb.core import context
 from phantomdb.core._ext.rows.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
+from phantomdb.core.catalog.names import USER_SCHEMA, split_names
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, TEMPORARY_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.context import Configuration, StatementContext
 from phantomdb.core.errors import PhantomError, RetryableConflict, TransactionClosed
@@ -85,6 +88,15 @@ class SessionSettings(Struct, frozen=True):
     channels: frozenset[str]
 
 
+class Definer(NamedTuple):
+    """Whose rights a routine runs with, in place of the session's. `user` is what current_user returns.
+    `is_restricted`: the session has not asked for the routine, which may therefore leave nothing in it."""
+
+    user: str
+    role: AnyRole
+    is_restricted: bool = False
+
+
 class EndedTransaction:
     """Stands in for the transactions of all sessions that have ended. Their own would keep the memory of its writes
     until the garbage collector finds the session."""
@@ -145,7 +157,9 @@ class SessionState(SessionFields):
         self.name, self.login = name, (user, role)
         self.session_user, self.user, self.role = user, user, role  # after SET ROLE and the like
         self.may_write = role is not Role.READER
-        self.is_in_definer = False  # a function with SECURITY DEFINER is running
+        self.definer: Definer | None = None
+        self._role_ids: dict[str, int] = {}  # by name: the roles that it has taken, as they were then
+        self._user_schema = ""  # what "$user" stands for in the search path
         self.policy_values: dict[object, tuple[object, ...]] = {}  # computed from settings: core/access
         self.configuration = None  # the frontend sets it
         self.settings = {}
@@ -183,6 +197,8 @@ class SessionState(SessionFields):
         self.advisory_holder = AdvisoryHolder()
         self.commits = None
         self.lone_changes = None  # created on first use (fast/statements.py)
+        if isinstance(role, str):
+            self._note_identity()
 
     @property
     def search_path(self) -> tuple[str, ...]:
@@ -206,7 +222,8 @@ class SessionState(SessionFields):
 
     def note_scope(self) -> None:
         """Updates `scope`: the search path, the time zone, the role, whether policies are to be applied or refused,
-        the styles, and the generation of the Python functions. The plan of a text depends on it and on the catalog."""
+        the styles, the id of the role, and the generation of the Python functions. The plan of a text depends on it and
+        on the catalog."""
         settings = self.settings
         self.styles = _styles_in(settings) if settings else None
         self.scope = (
@@ -215,6 +232,7 @@ class SessionState(SessionFields):
             self.role,
             (self.role is Role.ADMIN or settings.get("row_security") != "off"),
             self.styles,
+            self._role_ids.get(str(self.role), 0) if self._role_ids else 0,
             0 if self.engine.functions is None else self.engine.functions.generation,
         )
 
@@ -227,7 +245,14 @@ class SessionState(SessionFields):
     @property
     def visibility(self) -> Hashable:
         """A value that is equal for two sessions if a query gives the same result in their copies from another()."""
-        return self.name, self.login, self.is_in_definer, self.search_path, tuple(sorted(self.settings.items()))
+        return (
+            self.name,
+            self.login,
+            self.definer,
+            self.scope[5],
+            self.search_path,
+            tuple(sorted(self.settings.items())),
+        )
 
     def require(self, role: Role, what: str) -> None:
         """Raises InsufficientPrivilege unless the session has at least this role."""
@@ -247,14 +272,30 @@ class SessionState(SessionFields):
     @property
     def rights(self) -> Rights:
         """What the next statement may do. InsufficientPrivilege: the role does not exist."""
-        return _rights_of(self.catalog, self.role)
+        catalog = self.catalog
+        self._require_same_role(catalog, self.role)
+        return _rights_of(catalog, self.role)
 
     def limits(self, catalog: Catalog) -> Rights | None:
         """The rights in a catalog; None: no rule can concern the session there."""
         if self.role is Role.ADMIN:
             return None
         rights: Rights = catalog.rights.get(self.role) or _rights_of(catalog, self.role)
+        if rights.role_id != self.scope[5]:
+            self._require_same_role(catalog, self.role)
         return rights if rights.is_limited else None
+
+    def _require_same_role(self, catalog: Catalog, role: AnyRole) -> None:
+        """Raises InsufficientPrivilege if the role that the session has taken is gone, and another has its name."""
+        if not isinstance(role, str) or (definition := catalog.role(role)) is None:
+            return
+        if self.definer is not None and role == self.definer.role and role not in self._role_ids:
+            return
+        if role not in self._role_ids:  # the session is older than its role
+            self._role_ids[role] = definition.id
+            self.note_scope()
+        if self._role_ids[role] != definition.id:
+            raise InsufficientPrivilege(f'role "{role}" of this session has been dropped; connect again')
 
     def known_fields(self, table: Table) -> KnownFields:
         """The fields of a table. Those found in documents tell of these, so a role gets them only if it sees all."""
@@ -265,7 +306,7 @@ class SessionState(SessionFields):
     def require_role(self, name: str | None, setting: str) -> None:
         """Checks a value for the setting "role" or "session_authorization"; None: its default. InvalidParameterValue:
         there is no such role. InsufficientPrivilege: the session may not take it."""
-        if self.is_in_definer:
+        if self.definer is not None:
             raise InsufficientPrivilege(f'cannot set parameter "{setting}" within security-definer function')
         user, role = self.login if setting != "role" else self._authorized()
         if name is None or name == ("none" if setting == "role" else user):
@@ -275,10 +316,13 @@ class SessionState(SessionFields):
             raise InvalidParameterValue(f'role "{name}" does not exist')
         from phantomdb.core.access.rights import memberships
 
+        self._require_same_role(catalog, role)
         if role is not Role.ADMIN and (
             setting != "role" or name not in memberships(catalog, str(role), only_inherited=False)
         ):
             raise InsufficientPrivilege(f'permission denied to set {setting.replace("_", " ")} "{name}"')
+        if name != self.login[1] and (definition := catalog.role(name)) is not None:
+            self._role_ids[name] = definition.id
 
     def log_in_as(self, role: AnyRole) -> None:
         """Takes a role for good, which no statement can undo. Errors as for SET ROLE."""
@@ -299,20 +343,86 @@ class SessionState(SessionFields):
         if (name := self.settings.get("role", "none")) != "none":
             user_and_role = _user_named(name)
         self.may_write = role is not Role.READER and user_and_role[1] is not Role.READER
-        self.user, self.role = (OWNER, Role.ADMIN) if self.is_in_definer else user_and_role
+        self.user, self.role = user_and_role if self.definer is None else self.definer[:2]
         self.policy_values = {}
+        if isinstance(self.role, str) or self._user_schema:
+            self._note_identity()
         self.note_scope()
 
+    def _note_identity(self) -> None:
+        """Remembers which role has the name now, and follows it with the search path."""
+        catalog = self.engine.tables.catalogs.as_of(0) if self.all_rows is None else self.all_rows.catalog
+        if self.definer is None and isinstance(self.role, str) and (role := catalog.role(self.role)) is not None:
+            self._role_ids.setdefault(role.name, role.id)
+        self.follow_user_schema(catalog)
+        self.note_scope()
+
+    def follow_user_schema(self, catalog: Catalog) -> None:
+        """Updates "$user" in the search path. The default path has it only if a role owns that schema, so that no name
+        changes its meaning in a database whose objects are all the admin's."""
+        if (written := self.settings.get("search_path")) is not None:
+            if USER_SCHEMA in written:
+                self.set_search_path(written)
+            return
+        path = [name for name in self._search_path if name != TEMPORARY_SCHEMA]
+        if path in ([DEFAULT_SCHEMA], [self._user_schema, DEFAULT_SCHEMA]):  # or else a program has set it
+            database = catalog.database(self.name) if isinstance(self.role, str) else None
+            schema = database and catalog.schema(database.id, str(self.role))
+            self._user_schema = schema.name if schema is not None and schema.owned_by else ""
+            self.search_path = (*filter(None, [self._user_schema]), DEFAULT_SCHEMA)
+
+    def set_search_path(self, written: str) -> None:
+        """The effect of the setting."""
+        self._user_schema = self.role if isinstance(self.role, str) else ""
+        names = (self._user_schema if name == USER_SCHEMA else name for name in split_names(written))
+        self.search_path = tuple(filter(None, names))
+        if self._user_schema and "search_path" not in self.settings:
+            self._note_identity()
+
+    @property
+    def is_restricted(self) -> bool:
+        return self.definer is not None and self.definer.is_restricted
+
+    def require_unrestricted(self, what: str) -> None:
+        if self.is_restricted:
+            raise InsufficientPrivilege(f"cannot {what} within security-restricted operation")
+
     @contextmanager
-    def as_definer(self) -> Iterator[None]:
-        """For a function with SECURITY DEFINER: the admin's rights, except that a reader still changes nothing."""
-        before, self.is_in_definer = self.is_in_definer, True
-        self.note_role()
+    def keeping_role(self) -> Iterator[None]:
+        """Runs a routine that may not take another role."""
+        before, self.definer = self.definer, self.definer or Definer(self.user, self.role)
         try:
             yield
         finally:
-            self.is_in_definer = before
+            self.definer = before
+
+    @contextmanager
+    def as_definer(self, owner: str = "", user: str | None = None, *, is_restricted: bool = False) -> Iterator[None]:
+        """Runs a routine with the rights of the role `owner`, by default of the admin, except that a reader still
+        changes nothing. `user`: what current_user returns, if not the owner."""
+        before, running = self.definer, context.current()
+        self.definer = Definer(user or owner or OWNER, owner or Role.ADMIN, is_restricted or self.is_restricted)
+        state = self._state() if is_restricted else None
+        self.note_role()
+        try:
+            if is_restricted and isinstance(running, StatementContext):  # for the expressions of a table
+                with context.use(replace(running, user=self.user, role=self.role)):
+                    yield
+            else:
+                yield
+        finally:
+            self.definer = before
+            if state is not None:  # undoes SET LOCAL
+                self._set_state(state)
             self.note_role()
+
+    def as_owner(self, table: Table) -> AbstractContextManager[None]:
+        """For what is done to a table on its own account, such as an index build or the action of a foreign key: it has
+        the rights of the role that owns the table, and is restricted. In a table of the admin the session stays as it
+        is."""
+        if not table.owned_by or table.owned_by == self.role:
+            return nullcontext()
+        return self.as_definer(table.owned_by, is_restricted=True)
 
     def context_without_rows(self) -> StatementContext:
         """The context for what is computed from the user, the settings and the time alone."""
@@ -334,7 +444,8 @@ class SessionState(SessionFields):
 
     def take_identity(self, other: SessionState) -> None:
         """Makes a new session see what `other` sees."""
-        self.login, self.is_in_definer, self.settings = other.login, other.is_in_definer, dict(other.settings)
+        self.login, self.definer, self.settings = other.login, other.definer, dict(other.settings)
+        self._role_ids, self._user_schema = dict(other._role_ids), other._user_schema
         self._search_path, self.backend.is_user = other.search_path, other.backend.is_user
         self.exposed_schemas = other.exposed_schemas
         self.backend.protocol, self.backend.address = other.backend.protocol, other.backend.address

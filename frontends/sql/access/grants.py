@@ -5,14 +5,25 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from phantomdb.frontends.sql.access.roles import add, grantees, require_grantor
+from phantomdb.frontends.sql.access.roles import add, current_role, grantees, name_of, owner_named, require_grantor
 from phantomdb.frontends.sql.definitions.alterations import find
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, options
 from phantomdb.frontends.sql.definitions.objects import find_object
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
-from phantomdb.plugin.access import ADMINS, PRIVILEGES, class_of, column_ids, with_default_grants, with_grants
+from phantomdb.plugin.access import (
+    ADMINS,
+    OWNER,
+    PRIVILEGES,
+    Role,
+    class_of,
+    column_ids,
+    denied,
+    rights_of,
+    with_default_grants,
+    with_grants,
+)
 from phantomdb.plugin.catalog import DefaultGrant, Grant, Securable, Sequence, Table, View
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
@@ -22,6 +33,7 @@ from phantomdb.plugin.errors import (
     UndefinedSchema,
     WrongObjectType,
 )
+from phantomdb.plugin.sessions import warning
 
 _CLASSES = {
     "OBJECT_TABLE": "table",
@@ -45,6 +57,8 @@ def bind_grant(work: Work, node: Node) -> None:
     roles = _roles(work, node)
     for item in _objects(work, node) if node["objtype"] not in _FOR_DEFINITIONS else ():
         privileges = list(_privileges(work, node, class_of(item), item))
+        if not _may_grant(work, item, is_grant):
+            continue
         add(
             work,
             partial(
@@ -58,13 +72,36 @@ def bind_grant(work: Work, node: Node) -> None:
             _warn_of_hidden_rows(work, item)
 
 
+def _may_grant(work: Work, item: Securable, is_grant: bool) -> bool:
+    """Only an owner grants. As in PostgreSQL, a role with some privilege gets a warning, and any other an error."""
+    rights = work.rights
+    if rights is None or rights.owns(item):
+        return True
+    may = rights.may_any if isinstance(item, Table | View) else rights.may
+    if not any(may(privilege, item) for privilege in PRIVILEGES[class_of(item)]):  # type: ignore[arg-type]
+        raise denied(item)
+    what, state = ("were granted", "01007") if is_grant else ("could be revoked", "01006")
+    work.notice(warning(f'no privileges {what} for "{item.name}"', state))
+    return False
+
+
+def _creators(work: Work, chosen: dict[str, Node]) -> list[str]:
+    """FOR ROLE; the admin is an empty name."""
+    named = list(map(name_of, chosen["roles"]["arg"]["List"]["items"])) if "roles" in chosen else [current_role()]
+    owners = [owner_named(work, name, "FOR ROLE") or OWNER for name in named]
+    for owner in owners:
+        work.require_member(owner, f'must be member of role "{owner}"')
+    return ["" if owner == OWNER else owner for owner in owners]
+
+
 def bind_default_privileges(work: Work, node: Node) -> None:
-    """AlterDefaultPrivilegesStmt. FOR ROLE makes no difference, since all objects have one owner."""
+    """AlterDefaultPrivilegesStmt."""
     work.definition.tag = "ALTER DEFAULT PRIVILEGES"
     action, chosen = node["action"], options(node.get("options", ()))
     roles = _roles(work, action)
-    if "roles" in chosen:
-        work.notice("FOR ROLE has no effect here: the admin makes all objects")
+    creators = _creators(work, chosen)
+    if "is_grant" not in action and "schemas" not in chosen and not set(roles).isdisjoint(creators):
+        work.notice(warning("the owner of a new object has all privileges on it here; REVOKE them on the object"))
     if action["objtype"] in _FOR_DEFINITIONS:
         return
     kind, schemas = _CLASSES[action["objtype"]], [0]
@@ -79,7 +116,8 @@ def bind_default_privileges(work: Work, node: Node) -> None:
             database=work.names.database.id,
             are_granted="is_grant" in action,
             defaults=[
-                DefaultGrant(kind, Grant(role, *privilege), schema)
+                DefaultGrant(kind, Grant(role, *privilege), schema, creator)
+                for creator in creators
                 for schema in schemas
                 for role in roles
                 for privilege in _privileges(work, action, kind, None)
@@ -93,13 +131,12 @@ def _roles(work: Work, node: Node) -> list[str]:
     kind, roles = node["objtype"], grantees(work, node["grantees"])
     if kind in _FOR_DEFINITIONS:
         work.notice(
-            f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: they are for "
-            "definitions, which only the admin changes"
+            f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: every role may use it"
         )
     elif kind not in _CLASSES:
         raise FeatureNotSupported(f"privileges on {kind.removeprefix('OBJECT_').replace('_', ' ')} are not supported")
     if "grant_option" in node and "is_grant" in node:
-        raise FeatureNotSupported("WITH GRANT OPTION is not supported: only the role admin grants")
+        raise FeatureNotSupported("WITH GRANT OPTION is not supported: only the owner grants")
     return [] if "grant_option" in node else [role for role in roles if role not in ADMINS]
 
 
@@ -175,11 +212,12 @@ def _warn_of_hidden_rows(work: Work, item: Table | View) -> None:
     if view is None or view.is_invoker:
         return
     catalog = work.names.catalog
+    owner = rights_of(catalog, item.owned_by or Role.ADMIN)
     below = sorted(
         table.name
         for relation in view.depends_on
         for number in catalog.tables_below(relation)
-        if (table := catalog.table(number)).has_row_security
+        if (table := catalog.table(number)).has_row_security and not owner.has_policies(table)
     )
     if below:
         work.notice(

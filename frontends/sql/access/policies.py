@@ -65,6 +65,7 @@ def _table(work: Work, name: QualifiedName) -> Table:
     table = find(work, name, False)
     if not isinstance(table, Table) or table.materialized is not None:
         raise WrongObjectType(f'"{name.name}" is not a table', position=name.position, table=name.name)
+    work.require_owner(table)
     return table
 
 
@@ -121,7 +122,7 @@ def _with_clauses(work: Work, table: Table, policy: Policy, node: Node) -> Polic
 def _condition(work: Work, table: Table, node: Node, word: str) -> StoredExpression:
     """The fields of collections have no known types here: a policy holds for documents of any shape."""
     names = Names(work.names.catalog, work.names.database.name, work.names.search_path)
-    names.keeps_views = True
+    names.keeps_views, names.used = True, work.names.used
     queries = QueryBinder(Builder(), names)
     own = FromBinder(queries, None).stored(table, table.name)
     assert isinstance(own.plan, plan.Scan)

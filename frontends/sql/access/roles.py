@@ -1,4 +1,4 @@
-"""CREATE, ALTER and DROP ROLE; GRANT and REVOKE of roles; DROP OWNED and REASSIGN OWNED."""
+"""CREATE, ALTER and DROP ROLE; GRANT and REVOKE of roles."""
 
 from __future__ import annotations
 
@@ -10,43 +10,78 @@ from msgspec.structs import replace
 
 from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import Node
 from phantomdb.plugin.access import (
+    ADMINS,
+    BUILT_IN,
     OWNER,
     PUBLIC,
     add_member,
     create_role,
-    drop_owned,
     drop_role,
     remove_member,
     rename_role,
     require_role,
     role_definition,
     role_exists,
+    stored_password,
 )
-from phantomdb.plugin.catalog import Catalog
+from phantomdb.plugin.catalog import Catalog, RoleSetting
 from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import FeatureNotSupported, UndefinedObject
+from phantomdb.plugin.errors import FeatureNotSupported, InsufficientPrivilege, UndefinedDatabase, UndefinedObject
+from phantomdb.plugin.sessions import context, warning
+from phantomdb.plugin.values import TEXT, TIMESTAMPTZ, caster
 
 _ATTRIBUTES = {
     "inherit": "inherits",
     "bypassrls": "bypasses_policies",
     "isreplication": "reads_past",
     "canlogin": "can_log_in",
+    "createdb": "creates_databases",
 }
-_OF_THE_ADMIN = {"superuser": "SUPERUSER", "createdb": "CREATEDB", "createrole": "CREATEROLE"}
-_OF_PASSWORDS = {"password": "PASSWORD", "validUntil": "VALID UNTIL"}
+_OF_THE_ADMIN = {"superuser": "SUPERUSER", "createrole": "CREATEROLE"}
 
 
 def add(work: Work, change: Callable[[Catalog], Catalog]) -> None:
     work.add(lambda catalog: Change(change(catalog)))
 
 
+def current_role() -> str:
+    """The role that owns what the session creates; the admin is OWNER."""
+    role = context.current().role
+    return role if isinstance(role, str) else OWNER
+
+
 def name_of(specification: Node) -> str:
-    """The role that a RoleSpec names. CURRENT_USER is the owner, since only the admin changes definitions."""
+    """The role that a RoleSpec names."""
     body = specification.get("RoleSpec", specification)
+    if body["roletype"] == "ROLESPEC_SESSION_USER":
+        now = context.current()
+        if now.session_user != now.user:
+            catalog: Any = now.catalog
+            return str(now.session_user) if catalog.role(now.session_user) is not None else OWNER
     names: dict[str, str] = {"ROLESPEC_CSTRING": body.get("rolename", ""), "ROLESPEC_PUBLIC": PUBLIC}
-    return names.get(body["roletype"], OWNER)
+    return names.get(body["roletype"]) or current_role()
+
+
+def owner_named(work: Work, name: str, clause: str) -> str | None:
+    """The role that is to own something; the admin is OWNER. A dump's "postgres" is the admin, unless it is a role that
+    logs in. Earlier releases passed over such a clause, so for the admin a role that cannot own gives None and a
+    warning. Raises UndefinedObject for others."""
+    catalog = work.names.catalog
+    if name == "pg_database_owner":
+        return work.names.database.owned_by or OWNER
+    role = catalog.role(name)
+    if name in ADMINS or (name == "postgres" and not (role and role.can_log_in)):
+        return OWNER
+    if role is not None and name not in BUILT_IN:
+        return name
+    reason = f'role "{name}" {"can own nothing" if name in BUILT_IN else "does not exist"}'
+    if work.rights is not None:
+        raise UndefinedObject(reason)
+    work.notice(warning(f"{reason}, so {clause} has no effect here"))
+    return None
 
 
 def grantees(work: Work, specifications: list[Node]) -> list[str]:
@@ -59,10 +94,10 @@ def grantees(work: Work, specifications: list[Node]) -> list[str]:
 
 
 def require_grantor(work: Work, node: Node) -> None:
-    """GRANTED BY: every grant is the admin's."""
+    """GRANTED BY: every grant is the owner's."""
     if "grantor" in node:
         require_role(work.names.catalog, name_of(node["grantor"]))
-        work.notice("GRANTED BY has no effect here: every grant is the admin's")
+        work.notice("GRANTED BY has no effect here: every grant is the owner's")
 
 
 def bind_create_role(work: Work, node: Node) -> None:
@@ -78,6 +113,7 @@ def bind_alter_role(work: Work, node: Node) -> None:
     work.definition.tag = "ALTER ROLE"
     name = name_of(node["role"])
     require_role(work.names.catalog, name)
+    _require_own(work, name)
     _bind_options(work, name, options(node.get("options", ())), adds=node.get("action") != -1)
 
 
@@ -85,19 +121,22 @@ def _bind_options(work: Work, name: str, chosen: dict[str, Node], *, adds: bool)
     attributes: dict[str, Any] = {
         _ATTRIBUTES[option]: option_flag(value) for option, value in chosen.items() if option in _ATTRIBUTES
     }
+    if "password" in chosen:
+        text = option_text(chosen["password"]) if "arg" in chosen["password"] else None
+        if text == "":
+            work.notice("empty string is not a valid password, clearing password")
+        attributes["password"] = stored_password(text) if text else ""
+    if "validUntil" in chosen:
+        attributes["valid_until"] = caster(TEXT, TIMESTAMPTZ, True)(option_text(chosen["validUntil"]))
+    if name in BUILT_IN and any(attributes.get(one) for one in ("password", "creates_databases")):
+        raise FeatureNotSupported(f'role "{name}" is for keys; a role of CREATE ROLE can have a password and CREATEDB')
     if attributes:
         add(work, lambda catalog: catalog.with_object(replace(role_definition(catalog, name), **attributes)))
     for option, value in chosen.items():
         position = value.get("location")
         if option in _OF_THE_ADMIN and option_flag(value):
             raise FeatureNotSupported(
-                f"{_OF_THE_ADMIN[option]} is not supported: only the role admin changes definitions", position=position
-            )
-        if option in _OF_PASSWORDS and "arg" in value:
-            raise FeatureNotSupported(
-                f"{_OF_PASSWORDS[option]} is not supported: users log in by keys and tokens; see "
-                f"phantomdb keys add --role {name}",
-                position=position,
+                f"{_OF_THE_ADMIN[option]} is not supported: that is for keys with the role admin", position=position
             )
         if option == "connectionlimit" and option_text(value) != "-1":
             raise FeatureNotSupported(
@@ -118,6 +157,9 @@ def bind_grant_role(work: Work, node: Node) -> None:
     is_grant = "is_grant" in node
     work.definition.tag = "GRANT ROLE" if is_grant else "REVOKE ROLE"
     require_grantor(work, node)
+    if work.rights is not None:
+        granted = node["granted_roles"][0]["AccessPriv"]["priv_name"]
+        raise InsufficientPrivilege(f'must have admin option on role "{granted}"')
     for option, value in options(node.get("opt", ())).items():
         if option == "admin" and not is_grant:  # REVOKE ADMIN OPTION FOR: nobody has it
             return
@@ -154,15 +196,32 @@ def bind_rename_role(work: Work, node: Node) -> None:
     add(work, partial(rename_role, name=node["subname"], new_name=node["newname"]))
 
 
-def bind_drop_owned(work: Work, node: Node) -> None:
-    for name in map(name_of, node["roles"]):
-        add(work, partial(drop_owned, name=name))
+def bind_role_setting(work: Work, node: Node) -> None:
+    """AlterRoleSetStmt."""
+    work.definition.tag = "ALTER ROLE"
+    if "role" not in node:
+        raise FeatureNotSupported("ALTER ROLE ALL is not supported; name each role")
+    name, body, where = name_of(node["role"]), node["setstmt"], 0
+    if "database" in node:
+        if (database := work.names.catalog.database(node["database"])) is None:
+            raise UndefinedDatabase(f'database "{node["database"]}" does not exist')
+        where = database.id
+    _require_own(work, name)
+    setting, value = stored_setting(body, work.queries.configuration)
+
+    def change(catalog: Catalog) -> Catalog:
+        role = role_definition(catalog, name)
+        kept = [
+            one
+            for one in role.settings
+            if one.database != where or (one.name != setting and body["kind"] != "VAR_RESET_ALL")
+        ]
+        added = [] if value is None else [RoleSetting(setting, value, where)]
+        return catalog.with_object(replace(role, settings=(*kept, *added)))
+
+    add(work, change)
 
 
-def bind_reassign_owned(work: Work, node: Node) -> None:
-    grantees(work, [*node["roles"], node["newrole"]])
-    work.notice(f'REASSIGN OWNED has no effect here: "{OWNER}" owns all objects')
-
-
-def bind_role_setting(_work: Work, _node: Node) -> None:
-    raise FeatureNotSupported("ALTER ROLE ... SET is not supported; SET it in the session")
+def _require_own(work: Work, name: str) -> None:
+    if work.rights is not None and name != work.rights.role:
+        raise InsufficientPrivilege(f'permission denied to alter role "{name}"')

@@ -17,6 +17,7 @@ from phantomdb.frontends.sql.binding.missing_rows import optional
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of, part, text_of
+from phantomdb.plugin import access
 from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import Sequence as SequenceObject
 from phantomdb.plugin.catalog import Table, View
@@ -28,7 +29,7 @@ from phantomdb.plugin.errors import (
     UndefinedColumn,
     UndefinedTable,
 )
-from phantomdb.plugin.plans import ROUTINE, facts, outputs, plan, renumbered, transform
+from phantomdb.plugin.plans import ROUTINE, facts, outputs, plan, renumbered, transform, walk
 from phantomdb.plugin.sessions import context
 from phantomdb.plugin.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Type, row
 
@@ -202,7 +203,7 @@ class FromBinder:
         """A relation by its name; with AS OF SYSTEM TIME, as defined at that moment."""
         queries, now = self.queries, self.queries.names
         then = queries.names = queries.past.get(body.get("location", -1), now)
-        then.keeps_views = now.keeps_views
+        then.keeps_views, then.runs_as, then.routine = now.keeps_views, now.runs_as, now.routine
         try:
             item = self._relation(body)
         finally:
@@ -324,11 +325,22 @@ class FromBinder:
             )
         else:
             self.queries.calls_routines |= bool(facts(view.query.plan).traits & ROUTINE)
-            query = renumbered(view.query, self.builder.column, self.queries.new_table)
+            query = renumbered(self._query_of(view), self.builder.column, self.queries.new_table)
         relation = Relation(
             view.name, list(zip(view.column_names, query.columns, strict=True)), self._schema(view, view.name)
         )
         return FromItem(query.plan, Scope([relation], self.outer))
+
+    def _query_of(self, view: View) -> plan.Query:
+        """For a statement that does not pass the guard: a role's view still reads only what that role may."""
+        names = self.queries.names
+        if not names.catalog.has_roles or view.partition is not None:
+            return view.query
+        if names.runs_as is None:
+            return read_through(view, view.query) if view.owned_by else view.query
+        if view.owned_by or any(isinstance(part, plan.Scan) and part.through for part in walk(view.query)):
+            return access.read_as_owner(names.catalog, view, names.runs_as)
+        return view.query
 
     def _sequence(self, sequence: SequenceObject, alias: str) -> FromItem:
         """The state of a sequence, as one row."""
@@ -402,6 +414,16 @@ def _may_look_left(node: Node) -> bool:
     if kind == "JoinExpr":
         return _may_look_left(body["larg"]) or _may_look_left(body["rarg"])
     return kind == "RangeFunction" or bool(kind == "RangeSubselect" and body.get("lateral"))
+
+
+def read_through(view: View, query: plan.Query) -> plan.Query:
+    """The query of a view as a part of another view's, in which its tables are still read as its own owner."""
+
+    def marked(part: object) -> object:
+        is_own = isinstance(part, plan.Scan) and not (part.through or part.is_invokers)
+        return replace(part, through=view.id) if isinstance(part, plan.Scan) and is_own else part
+
+    return transform(query, marked)
 
 
 def read_as_of(tree: plan.Node, moment: plan.Expression) -> plan.Node:

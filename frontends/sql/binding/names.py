@@ -2,16 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.syntax import hints
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Domain, PipelineView, Schema, Table, View
+from phantomdb.plugin import access
+from phantomdb.plugin.catalog import (
+    DEFAULT_SCHEMA,
+    TEMPORARY_SCHEMA,
+    TYPE_CLASSES,
+    Catalog,
+    Domain,
+    Function,
+    PipelineView,
+    Schema,
+    SchemaObject,
+    Table,
+    View,
+)
 from phantomdb.plugin.catalog import Sequence as SequenceObject
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
+    InsufficientPrivilege,
     NotInThatState,
     SyntaxFailure,
     UndefinedObject,
@@ -20,12 +35,14 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.postgres import ALWAYS_THERE, schemas_of_extensions
+from phantomdb.plugin.sessions import context
 from phantomdb.plugin.values import Collation, Composite, Enumeration, Type, UserRange
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax.parse import Node
-    from phantomdb.plugin.access import Rights
+    from phantomdb.plugin.access import AnyRole, Rights
 
+T = TypeVar("T", bound=SchemaObject)
 Relation = Table | View | SequenceObject
 SYSTEM_SCHEMAS = ("pg_catalog", "information_schema")
 
@@ -45,8 +62,10 @@ class Names:
         self.database = entry
         self.extensions = schemas_of_extensions(catalog, entry.id)
         self.used: set[int] = set()
-        self.rights: Rights | None = None  # of a role that rules may concern, outside of definitions
+        self.rights: Rights | None = None  # of a role that rules may concern
         self.keeps_views = False  # views become plan.ViewScan
+        self.runs_as: AnyRole | None = None  # the role for which the plan is about to run; None: it is stored
+        self.routine: Function | None = None  # the stored function whose body is bound
 
     def schema(self, name: str, position: int | None = None) -> Schema:
         schema = self.catalog.schema(self.database.id, name)
@@ -95,8 +114,53 @@ class Names:
         schemas = (self.catalog.schema(self.database.id, name) for name in self.search_path)
         return [item.id for item in schemas if item is not None]
 
+    def is_trusted(self, item: SchemaObject) -> bool:
+        """False for the object of a role whose rights the owner of the function that is bound does not have."""
+        stored = self.catalog.get(item.id)  # the row type of a table does not tell its owner
+        if self.routine is None or not (owner := getattr(stored, "owned_by", "")):
+            return True
+        return bool(self.routine.owned_by) and owner in access.rights_of(self.catalog, self.routine.owned_by).names
+
+    def require_unhidden(self, name: str, find: Callable[[int], Iterable[SchemaObject | None]]) -> None:
+        """For a name that only reaches the object of another role. A definer, or a body in SQL, which may have been
+        written for another search path, refuses that if the name is also of one that it would trust."""
+        if self.routine is None or not (self.routine.is_definer or self.routine.language == "sql"):
+            return
+        for schema in self.catalog.schemas(self.database.id):
+            if any(item is not None and self.is_trusted(item) for item in find(schema.id)):
+                raise InsufficientPrivilege(
+                    f'in function {self.routine.name}, an object of another role hides "{schema.name}.{name}"; write '
+                    "the schema in its body"
+                )
+
+    @property
+    def checks_calls(self) -> bool:
+        """Whether what is bound may be evaluated now. The admin may define things with what it could not run."""
+        return self.runs_as is not None or isinstance(context.current().role, str)
+
+    def home_path(self) -> list[int]:
+        """The schemas in which the author of the function whose body is bound may expect a name."""
+        public = self.catalog.schema(self.database.id, DEFAULT_SCHEMA)
+        return [*([] if self.routine is None else [self.routine.schema]), *([] if public is None else [public.id])]
+
+    def _meant(
+        self, find: Callable[[Sequence[int], str], T | None], name: str, schema: str, position: int | None
+    ) -> T | None:
+        """The object that a name means. A body is bound under its caller's search path, so there the object of another
+        role must not hide one that the author has meant."""
+        path = self.path(schema, position)
+        found = find(path, name)
+        if found is None or schema or self.routine is None or self.is_trusted(found):
+            return found
+        others = [item for number in (*path, *self.home_path()) if (item := find([number], name)) is not None]
+        at_home = [item for item in others if item.schema in self.home_path() and item.owned_by != found.owned_by]
+        if (trusted := next(filter(self.is_trusted, others), None)) is not None:
+            return trusted
+        self.require_unhidden(name, lambda number: [find([number], name)])
+        return next(iter(at_home), found)
+
     def find(self, name: str, schema: str = "", position: int | None = None) -> Relation | None:
-        relation = self.catalog.find(self.path(schema, position), name)
+        relation = self._meant(self.catalog.find, name, schema, position)
         if relation is not None:
             self.used.add(relation.id)
         return relation
@@ -130,7 +194,7 @@ class Names:
         schema, last = self.schema_in(path, position), path[-1]
         found = built_in_collation(last) if schema in ("", "pg_catalog") else None
         if found is None:
-            found = self.catalog.find_object((Collation,), self.path(schema, position), last)
+            found = self._meant(partial(self.catalog.find_object, (Collation,)), last, schema, position)
         if found is None:
             raise UndefinedObject(
                 f'collation "{last}" does not exist; there are "C", "unicode", and "de-x-icu" and its like',
@@ -151,23 +215,35 @@ class Names:
         """Whether the schema exists that a name of several parts begins with."""
         return len(path) < 2 or self.catalog.schema(self.database.id, self.schema_in(path)) is not None
 
+    def _type(self, find: Callable[[Sequence[int], str], T | None], path: list[str], position: int | None) -> T | None:
+        """As _meant(), also where the type that is hidden is of another kind."""
+        found = self._meant(find, path[-1], self.schema_in(path, position), position)
+        if found is None or len(path) > 1 or self.is_trusted(found):
+            return found
+        others = (
+            self.catalog.find_object(TYPE_CLASSES, [number], path[-1])
+            or self.catalog.find_composite([number], path[-1])
+            for number in (*self.path(), *self.home_path())
+        )
+        return None if any(item is not None and self.is_trusted(item) for item in others) else found
+
     def enumeration(self, path: list[str], position: int | None = None) -> Enumeration | None:
         """The type that `path` names: name, or schema.name. May raise UndefinedSchema."""
-        enumeration = self.catalog.find_enumeration(self.path(self.schema_in(path, position), position), path[-1])
+        enumeration = self._type(self.catalog.find_enumeration, path, position)
         if enumeration is not None:
             self.used.add(enumeration.id)
         return enumeration
 
     def composite(self, path: list[str], position: int | None = None) -> Composite | None:
         """As enumeration(). The name of a table or view is that of the type of its rows."""
-        composite = self.catalog.find_composite(self.path(self.schema_in(path, position), position), path[-1])
+        composite = self._type(self.catalog.find_composite, path, position)
         if composite is not None:
             self.used.add(composite.id)
         return composite
 
     def range_type(self, path: list[str], position: int | None = None) -> Type | None:
         """As enumeration(), for the range and multirange types of CREATE TYPE."""
-        item = self.catalog.find_object((UserRange,), self.path(self.schema_in(path, position), position), path[-1])
+        item = self._type(partial(self.catalog.find_object, (UserRange,)), path, position)
         if item is None:
             return None
         from phantomdb.plugin.ddl import type_of_range
@@ -177,9 +253,11 @@ class Names:
 
     def domain(self, path: list[str], position: int | None = None) -> Domain | None:
         """As enumeration()."""
-        domain = self.catalog.find_domain(self.path(self.schema_in(path, position), position), path[-1])
+        domain = self._type(self.catalog.find_domain, path, position)
         if domain is not None:
             self.used.add(domain.id)
+            if domain.owned_by and self.checks_calls:
+                access.require_calls(self.catalog, domain)
         return domain
 
     def finds_in_extension(self, extension: str, schema: str = "") -> bool:

@@ -17,6 +17,7 @@ from msgspec import Struct
 from msgspec import field as attribute
 
 from phantomdb.frontends.sql.syntax.hints import meant
+from phantomdb.plugin.catalog import Function
 from phantomdb.plugin.errors import AmbiguousAlias, AmbiguousColumn, UndefinedColumn, UndefinedTable
 from phantomdb.plugin.plans import plan, references
 
@@ -190,10 +191,10 @@ class Scope:
 
 class Variables(ABC):
     """The parameters and variables of the routine whose statement is bound. `conflict`: what a name means that is also
-    a column: "column", "variable", or an "error". `is_stored`: the routine is in the catalog, so the admin wrote it."""
+    a column: "column", "variable", or an "error"."""
 
     conflict = "column"
-    is_stored = True
+    routine: Function | None = None  # None: DO
 
     @abstractmethod
     def find(self, names: Sequence[str]) -> Callable[[], plan.Expression] | None:

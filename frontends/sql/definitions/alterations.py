@@ -60,13 +60,33 @@ def bind_alter_table(work: Work, node: Node) -> None:
     if node["objtype"] == "OBJECT_TYPE":
         alter_attributes(work, node)
         return
-    name, if_exists = QualifiedName.of(work.names, node["relation"]), "missing_ok" in node
-    commands = []
+    name = QualifiedName.of(work.names, node["relation"])
+    commands, owners = [], []
     for item in node["cmds"]:
-        if (command := item["AlterTableCmd"])["subtype"] in _WITHOUT_EFFECT:
+        command = item["AlterTableCmd"]
+        is_owner = command["subtype"] == "AT_ChangeOwner"
+        if command["subtype"] in _WITHOUT_EFFECT or (is_owner and node["objtype"] == "OBJECT_INDEX"):
             work.notice(f"{_words(command)} has no effect here")
+        elif is_owner:
+            owners.append(command["newowner"])
         else:
             commands.append(command)
+    _bind_commands(work, node, name, commands)
+    if owners and (relation := _if_there(work, name)) is not None:
+        from phantomdb.frontends.sql.access.owners import bind_owner_to
+
+        bind_owner_to(work, relation, owners[-1])
+
+
+def _if_there(work: Work, name: QualifiedName) -> Relation | None:
+    has_schema = not name.schema or work.names.has_schema([name.schema, name.name])
+    return work.names.find(name.name, name.schema) if has_schema else None
+
+
+def _bind_commands(work: Work, node: Node, name: QualifiedName, commands: list[Node]) -> None:
+    if_exists = "missing_ok" in node
+    if (named := _if_there(work, name)) is not None:
+        work.require_owner(named)
     if commands and "PartitionCmd" in commands[0].get("def", ()):
         bind_partition_command(work, node, commands[0])
         return
@@ -311,7 +331,6 @@ def _row_security(_work: Work, table: int, command: Node) -> list[_Ranked]:
 
 # How PostgreSQL stores a table, and who owns it: the admin owns all.
 _WITHOUT_EFFECT = {
-    "AT_ChangeOwner",
     "AT_ClusterOn",
     "AT_DropCluster",
     "AT_ReplicaIdentity",

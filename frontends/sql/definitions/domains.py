@@ -106,7 +106,7 @@ def bind_rename_check(work: Work, node: Node) -> None:
 
 def find_domain(work: Work, path: list[str]) -> Domain:
     """Raises UndefinedSchema or UndefinedObject if the path names none."""
-    domain = work.names.domain(path)
+    domain = work.names.catalog.find_domain(work.names.path(work.names.schema_in(path)), path[-1])
     if domain is None:
         raise UndefinedObject(f'type "{".".join(path)}" does not exist')
     return domain

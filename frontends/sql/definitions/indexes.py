@@ -70,6 +70,7 @@ def bind_create_index(work: Work, node: Node) -> None:
     )
     name, target, method = node.get("idxname", ""), QualifiedName.of(work.names, node["relation"]), node["accessMethod"]
     table = work.names.table(target.name, target.schema, target.position)
+    work.require_owner(table)
     if not has_index_method(method):
         if method in ("hnsw", "ivfflat"):
             raise FeatureNotSupported(f'access method "{method}": vectors are not supported')

@@ -11,6 +11,8 @@ from phantomdb.frontends.sql.definitions.steps import Clear, Fill, Work
 from phantomdb.frontends.sql.definitions.tables import bind_create_as
 from phantomdb.frontends.sql.definitions.views import view_definition, with_query_anew
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin import access
+from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import Catalog, Table, View, tables_of
 from phantomdb.plugin.ddl import Change
 from phantomdb.plugin.errors import DependentObjects, FeatureNotSupported
@@ -28,7 +30,14 @@ def bind_create_materialized(work: Work, node: Node) -> None:
     for ending in ("WITH NO DATA", "WITH DATA"):
         if " ".join(text.upper().split()).endswith(ending):
             text = text[: text.upper().rindex("WITH")].rstrip()
-    definition = view_definition(work.queries, name.name, names_of(into.get("colNames", [])), node["query"], text)
+    definition = view_definition(
+        work.queries,
+        name.name,
+        names_of(into.get("colNames", [])),
+        node["query"],
+        text,
+        is_roles=work.rights is not None,
+    )
     depends_on = tuple(sorted(tables_of(definition.query) | set(definition.views)))
     bind_create_as(work, {**node, "objtype": "OBJECT_TABLE"})
     work.definition.tag = "SELECT" if "skipData" not in into else "CREATE MATERIALIZED VIEW"
@@ -51,6 +60,7 @@ def bind_create_materialized(work: Work, node: Node) -> None:
                         definition.text,
                         definition.query,
                         depends_on,
+                        reads=definition.reads,
                     ),
                     is_populated="skipData" not in into,
                 )
@@ -70,6 +80,7 @@ def bind_refresh(work: Work, node: Node) -> None:
     view = table.materialized
     if view is None:
         raise FeatureNotSupported(f'"{name.name}" is not a materialized view', position=name.position, table=name.name)
+    work.require_owner(table)
     catalog = work.names.catalog
     if views := {number for number in view.depends_on if isinstance(catalog.get(number), View)}:
         # release 799e944 did not bind it again when one of these was replaced
@@ -83,7 +94,10 @@ def bind_refresh(work: Work, node: Node) -> None:
             )
             view = again if again is not None and is_same else view
     builder = Builder()
-    query = renumbered(view.query, builder.column, work.queries.new_table)
+    source = view.query
+    if "skipData" not in node and catalog.has_roles:
+        source = access.read_as_owner(catalog, replace(view, owned_by=table.owned_by), table.owned_by or Role.ADMIN)
+    query = renumbered(source, builder.column, work.queries.new_table)
     assignments = tuple(
         [
             plan.Assignment(column.id, builder.assign(value, column.type, column.name))
@@ -99,7 +113,9 @@ def bind_refresh(work: Work, node: Node) -> None:
     work.add(without_query)  # so that it takes rows
     work.definition.steps.append(Clear((table.id,), has_readers="concurrent" in node))
     if "skipData" not in node:
-        work.definition.steps.append(Fill(lambda _catalog, _created: plan.Insert(table.id, query.plan, assignments)))
+        work.definition.steps.append(
+            Fill(lambda _catalog, _created: plan.Insert(table.id, query.plan, assignments), table)
+        )
     work.add(
         lambda catalog: Change(
             catalog.with_object(

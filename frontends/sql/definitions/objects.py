@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from phantomdb.frontends.sql.access.owners import bind_owner_to
 from phantomdb.frontends.sql.definitions.alterations import bind_rename_part, find, find_index
 from phantomdb.frontends.sql.definitions.extensions import forget_noted, move_extension
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
@@ -20,6 +21,7 @@ from phantomdb.plugin.catalog import (
     Database,
     Extension,
     Function,
+    Owned,
     Relation,
     Schema,
     Table,
@@ -101,7 +103,10 @@ def _path(node: Node) -> list[str]:
 def _named(work: Work, object_type: str, node: Node) -> CatalogObject | None:
     """The object of an ALTER statement."""
     name = node.get("relation") or node.get("object") or {"String": {"sval": node["subname"]}}
-    return find_object(work, object_type, name, if_exists="missing_ok" in node)
+    item = find_object(work, object_type, name, if_exists="missing_ok" in node)
+    if isinstance(item, Owned):
+        work.require_owner(item)
+    return item
 
 
 # -------------------------------------------------------------------- DROP
@@ -139,6 +144,9 @@ def _drop_objects(work: Work, object_type: str, nodes: list[Node], if_exists: bo
             raise WrongObjectType(f'"{item.name}" is not a {word}', table=item.name)
         if isinstance(item, Function) and item.aggregate is not None and object_type == "OBJECT_FUNCTION":
             raise WrongObjectType(f'"{item.name}" is an aggregate function; use DROP AGGREGATE')
+        schema = catalog.get(getattr(item, "schema", 0))
+        if isinstance(item, Owned) and not (isinstance(schema, Schema) and work.rights and work.rights.owns(schema)):
+            work.require_owner(item)
         if partition_of(catalog, item.id) is not None:
             drop_partition(work, item.id, cascade)
             continue
@@ -196,8 +204,8 @@ def bind_set_schema(work: Work, node: Node) -> None:
 
 
 def bind_alter_owner(work: Work, node: Node) -> None:
-    """AlterOwnerStmt; for relations OWNER TO is an action of ALTER TABLE. The admin owns all objects."""
+    """AlterOwnerStmt; for relations OWNER TO is an action of ALTER TABLE."""
     if not classes_of(node["objectType"]):
         raise FeatureNotSupported(f"{work.definition.tag} ... OWNER TO is not supported")
-    _named(work, node["objectType"], node)
-    work.notice("OWNER TO has no effect here")
+    if isinstance(item := _named(work, node["objectType"], node), Owned):
+        bind_owner_to(work, item, node["newowner"])

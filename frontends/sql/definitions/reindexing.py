@@ -35,6 +35,12 @@ def bind_reindex(work: Work, node: Node) -> None:
         schemas = [work.names.schema(node["name"])] if is_schema else catalog.schemas(work.names.database.id)
         relations = [table.id for schema in schemas for table in catalog.tables(schema.id)]
     tables = [catalog.table(table) for relation_id in relations for table in catalog.tables_below(relation_id)]
+    if node["kind"] in ("REINDEX_OBJECT_INDEX", "REINDEX_OBJECT_TABLE"):
+        for table in tables:
+            work.require_owner(table)
+    elif work.rights is not None:
+        work.require_owner(work.names.schema(node["name"]) if is_schema else work.names.database)
+        tables = list(filter(work.rights.owns, tables))
     steps = [
         partial(rebuilt, table_id=table.id, number=key)
         for table in tables

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from phantomdb.frontends.sql.access.roles import current_role, name_of
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Nested, Work
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
-from phantomdb.plugin import ddl
-from phantomdb.plugin.access import ADMINS, OWNER, require_role
+from phantomdb.plugin import access, ddl
+from phantomdb.plugin.access import ADMINS, BUILT_IN, OWNER, require_role
+from phantomdb.plugin.catalog import Catalog
+from phantomdb.plugin.ddl import Change
 from phantomdb.plugin.errors import FeatureNotSupported, InvalidDefinition, InvalidSchemaDefinition
 
 # The kinds of elements in the order in which they run, each with the field that names its relation.
@@ -26,20 +29,27 @@ _NEVER_BEFORE_AN_ELEMENT = ("GRANT", "WITH", "AS", ",", ".")  # as in GRANT USAG
 def bind_create_schema(work: Work, node: Node) -> None:
     """CreateSchemaStmt."""
     only(work, node, "schemaname", "authrole", "schemaElts", "if_not_exists")
-    role = node.get("authrole", {})
-    owner = role["rolename"] if role.get("roletype") == "ROLESPEC_CSTRING" else OWNER
+    owner = name_of(node["authrole"]) if "authrole" in node else current_role()
     require_role(work.names.catalog, owner)
-    if owner not in ADMINS:
-        raise FeatureNotSupported(f'AUTHORIZATION of another role is not supported: "{OWNER}" owns all objects')
+    if owner in BUILT_IN and owner not in ADMINS and "authrole" in node:
+        raise FeatureNotSupported(f'role "{owner}" can own nothing; use a role of CREATE ROLE')
+    role = "" if owner in BUILT_IN or owner == OWNER else owner
+    if not role and "authrole" in node:
+        work.require_member(OWNER, f'must be member of role "{owner}"')
     name, database = node.get("schemaname", owner), work.names.database.id
     if node.get("if_not_exists") and work.names.catalog.schema(database, name) is not None:
         work.notice(f'schema "{name}" already exists, skipping')
         return
-    work.add(lambda catalog: ddl.create_schema(catalog, database, name))
+
+    def create(catalog: Catalog) -> Change:
+        change = ddl.create_schema(catalog, database, name)
+        return change._replace(catalog=access.with_owner(change.catalog, change.created, role)) if role else change
+
+    work.add(create)
     for element in node.get("schemaElts", ()):
         _require_inside(work, name, element)
     for statement in sorted(_elements(work.statement), key=lambda element: list(_ELEMENTS).index(element.kind)):
-        work.definition.steps.append(Nested(statement, (name, *work.names.search_path)))
+        work.definition.steps.append(Nested(statement, (name, *work.names.search_path), role))
 
 
 def _require_inside(work: Work, schema: str, element: Node) -> None:

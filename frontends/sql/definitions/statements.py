@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import nullcontext
 from functools import partial
 from importlib import import_module
 from itertools import filterfalse, islice
@@ -39,14 +40,15 @@ from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_crea
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
-from phantomdb.plugin import ddl
-from phantomdb.plugin.access import Role
+from phantomdb.plugin import access, ddl
+from phantomdb.plugin.access import OWNER, Role
 from phantomdb.plugin.catalog import (
     MAX_NAME_BYTES,
     TEMPORARY_SCHEMA,
     Catalog,
     Sequence,
     Table,
+    View,
     partition_of,
     partitioning_of,
     tables_of,
@@ -57,6 +59,7 @@ from phantomdb.plugin.errors import (
     DependentObjects,
     FeatureNotSupported,
     FieldMismatch,
+    InsufficientPrivilege,
     QueryError,
     SyntaxFailure,
     UndefinedParameter,
@@ -70,7 +73,7 @@ from phantomdb.plugin.values import BIGINT
 
 # The values of options of CREATE DATABASE that say what holds anyway.
 _AS_ALL_DATABASES = {"encoding": ("utf8", "utf-8", "unicode")}
-_WITHOUT_EFFECT = "owner lc_collate lc_ctype locale locale_provider tablespace connection_limit strategy".split()
+_WITHOUT_EFFECT = "lc_collate lc_ctype locale locale_provider tablespace connection_limit strategy".split()
 _EMPTY_TEMPLATES = ("template0", "template1")
 # Binders that are loaded when they are first needed, since many programs begin with CREATE TABLE IF NOT EXISTS. By the
 # kind of statement, or by that and the kind of object of a DROP or RENAME.
@@ -106,8 +109,8 @@ _LATER_BINDERS = {
     "DropRoleStmt": "access.roles.bind_drop_role",
     "RenameStmt OBJECT_ROLE": "access.roles.bind_rename_role",
     "GrantRoleStmt": "access.roles.bind_grant_role",
-    "DropOwnedStmt": "access.roles.bind_drop_owned",
-    "ReassignOwnedStmt": "access.roles.bind_reassign_owned",
+    "DropOwnedStmt": "access.owners.bind_drop_owned",
+    "ReassignOwnedStmt": "access.owners.bind_reassign_owned",
     "GrantStmt": "access.grants.bind_grant",
     "AlterDefaultPrivilegesStmt": "access.grants.bind_default_privileges",
     "CreatePolicyStmt": "access.policies.bind_create_policy",
@@ -149,16 +152,22 @@ def _perform(
     rows: RowTransaction,
 ) -> Result:
     """One attempt of run(). `mismatches`: the fields of collections whose types earlier attempts guessed wrong."""
-    if isinstance(sql.session.role, str) and statement.kind != "TruncateStmt":
-        sql.session.require(Role.WRITER, "change definitions")
+    if statement.kind != "TruncateStmt":
+        sql.session.require_defining()
+    rights = sql.session.limits(rows.catalog) if isinstance(sql.session.role, str) else None
     types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
-    fields = CollectionFields(partial(sql.session.engine.fields.of, rows=rows), statement.kind == "ViewStmt")
+    known_fields = partial(sql.session.engine.fields.of, rows=rows) if rights is None else sql.session.known_fields
+    fields = CollectionFields(known_fields, statement.kind == "ViewStmt")
     builder = Builder(() if variables else parameter_types(statement.parameters, types, passed_names))
     builder.mismatches = mismatches
     names = Names(rows.catalog, sql.session.name, search_path, fields)
+    names.rights, names.keeps_views = rights, rights is not None
+    if statement.kind in ("CreateTableAsStmt", "SelectStmt"):
+        names.runs_as = sql.session.role
     queries = QueryBinder(builder, names, statement.as_of)
     queries.asks_system_columns = "tableoid" in statement.text.lower()
     queries.configuration, queries.variables = sql.configuration, variables and variables(builder)
+    names.routine = None if queries.variables is None else queries.variables.routine
     if statement.kind == "CreateTableAsStmt":
         queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
     is_table_as = statement.is_select_into or statement.node[statement.kind].get("objtype") == "OBJECT_TABLE"
@@ -166,6 +175,9 @@ def _perform(
         queries.running = Running(sql.session, parameter_values(statement.parameters, parameters))
     definition = DefinitionBinder(queries).bind(statement)
     queries.require_moments_used()
+    for used in map(rows.catalog.get, names.used if rights is not None else ()):
+        if rights is not None and isinstance(used, Table | View):
+            rights.require_use(used)
     created, count, before = 0, -1, rows.catalog
     while definition.steps:
         match step := definition.steps.pop(0):  # steps refer to their definition: no cycle may remain
@@ -179,7 +191,11 @@ def _perform(
                     if queries.variables
                     else parameter_values(statement.parameters, parameters)
                 )
-                count = sql.session.executor.execute(insert, rows, values, "").row_count
+                if step.refreshed is not None and step.refreshed.owned_by:
+                    with sql.session.as_definer(step.refreshed.owned_by, is_restricted=True):
+                        count = sql.session.execute_unguarded(rows, insert).row_count
+                else:
+                    count = sql.session.executor.execute(insert, rows, values, "").row_count
             case Clear():
                 sql.session.lock_for_emptying(rows, step.tables, has_readers=step.has_readers)
                 for table in step.tables:
@@ -188,11 +204,13 @@ def _perform(
                 for table in step.tables:
                     fire_for_truncate(rows.catalog.table(table), rows.routines, is_after=step.is_after)
             case Restart():
-                sql.session.require(Role.WRITER, "restart sequences")
+                if rights is None or not rights.owns(rows.catalog.sequence(step.sequence)):
+                    sql.session.require(Role.WRITER, "restart sequences")
                 sql.session.define(rows, partial(_restarted, rows, step), least=Role.WRITER)
             case Nested():
                 try:
-                    _perform(sql, step.statement, (), None, mismatches, step.search_path, rows)
+                    with sql.session.as_definer(step.owner, is_restricted=True) if step.owner else nullcontext():
+                        _perform(sql, step.statement, (), None, mismatches, step.search_path, sql.session.guard(rows))
                 except QueryError as error:
                     raise step.statement.placed(error) from None
     if sql.session.settings.get("client_min_messages", "").startswith("debug"):
@@ -302,6 +320,7 @@ def _create_database(work: Work, node: Node) -> None:
     name, chosen = node["dbname"], options(node.get("options", ()))
     given = chosen.pop("template", {})
     template = option_text(given) if "arg" in given else None  # DEFAULT has no argument
+    owner = chosen.pop("owner", {})
     for word, option in chosen.items():
         if word in _WITHOUT_EFFECT:
             work.notice(f"{word.upper()} has no effect here")
@@ -310,9 +329,28 @@ def _create_database(work: Work, node: Node) -> None:
     if "if_not_exists" in chosen and work.names.catalog.database(name) is not None:
         work.notice(f'database "{name}" already exists, skipping')
     elif template is None or template.lower() in _EMPTY_TEMPLATES:
-        work.add(lambda catalog: ddl.create_database(catalog, name))
+        _add_database(work, partial(ddl.create_database, name=name), owner)
     else:
-        work.add(partial(ddl.copy_database, name=name, template=template))
+        original = work.names.catalog.database(template)
+        if work.rights is not None and original is not None and not work.rights.owns(original):
+            raise InsufficientPrivilege(f'permission denied to copy database "{template}"')
+        _add_database(work, partial(ddl.copy_database, name=name, template=template), owner)
+
+
+def _add_database(work: Work, create: Callable[[Catalog], Change], owner: Node) -> None:
+    """`owner`: the option OWNER; empty if there is none."""
+    if "arg" not in owner and work.rights is None:
+        work.add(create)
+        return
+    from phantomdb.frontends.sql.access.roles import current_role, owner_named
+
+    role = owner_named(work, option_text(owner) if "arg" in owner else current_role(), "OWNER") or OWNER
+
+    def apply(catalog: Catalog) -> Change:
+        change = create(catalog)
+        return change._replace(catalog=access.with_owner(change.catalog, change.created, role))
+
+    work.add(apply)
 
 
 def _create_sequence(work: Work, node: Node) -> None:
@@ -346,6 +384,7 @@ def _drop_database(work: Work, node: Node) -> None:
     elif database.id == work.names.database.id:
         raise DependentObjects("cannot drop the currently open database")
     else:
+        work.require_owner(database)
         work.add(partial(ddl.drop_objects, ids=[database.id], cascade=True))
 
 

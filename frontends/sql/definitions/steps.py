@@ -18,8 +18,9 @@ from msgspec import Struct, field
 
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.plugin.catalog import Catalog
+from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Owned, Table
 from phantomdb.plugin.ddl import Change
+from phantomdb.plugin.errors import InsufficientPrivilege
 from phantomdb.plugin.plans import plan
 
 if TYPE_CHECKING:
@@ -33,9 +34,11 @@ class ChangeCatalog(Struct, frozen=True):
 
 
 class Fill(Struct, frozen=True):
-    """CREATE TABLE AS: `insert` gives the rows for the table that the previous step created, by its id."""
+    """CREATE TABLE AS: `insert` gives the rows for the table that the previous step created, by its id.
+    `refreshed`: it fills this materialized view, and has passed the guard with the rights of its owner."""
 
     insert: Callable[[Catalog, int], plan.Insert]
+    refreshed: Table | None = None
 
 
 class Clear(Struct, frozen=True):
@@ -61,10 +64,11 @@ class Restart(Struct, frozen=True):
 
 
 class Nested(Struct, frozen=True):
-    """An element of CREATE SCHEMA, which has a search path of its own."""
+    """An element of CREATE SCHEMA, which has a search path of its own. It runs as the role `owner`, if there is one."""
 
     statement: Statement
     search_path: tuple[str, ...]
+    owner: str = ""
 
 
 Step = ChangeCatalog | Fill | Clear | Fire | Restart | Nested
@@ -85,12 +89,26 @@ class Work:
     def __init__(self, queries: BaseQueryBinder, statement: Statement, tag: str) -> None:
         self.queries, self.statement, self.names = queries, statement, queries.names
         self.definition = Definition(tag)
+        self.rights = self.names.rights  # of a role of CREATE ROLE
+
+    def require_owner(self, item: Owned) -> None:
+        """For the object that the statement names. The session checks what it changes (core/access/definitions.py)."""
+        is_temporary = getattr(self.names.catalog.get(getattr(item, "schema", 0)), "name", "") == TEMPORARY_SCHEMA
+        if self.rights is not None and not (is_temporary and not item.owned_by):
+            self.rights.require_owner(item)
+
+    def require_member(self, role: str, refusal: str) -> None:
+        """Raises InsufficientPrivilege unless the session has the rights of the role."""
+        if self.rights is not None and role not in self.rights.names:
+            raise InsufficientPrivilege(refusal)
 
     def names_in(self, catalog: Catalog) -> Names:
         """The same names in a catalog that may have changed."""
         if catalog is self.names.catalog:
             return self.names
-        return Names(catalog, self.names.database.name, self.names.search_path)
+        names = Names(catalog, self.names.database.name, self.names.search_path)
+        names.rights = self.rights
+        return names
 
     def add(self, apply: Callable[[Catalog], Change]) -> None:
         self.definition.steps.append(ChangeCatalog(apply))

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from msgspec.structs import replace
 
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
-from phantomdb.frontends.sql.binding.from_clause import read_as_of
+from phantomdb.frontends.sql.binding.from_clause import read_as_of, read_through
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text, options
@@ -53,7 +53,11 @@ def bind_create_view(work: Work, node: Node) -> None:
         quoted = ['"' + column.replace('"', '""') + '"' for column in (name.name, *columns)]
         shown = ", ".join(quoted[1:])
         text = f"WITH RECURSIVE {quoted[0]} ({shown}) AS ({text}) SELECT {shown} FROM {quoted[0]}"
-    definition = view_definition(queries, name.name, columns, node["query"], text, is_invoker=chosen.is_invoker)
+    old = work.names.catalog.find(work.names.path(name.schema), name.name) if "replace" in node else None
+    is_roles = work.rights is not None or (old is not None and bool(old.owned_by))
+    definition = view_definition(
+        queries, name.name, columns, node["query"], text, is_invoker=chosen.is_invoker, is_roles=is_roles
+    )
     definition = replace(definition, check_option=chosen.check_option, is_barrier=chosen.is_barrier)
     _require_updatable(definition, location_of(node["query"]))
     temporary = work.names.catalog.schema(work.names.database.id, TEMPORARY_SCHEMA)
@@ -67,6 +71,8 @@ def bind_create_view(work: Work, node: Node) -> None:
     schema, _ = begin
 
     def apply(catalog: Catalog) -> Change:
+        if "replace" in node and (replaced := catalog.find((schema,), name.name)) is not None:
+            work.require_owner(replaced)
         return with_views_over(queries.names, ddl.create_view(catalog, schema, definition, "replace" in node))
 
     work.add(apply)
@@ -128,22 +134,25 @@ def view_definition(
     *,
     is_invoker: bool = False,
     is_kept: bool = False,
+    is_roles: bool = False,
 ) -> ddl.ViewDefinition:
-    """`is_kept`: the view exists, and keeps to `columns` if a `*` in its text means more by now.
+    """`is_kept`: the view exists, and keeps to `columns` if a `*` in its text means more by now. `is_roles`: a
+    role owns it, so that its rights on the views in it count.
     InvalidColumnReference, and all errors of queries."""
     names = queries.names
-    used, names.used, names.keeps_views = names.used, set(), is_invoker
+    used, before, has_rights = names.used, (names.keeps_views, names.runs_as), is_invoker or is_roles
+    names.used, names.keeps_views, names.runs_as = set(), has_rights, None
     try:
         query = queries.resolve_types(queries.bind(node))
         views = tuple(number for number in sorted(names.used) if isinstance(names.catalog.get(number), View))
     finally:
         names.used |= used
-        names.keeps_views = False
+        names.keeps_views, names.runs_as = before
     if is_kept and len(columns) < len(query.names):
         query = _only(query, columns)
     if len(columns) > len(query.names):
         raise InvalidColumnReference("CREATE VIEW specifies more column names than columns", position=location_of(node))
-    shown, named = (*columns, *query.names[len(columns) :]), references(query) if is_invoker else set()
+    shown, named = (*columns, *query.names[len(columns) :]), references(query) if has_rights else set()
     reads = (
         tuple(
             [
@@ -152,11 +161,13 @@ def view_definition(
                 if isinstance(part, plan.ViewScan)
             ]
         )
-        if is_invoker
+        if has_rights
         else ()
     )
     if is_invoker:
-        query = transform(_read_as(query, is_invokers=True), partial(_view_inlined, queries))
+        query = _read_as(query, is_invokers=True)
+    if has_rights:
+        query = transform(query, partial(_view_inlined, queries, is_roles))
     return ddl.ViewDefinition(
         name,
         shown,
@@ -182,10 +193,12 @@ def _read_as(query: plan.Query, *, is_invokers: bool) -> plan.Query:
     )
 
 
-def _view_inlined(queries: BaseQueryBinder, part: Any) -> Any:
+def _view_inlined(queries: BaseQueryBinder, is_roles: bool, part: Any) -> Any:
     if not isinstance(part, plan.ViewScan):
         return part
-    query = renumbered(queries.names.catalog.view(part.view).query, queries.builder.column, queries.new_table)
+    view = queries.names.catalog.view(part.view)
+    query = read_through(view, view.query) if is_roles or view.owned_by else view.query
+    query = renumbered(query, queries.builder.column, queries.new_table)
     return plan.Project(
         query.plan if part.as_of is None else read_as_of(query.plan, part.as_of),
         tuple([plan.Item(item.column, query.columns[item.stored - 1]) for item in part.columns]),
@@ -251,6 +264,7 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
             materialized=replace(
                 view,
                 query=definition.query,
+                reads=definition.reads,
                 depends_on=tuple(sorted(tables_of(definition.query) | set(definition.views))),
             ),
         )
@@ -271,6 +285,7 @@ def _bound_again(names: Names, catalog: Catalog, view: View) -> ddl.ViewDefiniti
             view.text,
             is_invoker=view.is_invoker,
             is_kept=True,
+            is_roles=bool(catalog.relation(view.id).owned_by),
         ),
         check_option=view.check_option,
         is_barrier=view.is_barrier,

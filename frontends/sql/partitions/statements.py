@@ -143,6 +143,7 @@ def bind_partition_command(work: Work, node: Node, command: Node) -> None:
             )
         return
     above, number = _relation(work, node["relation"]), _relation(work, body["name"])
+    work.require_owner(work.names.catalog.relation(number))
     name, partition = body["name"]["relname"], partition_of(work.names.catalog, number)
     _partitioning(_with_hash(work.names.catalog, above), above)
     if command["subtype"] != "AT_AttachPartition":
@@ -192,7 +193,10 @@ def _named_partition(names: Names, kind: str, node: Node) -> int | None:
     what = node.get("objtype") or node.get("removeType") or node.get("renameType") or "OBJECT_TABLE"
     objects_ = node.get("objects") or [node.get("object", {})]
     if kind in ("AlterTableStmt", "IndexStmt", "CreateTrigStmt", "RenameStmt") and "relation" in node:
-        if any("PartitionCmd" in item["AlterTableCmd"].get("def", ()) for item in node.get("cmds", ())):
+        commands = [item["AlterTableCmd"] for item in node.get("cmds", ())]
+        if any("PartitionCmd" in item.get("def", ()) for item in commands) or (
+            commands and all("newowner" in item for item in commands)
+        ):
             return None
         path = [node["relation"].get("schemaname", ""), node["relation"]["relname"]]
     elif "List" in objects_[0] and (

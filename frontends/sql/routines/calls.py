@@ -14,6 +14,7 @@ from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import columns_of_call
 from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin import access
 from phantomdb.plugin.catalog import Function, leading_arguments
 from phantomdb.plugin.errors import (
     DuplicateColumn,
@@ -137,11 +138,17 @@ def _require_aggregate_call(function: Function, call: Node) -> None:
 
 
 def _require_execute(binder: BaseExpressionBinder, function: Function) -> None:
-    """A stored function may call another without a grant, unless that one has more rights than its caller."""
-    rights, variables = binder.queries.names.rights, binder.queries.variables
-    if rights is not None and (variables is None or not variables.is_stored or function.is_definer):
+    """A function of the admin may call another without a grant, and one of a role with that role's. The caller needs
+    one itself if the called function has more rights."""
+    names = binder.queries.names
+    needed = [names.rights] if names.routine is None or function.is_definer else []
+    if names.routine is not None and names.routine.owned_by:
+        needed.append(access.rights_of(names.catalog, names.routine.owned_by))
+    for rights in filter(None, needed):
         rights.require_use(function)
         rights.require("execute", function)
+    if function.owned_by and names.checks_calls:
+        access.require_calls(names.catalog, function)
 
 
 def _rows(binder: BaseExpressionBinder, invocation: Invocation, name: str) -> plan.TableFunction:

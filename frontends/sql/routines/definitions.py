@@ -285,14 +285,15 @@ def create_function(catalog: Catalog, work: Work, function: Function, may_replac
     signature = signature_of(function, catalog)
     old = _with_types(catalog, catalog.functions(function.schema, function.name), signature.arguments)
     if old is None:
-        function = replace(function, id=catalog.new_id())
+        function = replace(function, id=catalog.new_id(), owned_by="" if work.rights is None else str(work.rights.role))
         change = Change(catalog.with_object(function), created=function.id)
     elif may_replace:
+        work.require_owner(old)
         if _has_documents_for_json(old):  # stored calls pass and expect documents
             function = _with_documents_for_json(function)
             signature = signature_of(function, catalog)
         _require_same_use(old, function, catalog)
-        function = replace(function, comment=old.comment, id=old.id, grants=old.grants)
+        function = replace(function, comment=old.comment, id=old.id, grants=old.grants, owned_by=old.owned_by)
         change = with_replaced(work, catalog, function)
     else:
         raise DuplicateFunction(f'function "{function.name}" already exists with same argument types')
@@ -408,6 +409,7 @@ def _types_of(queries: QueryBinder, node: Node) -> list[Type | None]:
 def bind_alter_function(work: Work, node: Node) -> None:
     """AlterFunctionStmt."""
     function = existing_function(work, node["func"], node["objtype"])
+    work.require_owner(function)
     if function.aggregate is not None:
         raise WrongObjectType(f'"{function.name}" is an aggregate function')
     function = _with_options(work, function, [item["DefElem"] for item in node["actions"]])

@@ -64,7 +64,7 @@ class FrameVariables(Variables):
 
     def __init__(self, builder: Builder, frame: Frame, namespace: Namespace, statement: Statement) -> None:
         self._builder, self._frame, self._namespace, self._statement = builder, frame, namespace, statement
-        self.conflict, self.is_stored = namespace.conflict, frame.is_stored
+        self.conflict, self.routine = namespace.conflict, frame.function
         self.inputs: list[_Input] = []
         self.types: dict[int, Type | None] = {}
 
@@ -219,6 +219,7 @@ class EmbeddedStatement:
 
     def _new_plan(self, frame: Frame, mismatches: Counter[tuple[str, ...]] | None) -> Plan:
         queries, planned = frame.sql.binder(self.statement, [], mismatches), Plan(frame)
+        queries.names.routine = frame.function
         variables = queries.variables = FrameVariables(queries.builder, frame, self.namespace, self.statement)
         with frame.sql.binding(queries.names):
             self._bind(frame, queries, planned)

@@ -10,7 +10,7 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.plugin.catalog import VALUE_ID, Domain
+from phantomdb.plugin.catalog import VALUE_ID, Domain, Function
 from phantomdb.plugin.errors import (
     CheckViolation,
     DatatypeMismatch,
@@ -92,6 +92,7 @@ class Frame:
         "attempt",
         "domains",
         "errors",
+        "function",
         "result",
         "returned",
         "row_count",
@@ -102,7 +103,6 @@ class Frame:
         "types",
         "values",
     )
-    is_stored = True  # see Variables
 
     def __init__(
         self,
@@ -120,6 +120,7 @@ class Frame:
         else:
             stand_in: Any = attempt
             self.sql = self.session = self.rows = stand_in
+        self.function: Function | None = None  # None: DO
         self.domains: dict[int, int | None] = {}  # by slot
         self.returned: list[Any] = []
         self.tables: Mapping[str, tuple[bool, Composite]] = _NO_TABLES  # of REFERENCING, as Variables.table() has them

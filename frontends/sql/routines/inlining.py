@@ -4,6 +4,9 @@ A function in LANGUAGE sql is replaced by its body where PostgreSQL would do tha
 
     a value    SELECT expression, without a table, a subquery or an aggregate
     rows       one SELECT, of a function that is neither VOLATILE nor STRICT
+
+An inlined body runs with the rights of the statement. So of a role's functions only those are inlined that just compute
+a value, and never into another function.
 """
 
 from __future__ import annotations
@@ -25,6 +28,8 @@ from phantomdb.plugin.catalog import Function, Signature, instance_of, leading_a
 from phantomdb.plugin.errors import InvalidFunctionDefinition, QueryError, UndefinedParameter
 from phantomdb.plugin.plans import (
     CONTEXT,
+    ELSEWHERE,
+    ROUTINE,
     SUBQUERY,
     VOLATILE,
     facts,
@@ -74,6 +79,8 @@ def inside(
     queries: BaseQueryBinder, function: Function, arguments: Sequence[plan.Expression], body: Statement
 ) -> Iterator[None]:
     """Binds the body of a function, which knows its parameters and nothing of the statement around the call."""
+    names, routine = queries.names, queries.names.routine
+    names.routine = function
     before = (
         queries.common,
         queries.variables,
@@ -89,6 +96,7 @@ def inside(
     try:
         yield
     finally:
+        names.routine = routine
         (
             queries.common,
             queries.variables,
@@ -174,7 +182,7 @@ def _body(
         function = instance_of(function, [argument.type for argument in call.arguments[2:]])
     language, text = body_of(function)
     arguments, signature = call.arguments[3:], signature_of(function, queries.names.catalog)
-    if function.is_definer or function.settings:
+    if function.is_definer or function.settings or (function.owned_by and (len(around) > 1 or function.is_set)):
         return None
     if (
         language != "sql"
@@ -202,7 +210,7 @@ def _value(
     if not select.keys() <= _EXPRESSION or len(select.get("targetList", ())) != 1 or call.type.composite is not None:
         return None
     value = ExpressionBinder(queries, Scope(), _BODY).bind(select["targetList"][0]["ResTarget"]["val"])
-    if facts(value).traits & SUBQUERY:
+    if facts(value).traits & SUBQUERY or (function.owned_by and _uses_rights(value)):
         return None
     value = inlined(queries, builder.assign(value, call.type, function.name), around)
     passed = 0
@@ -214,6 +222,11 @@ def _value(
     if facts(value).traits & ~passed & _TOO_VOLATILE[function.volatility] or sum(1 for _ in walk(value)) > MAX_PARTS:
         return None
     return value if value.type == call.type else plan.Cast(call.type, value)
+
+
+def _uses_rights(value: plan.Expression) -> bool:
+    """Whether a body may do more than compute."""
+    return bool(facts(value).traits & (VOLATILE | ROUTINE | ELSEWHERE)) or any(map(plan.calls_python, walk(value)))
 
 
 def _rows(

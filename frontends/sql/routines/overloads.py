@@ -22,7 +22,7 @@ from phantomdb.plugin.errors import (
     UndefinedFunction,
     UndefinedObject,
 )
-from phantomdb.plugin.plans import is_untyped, plan, resolve
+from phantomdb.plugin.plans import is_untyped, overloads, plan, resolve
 from phantomdb.plugin.postgres import ALWAYS_THERE
 from phantomdb.plugin.values import (
     RECORD,
@@ -63,10 +63,21 @@ def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
     schema, name = names.schema_in(path), path[-1]
     if schema in ("pg_catalog", "information_schema"):
         return []
-    schemas = dict.fromkeys(names.path(schema))
+    functions = _in_schemas(names, names.path(schema), schema, name)
+    if schema or all(map(names.is_trusted, functions)):
+        return functions
+    # In a body, the function of another role hides none that the author may have meant.
+    others = _in_schemas(names, [*names.path(), *names.home_path()], schema, name)
+    if (trusted := list(filter(names.is_trusted, others))) or (is_reached(names, path) and overloads(name)):
+        return trusted
+    names.require_unhidden(name, lambda number: names.catalog.functions(number, name))
+    return [item for item in others if item.schema in names.home_path()] or functions
+
+
+def _in_schemas(names: Names, schemas: Sequence[int], schema: str, name: str) -> list[Function]:
     return [
         item
-        for number in schemas
+        for number in dict.fromkeys(schemas)
         for item in names.catalog.functions(number, name)
         if schema or names.catalog.schema_by_id(number).name != TEMPORARY_SCHEMA
     ]  # which must be named

@@ -51,6 +51,8 @@ def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
     for item in list(catalog.objects.values()):
         if not isinstance(item, Table | Domain | Function) and not (isinstance(item, View) and item.triggers):
             continue
+        if old.owned_by and not _calls(item, function):  # a role's function is inlined into no other
+            continue
         queries = _binder(work, catalog, item.schema)
         after = _with_expressions(item, partial(_inlined_anew, queries))
         if isinstance(item, Table):
@@ -74,6 +76,10 @@ def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
                     ),
                 ).catalog
     return Change(catalog, tuple(builds))
+
+
+def _calls(item: object, function: Function) -> bool:
+    return any(plan.called_routine(part) == function.id for part in parts_of(item))
 
 
 def _binder(work: Work, catalog: Catalog, schema: int) -> QueryBinder:

@@ -6,7 +6,7 @@ The session is already inside the statement that calls it (core/query/sessions/r
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any, NamedTuple
 
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -26,6 +26,7 @@ from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, 
 from phantomdb.frontends.sql.settings import overridden
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, split
 from phantomdb.plugin import values as v
+from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import Catalog, Function, Relation, Signature, Table, Trigger, signature_of
 from phantomdb.plugin.errors import (
     DatatypeMismatch,
@@ -38,7 +39,7 @@ from phantomdb.plugin.errors import (
 from phantomdb.plugin.fast import Attempt
 from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.postgres import oid
-from phantomdb.plugin.sessions import Result
+from phantomdb.plugin.sessions import Result, Session
 from phantomdb.plugin.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array, composed
 
 CACHED_PROGRAMS = 1000
@@ -175,17 +176,35 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
     return Program(run, 1 + len(signature.parameters) + function.is_generic)
 
 
-def _run(function: Function, program: Program, frame: Frame) -> None:
+def _run(function: Function, program: Program, frame: Frame, author: str = "") -> None:
+    """`author`: the role that has chosen to run the function, if its owner has not."""
+    frame.function, author = function if function.id else None, function.owned_by or author
     try:
-        if not function.settings and not function.is_definer:
+        if not (function.settings or function.is_definer or (author and _is_admins(frame))):
             program.run(frame)
-            return
-        session = frame.session
-        with overridden(session, function.settings), session.as_definer() if function.is_definer else nullcontext():
-            program.run(frame)
+        elif author:
+            with _with_rights(function, author, frame.session), overridden(frame.session, function.settings):
+                program.run(frame)
+        else:
+            with overridden(frame.session, function.settings), _with_rights(function, author, frame.session):
+                program.run(frame)
     except QueryError as error:
         unplaced(error)
         raise
+
+
+def _is_admins(frame: Frame) -> bool:
+    """Whether the body would have the admin's rights, or could take them by SET ROLE, which an attempt cannot run."""
+    return frame.session.role is Role.ADMIN or (frame.attempt is None and frame.session.login[1] is Role.ADMIN)
+
+
+def _with_rights(function: Function, author: str, session: Session) -> AbstractContextManager[None]:
+    """SECURITY DEFINER gives the rights of the owner. Besides, what a role has written never runs with the admin's."""
+    if function.is_definer:
+        return session.as_definer(function.owned_by)
+    if author and session.role is Role.ADMIN:
+        return session.as_definer(author, session.user)
+    return session.keeping_role() if author and session.login[1] is Role.ADMIN else nullcontext()
 
 
 # -------------------------------------------------------------------- functions and procedures
@@ -270,20 +289,13 @@ def run_call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: 
     return Result(tag="CALL") if row is None else Result(row.names, row.types, [tuple(outputs)], None, "CALL", 1)
 
 
-class _BlockFrame(Frame):
-    """That of DO, which any role may write."""
-
-    __slots__ = ()
-    is_stored = False
-
-
 def run_block(sql: BaseSqlSession, text: str) -> None:
     """DO. Errors of the statements in it."""
     function = Function(0, 0, "inline_code_block", (), VOID, text, language="plpgsql")
 
     def work() -> None:
         program = compiled(function, _NOTHING)
-        _run(function, program, _BlockFrame.of(sql, program.width, (), ()))
+        _run(function, program, Frame.of(sql, program.width, (), ()))
 
     sql.session.run_routine(work)
 
@@ -366,8 +378,8 @@ def fire(
     _, function, program, row, values, types, tables = fired
     frame = Frame(sql, [False, new, old, operation, *values], types.copy(), row, attempt)
     frame.tables = tables
-    if attempt is None or function.settings or function.is_definer:
-        _run(function, program, frame)
+    if attempt is None or function.settings or function.is_definer or function.owned_by or table.owned_by:
+        _run(function, program, frame, table.owned_by)
     else:  # nobody sees the errors of an attempt
         program.run(frame)
     if not frame.returned:

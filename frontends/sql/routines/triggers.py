@@ -30,6 +30,7 @@ def bind_create_trigger(work: Work, node: Node) -> None:
     only(work, node, "replace", "trigname", "relation", "funcname", *clauses)
     name, events, timing = QualifiedName.of(work.names, node["relation"]), node.get("events", 0), node.get("timing", 0)
     relation = work.names.relation(name.name, name.schema, name.position)
+    work.require_owner(relation)
     table = table_for(relation) if isinstance(relation, View) else relation
     if table.is_flexible:
         raise FeatureNotSupported("triggers on collections are not supported", position=name.position)

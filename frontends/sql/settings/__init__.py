@@ -10,7 +10,6 @@ tuning.py has those that only tune PostgreSQL.
 from __future__ import annotations
 
 import math
-import re
 import time
 from collections.abc import Container, Iterator, Sequence
 from contextlib import contextmanager
@@ -123,18 +122,7 @@ def _replication_role(text: str) -> str:
 
 
 def _search_path(session: Session, value: str) -> None:
-    session.search_path = tuple(name for name in split_names(value) if name)
-
-
-def split_names(text: str) -> list[str]:
-    """Names with commas between, folded; `$user` is not a schema here."""
-    names = []
-    for written in re.findall(r'(?:"(?:[^"]|"")*"|[^,])+', text):
-        name, quoted = written.strip().lower(), written.strip()
-        if len(quoted) > 1 and quoted[0] == quoted[-1] == '"':
-            name = quoted[1:-1].replace('""', '"')
-        names.append("" if name == "$user" else name)
-    return names
+    session.set_search_path(value)
 
 
 def _role(session: Session, _value: str) -> None:
@@ -227,7 +215,7 @@ SETTINGS: dict[str, Setting] = {
         "which executor runs queries; row refuses those that it cannot run",
         _executor,
     ),
-    "password_encryption": only("password_encryption", "scram-sha-256", "no effect: clients log in by keys"),
+    "password_encryption": only("password_encryption", "scram-sha-256", "how the passwords of roles are stored"),
     "role": Setting("none", anything, "the role whose rights apply; none: that of the user", _role),
     "row_security": Setting(
         "on", partial(boolean, "row_security"), "off: a statement to which policies would apply is an error", _scope
@@ -285,6 +273,8 @@ def value_of(session: Session, name: str) -> str:
         return session.session_user
     if name == "is_superuser":
         return "on" if session.role is Role.ADMIN else "off"
+    if name == "search_path" and name not in session.settings and session.search_path[-2:-1] == (session.role,):
+        return '"$user", public'
     if name in session.settings:
         return session.settings[name]
     if (setting := _declared(name)) is None:
@@ -309,6 +299,8 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
     if name in ("transaction_isolation", "transaction_read_only", "transaction_deferrable"):
         _set_transaction(session, name, setting, value)
         return
+    if not is_local:
+        session.require_unrestricted(f'set parameter "{name}"')
     configuration = session.configuration if isinstance(session.configuration, SessionConfiguration) else None
     is_reset = value is None
     if is_reset and configuration is not None:
@@ -352,7 +344,7 @@ def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> Iterato
 
 
 def stored_setting(node: Node, configuration: Configuration | None) -> tuple[str, str | None]:
-    """(name, value) of the SET clause of a function; None: RESET. Errors as of set_value()."""
+    """(name, value) of the SET clause of a function or a role; None: RESET. Errors as of set_value()."""
     name = node.get("name", "").lower()
     if node["kind"] not in ("VAR_SET_VALUE", "VAR_SET_CURRENT"):
         return name, None

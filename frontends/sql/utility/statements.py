@@ -204,7 +204,10 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters:
         from phantomdb.plugin.rows import analyze
 
         schemas = names.catalog.schemas(names.database.id)
-        for table in tables or [item for schema in schemas for item in names.catalog.tables(schema.id)]:
+        rights = sql.session.limits(names.catalog)
+        every = [item for schema in schemas for item in names.catalog.tables(schema.id)]
+        is_owner = rights is not None and rights.level is None and rights.is_application
+        for table in tables or (filter(rights.owns, every) if rights is not None and is_owner else every):
             analyze(sql.session, table.id)
     return Result(tag=tag)
 

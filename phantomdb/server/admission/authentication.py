@@ -9,6 +9,7 @@ import logging
 import threading
 from collections import Counter, defaultdict
 from collections.abc import Callable
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import PhantomError
@@ -30,13 +31,15 @@ log = logging.getLogger("phantomdb.server")
 
 class Caller(NamedTuple):
     """`name` is what current_user returns and the log shows. `key` is None for a local user, and for the `user` of an
-    application, who has come by a token or anonymously. `claims`: of an admin who runs as another role."""
+    application, who has come by a token or anonymously. `claims`: of an admin who runs as another role.
+    `has_password`: it has proved that of its role, and has no key."""
 
     name: str
     role: AnyRole
     key: Key | None = None
     user: User | None = None
     claims: str | None = None
+    has_password: bool = False
 
     @property
     def is_reader(self) -> bool:
@@ -125,6 +128,18 @@ class Authenticator:
                 return _caller(key)
         raise Unauthorized(NO_KEYS_LEFT if self.has_no_keys_left else "the key is not valid, or was removed")
 
+    def by_password(self, exchange: Exchange, *, is_remote: bool) -> Caller:
+        """The role whose password the exchange is about. Raises Unauthorized."""
+        role = exchange.role
+        assert role is not None
+        if is_remote and not self.requires_key:
+            raise Unauthorized("a server without keys only serves programs on its own machine")
+        if not exchange.proves_password() or (role.valid_until is not None and role.valid_until <= datetime.now(UTC)):
+            raise Unauthorized(f'password authentication failed for user "{role.name}"')
+        if not role.can_log_in:
+            raise Unauthorized(f'role "{role.name}" is not permitted to log in')
+        return Caller(role.name, role.name, has_password=True)
+
     def _find(self, text: str) -> Caller | Key:
         """The caller, or the key that `text` must be checked against. Raises Unauthorized."""
         if self._keys is not None:
@@ -149,7 +164,7 @@ class Authenticator:
         """Whether a caller who was admitted would still be."""
         if caller.user is not None:
             return caller.user.refusal is None
-        if self._keys is None:
+        if self._keys is None or caller.has_password:
             return True
         try:
             with self._mutex:

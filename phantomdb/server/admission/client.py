@@ -109,6 +109,8 @@ class Client:
         try:
             if key is None or isinstance(key, str):
                 caller = self._admission.keys.by_key(key or "") if is_key_meant else self.identify(key)
+            elif key.role is not None:
+                caller = self._admission.keys.by_password(key, is_remote=self.origin.is_remote)
             else:
                 caller = self._admission.keys.by_proof(key)
             self._enter(caller)

@@ -12,6 +12,7 @@ from phantomdb.core._ext.storage.transactions.open_commits import end_commit, lo
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.protocol.errors import Unauthorized
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.node.changes import DeferredCommit
 from phantomdb.server.scram import Exchange
@@ -70,6 +71,13 @@ class NodeHost:
     def needs_key(self) -> bool:
         return self._client.needs_key
 
+    def password_scram(self, user: str) -> Exchange | None:
+        if self._client.origin.password is not None:  # the private port has one password for all
+            return None
+        self._require_node()  # a follower must know of the newest password
+        role = self._server.database.queries.tables.catalogs.as_of(0).role(user)
+        return Exchange(role) if role is not None and role.password else None
+
     def scram(self, user: str) -> Exchange | None:
         takes_keys = self._client.origin.password is None
         return Exchange() if takes_keys and self._keys.offers_scram(user) else None
@@ -80,7 +88,12 @@ class NodeHost:
         self._require_node()
         for name in databases:
             session = self._server.database.session(name, user=caller.name, role=caller.role)
-            if session.permanent_catalog().database(name) is not None:
+            catalog = session.permanent_catalog()
+            if (database := catalog.database(name)) is not None:
+                if isinstance(key, Exchange) and key.role is not None:
+                    if catalog.role(key.role.name) != key.role:
+                        raise Unauthorized(f'role "{key.role.name}" has changed during the login; connect again')
+                    session.rights.require("connect", database)
                 self._session = session
                 session.backend.connect(self._client.protocol, self._client.origin.address, self.end)
                 session.backend.wake = self._line.wake

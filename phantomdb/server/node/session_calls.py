@@ -104,6 +104,8 @@ class SessionCalls(FileCalls):
             turn, holds = None, False
         if self.transaction is not None:
             raise InvalidArgument("this connection already has a transaction; end it first")
+        if isinstance(session.role, str):  # or the transaction's session would take a new role of that name
+            session.limits(session.catalog)
         transaction = self.database.transaction(isolation=isolation)  # type: ignore[arg-type]
         inner = self._inner
         if inner is None or self._is_inner_used or inner.sequence_values:

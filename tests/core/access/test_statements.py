@@ -15,7 +15,7 @@ from tests.support.tables.notes import SHARING, ids, state_of, user
         ("CREATE ROLE member", "42710"),
         ("CREATE ROLE pg_x", "42939"),
         ("CREATE ROLE x SUPERUSER", "0A000"),
-        ("CREATE ROLE x PASSWORD 'p'", "0A000"),
+        ("CREATE ROLE x PASSWORD 'SCRAM-SHA-256$x'", "22023"),
         ("DROP ROLE nobody", "42704"),
         ("DROP ROLE member", "2BP01"),
         ("GRANT member TO member", "0LP01"),

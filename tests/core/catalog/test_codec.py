@@ -102,6 +102,7 @@ def example(hint: Any, depth: int) -> Any:
         return {example(arguments[0], depth): example(arguments[1], depth)} if depth else {}
     simple: dict[Any, Any] = {object: [1, "x"], int: 17, str: "text", bool: True, float: 2.5, Decimal: Decimal("2.5")}
     simple[bytes] = b"\0\xff"
+    simple[datetime.datetime] = datetime.datetime(2001, 2, 3, tzinfo=datetime.UTC)
     if hint in simple:
         return simple[hint]
     if issubclass(hint, Enum):

@@ -153,3 +153,14 @@ def test_clients_of_all_nodes_take_turns_at_one_row(nodes: list[Nearby], is_spre
         client.execute("INSERT INTO t VALUES (1, 0)")
         count = sum(threads.map(add, nodes * 2))
         assert client.execute("SELECT n FROM t").fetchall() == [(count,)]
+
+
+def test_a_role_logs_in_and_defines_at_any_node(nodes: list[Nearby]) -> None:
+    with connect(nodes[1]) as admin:
+        admin.execute("CREATE USER app PASSWORD 'secret'")
+        admin.execute("CREATE DATABASE shop OWNER app")
+    for number, node in enumerate(reversed(nodes)):
+        with psycopg.connect(f"postgresql://app:secret@{node.address}/shop") as client:
+            client.execute(f"CREATE TABLE t{number} (id serial PRIMARY KEY); CREATE INDEX ON t0 (id)".encode())
+            owners = client.execute("SELECT tableowner FROM pg_tables WHERE schemaname = 'public'").fetchall()
+            assert owners == [("app",)] * (number + 1)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from phantomdb.core.access.grants import PRIVILEGES
+from phantomdb.core.access.privileges import PRIVILEGES
 from phantomdb.core.catalog.dependencies import uses_column
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Column, Domain, Function, Sequence, Table, View
 from phantomdb.core.catalog.system import definitions, lookup, oids

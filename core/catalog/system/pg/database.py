@@ -16,7 +16,7 @@ from phantomdb.core.catalog.system.definitions import expressions_of
 from phantomdb.core.catalog.system.members import Member
 from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.catalog.system.ownership import acl_of, owned
+from phantomdb.core.catalog.system.ownership import acl_of, owned, owner_oid
 from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import per_registered_types
 
@@ -38,7 +38,12 @@ def _namespaces(context: VirtualContext) -> Iterator[Row]:
 )
 def _databases(context: VirtualContext) -> Iterator[Row]:
     for database in context.catalog.databases():
-        yield {"oid": oid(database.id), "datname": database.name, "datacl": acl_of(context.catalog, database)}
+        yield {
+            "oid": oid(database.id),
+            "datname": database.name,
+            "datdba": owner_oid(context.catalog, database),
+            "datacl": acl_of(context.catalog, database),
+        }
 
 
 @table("pg_catalog.pg_am", "oid oid, amname name, amhandler regproc, amtype char=i")
@@ -70,7 +75,7 @@ def _collations(context: VirtualContext) -> Iterator[Row]:
             "collisdeterministic": collation.is_deterministic,
         }
         if collation.id:
-            row["collnamespace"] = oid(collation.schema)
+            row |= {"collnamespace": oid(collation.schema), "collowner": owner_oid(context.catalog, collation)}
         if collation.locale:
             row |= {"collprovider": "i", "collcollate": None, "collctype": None, "colliculocale": collation.locale}
         yield row
@@ -180,8 +185,10 @@ def _calls_of_extensions(_directory: Directory, member: Member) -> set[str]:
 )
 def _extensions(context: VirtualContext) -> Iterator[Row]:
     for name, extension in installed(context.directory).items():
+        stored = context.catalog.get(oids.id_of(extension.oid))
         yield {
             "oid": extension.oid,
+            "extowner": oids.OWNER if stored is None else owner_oid(context.catalog, stored),
             "extname": name,
             "extnamespace": extension.namespace,
             "extrelocatable": name != "plpgsql",

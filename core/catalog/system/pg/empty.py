@@ -11,7 +11,6 @@ for _name, _definition in {
         regproc""",
     "pg_conversion": """oid oid, conname name, connamespace oid, conowner oid, conforencoding int, contoencoding int,
         conproc regproc, condefault bool""",
-    "pg_db_role_setting": "setdatabase oid, setrole oid, setconfig text[]",
     "pg_event_trigger": """oid oid, evtname name, evtevent name, evtowner oid, evtfoid oid, evtenabled char, evttags
         text[]""",
     "pg_foreign_data_wrapper": """oid oid, fdwname name, fdwowner oid, fdwhandler oid, fdwvalidator oid, fdwacl text[],

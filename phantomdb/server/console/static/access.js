@@ -56,7 +56,7 @@ function privileges(reached, role) {
 function rules({kind, is_definer: isDefiner, refusal, policies, definers}) {
     const hasRows = kind === "table" || kind === "collection"
     return [
-        isDefiner && line(marked(kind === "view" ? "works with the admin's rights" : "SECURITY DEFINER")),
+        isDefiner && line(marked(kind === "view" ? "works with its owner's rights" : "SECURITY DEFINER")),
         refusal && line(`SELECT fails: ${refusal}`),
         hasRows && !policies && line("all rows"),
         policies?.length === 0 && line("no rows: no policy is for this role"),

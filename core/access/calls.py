@@ -1,0 +1,74 @@
+"""What the stored definitions of a role may call.
+
+A call that the admin has stored in a view, default, check, index or policy needs no grant. One that a role has stored
+needs that role's EXECUTE, when it is defined and whenever it is used.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec import Struct
+from msgspec.structs import astuple
+
+from phantomdb.core.access.rights import Rights, rights_of
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Function, Owned, StoredExpression, Support, Table
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Type
+
+Call = plan.AnyCall | Support
+
+
+def calls_in(definition: object) -> Iterator[Call]:
+    """The calls that its author has written, without those in the bodies of inlined functions."""
+    waiting = [definition]
+    while waiting:
+        part = waiting.pop()
+        if isinstance(part, tuple):
+            waiting += part
+        elif isinstance(part, StoredExpression):
+            waiting.append(part.with_calls or part.bound)
+        elif isinstance(part, Struct) and not isinstance(part, Type):
+            if isinstance(part, Call):
+                yield part
+            waiting += astuple(part)
+
+
+def function_of(catalog: Catalog, call: Call) -> Function | None:
+    """The user's function that a call means."""
+    function = catalog.get(call.function if isinstance(call, Support) else plan.called_routine(call) or 0)
+    return function if isinstance(function, Function) else None
+
+
+def require_calls(catalog: Catalog, item: Owned, definition: object = None) -> None:
+    """Raises InsufficientPrivilege if the owner of `item` may not execute a function that it calls. `definition`: only
+    this part of it."""
+    if item.owned_by:
+        _require(catalog, rights_of(catalog, item.owned_by), item if definition is None else definition, {item.id})
+
+
+def require_calls_of_writes(catalog: Catalog, table: Table) -> None:
+    """The same for all that is computed when a row is written, except policies."""
+    if table.owned_by:
+        rights, key = rights_of(catalog, table.owned_by), ("calls of writes", table.id)
+        if key not in rights.cache:
+            require_calls(catalog, table, (table.columns, table.checks, table.indexes, table.triggers))
+            rights.cache[key] = True
+
+
+def _require(catalog: Catalog, rights: Rights, definition: object, seen: set[int]) -> None:
+    """Another function of a role may call more in the defaults of its parameters, in its domains, or as an
+    aggregate."""
+    if isinstance(definition, Function):
+        domains = [*definition.domains, *(parameter.domain for parameter in definition.parameters)]
+        for domain in map(catalog.get, filter(None, domains)):
+            if isinstance(domain, Owned):
+                require_calls(catalog, domain)
+    for call in calls_in(definition):
+        if (function := function_of(catalog, call)) is None:
+            continue
+        rights.require("execute", function)
+        if function.owned_by and function.id not in seen:
+            seen.add(function.id)
+            _require(catalog, rights_of(catalog, function.owned_by), function, seen)

@@ -1,0 +1,296 @@
+"""Whether a role of CREATE ROLE may make a change of the catalog.
+
+The check reads what has changed, and not the statement. So it holds for every language, and it refuses whatever it does
+not know: each object that differs, and each piece of work on rows, needs a reason.
+
+    a new object        CREATE on its schema or database; CREATEDB for a database
+    a changed one       the role owns it
+    a dropped one       the role owns it, or its schema
+    one of another      it only follows an object that it depends on, as with CASCADE
+    work on rows        the role owns each table that the work reads or writes
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+from msgspec.structs import replace
+
+from phantomdb.core.access.calls import Call, calls_in, function_of
+from phantomdb.core.access.owners import leader_of
+from phantomdb.core.access.rights import Rights, denied, memberships, not_owner, rights_of
+from phantomdb.core.catalog import objects
+from phantomdb.core.catalog.catalog import Catalog, container_of, scope_of
+from phantomdb.core.catalog.kinds.dependencies import dependencies
+from phantomdb.core.catalog.objects import (
+    TEMPORARY_SCHEMA,
+    CatalogObject,
+    Database,
+    Function,
+    Owned,
+    RoleDefinition,
+    Schema,
+    StoredExpression,
+    Support,
+    Table,
+    View,
+)
+from phantomdb.core.catalog.work import Change, CopyCounter, CopyRows, DropRange, RowWork, relations_of
+from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.functions.registry import Volatility, overloads
+from phantomdb.core.plans import plan
+from phantomdb.core.roles import OWNER
+
+# Volatile built-in functions that a role may store in a definition. Any other, such as set_config(),
+# could change the session of whoever evaluates it, or use that one's rights.
+_HARMLESS = frozenset(
+    "nextval currval lastval gen_random_bytes gen_salt pg_blocking_pids pg_database_size pg_indexes_size".split()
+    + "pg_listening_channels pg_notify pg_relation_size pg_sleep pg_table_size pg_total_relation_size".split()
+    + ["call routine", "document id", "raise exception", "sequence state"]
+)
+
+
+class DefinitionCheck:
+    """For one step. `may_call_python` tells whether the role may call the Python function of a call."""
+
+    def __init__(
+        self,
+        rights: Rights,
+        before: Catalog,
+        change: Change,
+        search_path: Sequence[str],
+        may_call_python: Callable[[plan.AnyCall], bool],
+    ) -> None:
+        self._rights, self._before, self._after, self._work = rights, before, change.catalog, change.work
+        self._search_path, self._may_call_python = search_path, may_call_python
+
+    def require(self) -> None:
+        """Raises InsufficientPrivilege."""
+        allowed, foreign = set[int](), list[Owned]()
+        for number in sorted(self._after.objects.differences(self._before.objects)):
+            old, new = self._before.get(number), self._after.get(number)
+            if isinstance(old, RoleDefinition) or isinstance(new, RoleDefinition):
+                self._require_role(old, new)
+            elif old is None:
+                assert new is not None
+                self._require_new(new)
+            elif self._rights.owns(old) or (new is None and self._owns_schema_of(old)):
+                allowed.add(number)
+                if new is not None:
+                    self._require_altered(old, new)
+            elif isinstance(old, Database) and isinstance(new, Database):
+                self._require_within(old, new)
+            else:
+                foreign.append(old)
+        self._require_consequences(foreign, allowed)
+        for item in self._work:
+            self._require_work(item)
+
+    # ---------------------------------------------------------------- roles and databases
+
+    def _require_role(self, old: CatalogObject | None, new: CatalogObject | None) -> None:
+        """A role may change its own password and settings."""
+        if not (isinstance(old, RoleDefinition) and isinstance(new, RoleDefinition)):
+            raise InsufficientPrivilege(f"permission denied to {'create' if old is None else 'drop'} role")
+        if old.name != self._rights.role or replace(new, password=old.password, settings=old.settings) != old:
+            raise InsufficientPrivilege(f'permission denied to alter role "{old.name}"')
+
+    def _require_within(self, old: Database, new: Database) -> None:
+        """The database of another holds the role's default privileges, and the names of some extensions."""
+        if replace(new, default_grants=old.default_grants, extensions=old.extensions) != old:
+            raise not_owner(old)
+        self._require_own_defaults(old, new)
+        if new.extensions != old.extensions:
+            self._require_granted("create", old)
+
+    def _require_own_defaults(self, old: Database, new: Database) -> None:
+        if any(item.creator not in self._rights.names for item in {*old.default_grants} ^ {*new.default_grants}):
+            raise InsufficientPrivilege("permission denied to change the default privileges of another role")
+
+    # ---------------------------------------------------------------- its own objects
+
+    def _require_new(self, item: Owned) -> None:
+        database = self._before.get(self._after.database_of(item))
+        if isinstance(item, Database):
+            if not self._rights.creates_databases:
+                raise InsufficientPrivilege("permission denied to create database")
+            self._require_member(item.owned_by)
+        elif not isinstance(database, Database):  # it comes with a new database, whose own check decides
+            return
+        elif isinstance(item, Schema) and item.name == TEMPORARY_SCHEMA:
+            self._require_granted("temporary", database)
+        else:
+            if isinstance(leader := self._before.get(leader_of(item) or 0), Owned):
+                self._rights.require_owner(leader)
+            self._require_room(self._rights, item)
+            self._require_member(item.owned_by)
+            self._require_uses(None, item)
+
+    def _require_altered(self, old: Owned, new: Owned) -> None:
+        if new.owned_by != old.owned_by:
+            self._require_member(new.owned_by)
+            if isinstance(new, Database) and not self._rights.creates_databases:
+                raise InsufficientPrivilege("permission denied to change owner of database")
+            if not isinstance(new, Database):
+                self._require_room(
+                    self._rights if isinstance(new, Schema) else rights_of(self._after, new.owned_by), new
+                )
+        if container_of(new) != container_of(old):
+            self._require_room(self._rights, new)
+        if isinstance(old, Database) and isinstance(new, Database):
+            self._require_own_defaults(old, new)
+        self._require_uses(old, new)
+
+    def _require_room(self, rights: Rights, item: Owned) -> None:
+        """CREATE on the schema or database in which its name is, and CONNECT on that database."""
+        database = self._before.objects[self._after.database_of(item)]
+        scope = self._after.objects[scope_of(item)]
+        assert isinstance(database, Database) and isinstance(scope, Schema | Database)
+        rights.require("connect", database)
+        is_temporary = isinstance(scope, Schema) and scope.name == TEMPORARY_SCHEMA
+        if not (rights.is_granted("temporary", database) if is_temporary else rights.is_granted("create", scope)):
+            raise denied(database if is_temporary else scope)
+
+    def _require_granted(self, privilege: str, database: Database) -> None:
+        if not self._rights.is_granted(privilege, database):
+            raise denied(database)
+
+    def _require_member(self, owner: str) -> None:
+        if owner not in memberships(self._before, str(self._rights.role), only_inherited=False):
+            raise InsufficientPrivilege(f'must be member of role "{owner or OWNER}"')
+
+    def _owns_schema_of(self, item: Owned) -> bool:
+        schema = self._before.get(scope_of(item))
+        return isinstance(schema, Schema) and self._rights.owns(schema)
+
+    def _require_uses(self, old: Owned | None, new: Owned) -> None:
+        """The privileges on what the object uses now, and did not use before."""
+        known = set(map(self._callee, calls_in(old)))
+        for call in calls_in(new):
+            if self._callee(call) not in known:
+                self._require_call(call)
+        if isinstance(new, Table | View):
+            had = {trigger.function for trigger in old.triggers} if isinstance(old, Table | View) else set()
+            for function in map(self._before.get, {trigger.function for trigger in new.triggers} - had):
+                if isinstance(function, Function):
+                    self._rights.require_use(function)
+                    self._rights.require("execute", function)
+        if isinstance(new, Table):
+            self._require_targets(old if isinstance(old, Table) else None, new)
+
+    def _callee(self, call: Call) -> int | str:
+        function = function_of(self._after, call)
+        return call.name if function is None else function.id
+
+    def _require_call(self, call: Call) -> None:
+        """Whoever uses the object evaluates the call, and that may be the admin."""
+        if (function := function_of(self._after, call)) is not None:
+            self._rights.require_use(function)
+            self._rights.require("execute", function)
+        elif not isinstance(call, Support) and plan.calls_python(call):
+            if not self._may_call_python(call):
+                raise InsufficientPrivilege(f"permission denied for the Python function {plan.shown_name(call)}")
+        elif call.name not in _HARMLESS and any(
+            overload.volatility is Volatility.VOLATILE and not overload.is_traceless
+            for overload in overloads(call.name)
+        ):
+            raise InsufficientPrivilege(
+                f"permission denied to store a call of {call.name}(), which would act with the rights of whoever uses "
+                "it; call it in a function of your own"
+            )
+
+    def _require_targets(self, old: Table | None, new: Table) -> None:
+        """REFERENCES for a foreign key, and USAGE for the sequence of a column."""
+        had = set() if old is None else set(_targets(old))
+        for number, columns in set(_targets(new)) - had:
+            target = self._before.get(number)
+            if isinstance(target, Table):
+                self._rights.require_use(target)
+                self._rights.require("references", target, columns)
+            elif isinstance(target, objects.Sequence):
+                self._rights.require_one(("usage", "update"), target)
+
+    # ---------------------------------------------------------------- the objects of others
+
+    def _require_consequences(self, foreign: list[Owned], allowed: set[int]) -> None:
+        """Each of these must depend on an object that the role may change, directly or through others of them."""
+        needs = {item.id: self._needs(item) for item in foreign}
+        while reached := [number for number, needed in needs.items() if not needed.isdisjoint(allowed)]:
+            for number in reached:
+                allowed.add(number)
+                del needs[number]
+        for old in foreign:
+            new = self._after.get(old.id)
+            is_reworded = bool(allowed) and new is not None and _without_texts(old) == _without_texts(new)
+            if not is_reworded and (old.id in needs or (new is not None and not self._only_follows(old, new))):
+                raise not_owner(old)
+
+    def _needs(self, item: Owned) -> set[int]:
+        """What it depends on; on its schema or database only if that is dropped."""
+        needed = {number for one in dependencies(self._before, item, self._search_path) for number in one.on}
+        return needed if self._after.get(container_of(item)) is None else needed - {container_of(item)}
+
+    def _only_follows(self, old: Owned, new: CatalogObject) -> bool:
+        """Whether it has kept its name, owner and rights. A view that was bound again from its text must read nothing
+        but what it has read before, or what the views in it read now."""
+        if isinstance(new, RoleDefinition) or type(new) is not type(old):
+            return False
+        if (old.name, scope_of(old), old.owned_by) != (new.name, scope_of(new), new.owned_by):
+            return False
+        if not {*(getattr(new, "grants", None) or ())} <= {*(getattr(old, "grants", None) or ())}:
+            return False
+        was, now = (item.materialized if isinstance(item, Table) else item for item in (old, new))
+        if not isinstance(was, View) or not isinstance(now, View):
+            return True
+        inner = [view for view in map(self._after.get, was.depends_on) if isinstance(view, View)]
+        called = {self._callee(call) for view in (was, *inner) for call in calls_in(view.query)}
+        return set(now.depends_on) <= {number for view in (was, *inner) for number in view.depends_on} and all(
+            self._callee(call) in called for call in calls_in(now.query) if function_of(self._after, call)
+        )
+
+    def _require_work(self, work: RowWork) -> None:
+        if isinstance(work, DropRange):  # if it is gone, the check of the table that had it has passed
+            numbers = [item.id for item in self._after.objects.values() if work.id in _ranges(item)]
+        else:
+            numbers = list(relations_of(work))
+        for number in numbers:
+            item = self._before.get(number) or self._after.get(number)
+            if not isinstance(item, Owned):
+                raise InsufficientPrivilege("permission denied: this definition works on rows of an unknown table")
+            database = self._after.database_of(item) or self._before.database_of(item)
+            if not self._rights.owns(item) and not self._is_copied(work, database):
+                raise not_owner(item)
+
+    def _is_copied(self, work: RowWork, database: int) -> bool:
+        """Whether the work copies from a database of the role into a new one."""
+        target = self._after.get(relations_of(work)[-1]) if isinstance(work, CopyRows | CopyCounter) else None
+        if target is None or self._before.get(self._after.database_of(target)) is not None:
+            return False
+        source = self._before.get(database)
+        return source is None or (isinstance(source, Database) and self._rights.owns(source))
+
+
+def _ranges(item: CatalogObject) -> list[int]:
+    """The ids under which it stores rows and entries."""
+    return [item.id, *(index.id for index in item.indexes)] if isinstance(item, Table) else []
+
+
+def _targets(table: Table) -> Iterator[tuple[int, tuple[int, ...]]]:
+    yield from ((key.target, key.target_columns) for key in table.foreign_keys)
+    yield from ((one.target, tuple([place.column for place in one.target_places])) for one in table.references)
+    yield from ((column.sequence, ()) for column in table.columns if column.sequence is not None)
+
+
+def _without_texts(item: CatalogObject) -> CatalogObject:
+    """After RENAME, the texts of views and policies get schemas where a name might now mean something else."""
+
+    def bound(stored: StoredExpression | None) -> StoredExpression | None:
+        return stored and replace(stored, text="")
+
+    if not isinstance(item, Table):
+        return replace(item, text="") if isinstance(item, View) else item
+    return replace(
+        item,
+        materialized=item.materialized and replace(item.materialized, text=""),
+        policies=tuple([replace(one, using=bound(one.using), check=bound(one.check)) for one in item.policies]),
+    )

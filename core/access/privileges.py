@@ -1,0 +1,41 @@
+"""The privileges that there are."""
+
+from __future__ import annotations
+
+from phantomdb.core.catalog.objects import Database, Function, Grant, Schema, Securable, Sequence, Table, View
+
+# For each kind of object its privileges, with the letters and in the order of PostgreSQL's ACLs.
+PRIVILEGES: dict[str, dict[str, str]] = {
+    "table": {
+        "insert": "a",
+        "select": "r",
+        "update": "w",
+        "delete": "d",
+        "truncate": "D",
+        "references": "x",
+        "trigger": "t",
+    },
+    "column": {"insert": "a", "select": "r", "update": "w", "references": "x"},
+    "sequence": {"select": "r", "update": "w", "usage": "U"},
+    "function": {"execute": "X"},
+    "schema": {"usage": "U", "create": "C"},
+    "database": {"create": "C", "temporary": "T", "connect": "c"},
+}
+_CLASSES: dict[type, str] = {
+    Table: "table",
+    View: "table",
+    Sequence: "sequence",
+    Function: "function",
+    Schema: "schema",
+    Database: "database",
+}
+
+
+def class_of(item: Securable) -> str:
+    """Its key in PRIVILEGES."""
+    return _CLASSES[type(item)]
+
+
+def of_owner(item: Securable, role: str) -> list[Grant]:
+    """All privileges on the object. Its owner has them until it revokes them from itself."""
+    return [Grant(role, privilege) for privilege in PRIVILEGES[class_of(item)]]

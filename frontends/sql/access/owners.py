@@ -1,0 +1,102 @@
+"""OWNER TO, REASSIGN OWNED and DROP OWNED."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+
+from phantomdb.frontends.sql.access.roles import add, name_of, owner_named
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.views import with_views_over
+from phantomdb.frontends.sql.routines.replacing import with_replaced
+from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin import ddl
+from phantomdb.plugin.access import ADMINS, OWNER, drop_owned, leader_of, owned_by, require_role, with_owner
+from phantomdb.plugin.catalog import Catalog, Database, Function, Owned, Table, View
+from phantomdb.plugin.catalog import Sequence as SequenceObject
+from phantomdb.plugin.ddl import Change, RebindView
+from phantomdb.plugin.errors import DependentObjects, FeatureNotSupported
+
+
+def bind_owner_to(work: Work, item: Owned, role: Node) -> None:
+    """OWNER TO of any object. `role`: a RoleSpec."""
+    work.require_owner(item)
+    if (owner := owner_named(work, name_of(role), "OWNER TO")) is None:
+        return
+
+    def apply(catalog: Catalog) -> Change:
+        stored = catalog.objects[item.id]
+        leader = catalog.get(leader_of(stored) or 0)
+        if isinstance(leader, Table) and (leader.owned_by or OWNER) != owner:
+            word = "sequence" if isinstance(stored, SequenceObject) else "partition"
+            raise FeatureNotSupported(
+                f'cannot change owner of {word} "{item.name}"', detail=f'It has the owner of table "{leader.name}".'
+            )
+        return _given(work, catalog, [item.id], owner)
+
+    work.add(apply)
+
+
+def _given(work: Work, catalog: Catalog, ids: Sequence[int], owner: str) -> Change:
+    """What the admin has defined is bound again, since the views and functions of a role are inlined by other rules."""
+    admins = [item.id for item in map(catalog.get, ids) if isinstance(item, Owned) and not item.owned_by]
+    for number in ids:
+        catalog = with_owner(catalog, number, owner)
+    change = Change(catalog)
+    for item in map(catalog.get, admins if owner != OWNER else ()):
+        if isinstance(item, Function) and item.language == "sql":
+            change = with_replaced(work, change.catalog, item)
+        elif isinstance(item, View | Table):
+            change = change._replace(catalog=_with_views_bound(work, change.catalog, item))
+    return change
+
+
+def _with_views_bound(work: Work, catalog: Catalog, relation: Table | View) -> Catalog:
+    """Tells the tables of inner views from the outer one's own. A view whose text means something else by now stays as
+    it is, and its owner needs the right to read them all."""
+    own = relation.materialized if isinstance(relation, Table) else relation
+    if own is None or own.partition is not None:
+        return catalog
+    has_inner = any(isinstance(catalog.get(number), View) for number in own.depends_on)
+    for view in [own] * has_inner + (ddl.views_over(catalog, own.id) if own is relation else []):
+        with suppress(DependentObjects):
+            bound = with_views_over(work.names, Change(catalog, (RebindView(view.id),))).catalog
+            again = bound.relation(view.id)
+            again_view = again.materialized if isinstance(again, Table) else again
+            if isinstance(again_view, View) and again_view.depends_on == view.depends_on:
+                catalog = bound
+    return catalog
+
+
+def _roles(work: Work, node: Node, verb: str) -> list[str]:
+    """The roles after BY."""
+    names = list(map(name_of, node["roles"]))
+    for name in names:
+        require_role(work.names.catalog, name)
+        work.require_member(name, f"permission denied to {verb} objects")
+    return names
+
+
+def bind_reassign_owned(work: Work, node: Node) -> None:
+    """ReassignOwnedStmt."""
+    roles, new = _roles(work, node, "reassign"), name_of(node["newrole"])
+    require_role(work.names.catalog, new)
+    work.require_member(new, "permission denied to reassign objects")
+    if not set(ADMINS).isdisjoint(roles):
+        work.notice(f'REASSIGN OWNED has no effect on the objects of "{OWNER}"; use ALTER ... OWNER TO')
+    if (owner := owner_named(work, new, "REASSIGN OWNED")) is not None:
+        ids = [item.id for item in owned_by(work.names.catalog, roles, work.names.database.id)]
+        work.add(partial(_given, work, ids=ids, owner=owner))
+
+
+def bind_drop_owned(work: Work, node: Node) -> None:
+    """DropOwnedStmt. As in PostgreSQL, it drops no database. Only the admin takes a role out of the grants and policies
+    of others."""
+    roles, catalog, cascade = _roles(work, node, "drop"), work.names.catalog, node["behavior"] == "DROP_CASCADE"
+    items = [item for item in owned_by(catalog, roles, work.names.database.id) if not isinstance(item, Database)]
+    for name in roles if work.rights is None else ():
+        add(work, partial(drop_owned, name=name))
+    if items:
+        ids = [item.id for item in items]
+        work.add(partial(ddl.drop_objects, ids=ids, cascade=cascade, search_path=work.names.search_path))

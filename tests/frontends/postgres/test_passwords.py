@@ -1,0 +1,111 @@
+"""Roles that log in by a password, and the tutorial that begins with one."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+
+import phantomdb
+from phantomdb.core.roles import Role
+from phantomdb.server import keys
+from tests.core.access.test_owners import EVERYTHING
+from tests.frontends.postgres.test_login import user_of
+from tests.support.postgresql.wire import served
+
+Connect = Callable[..., psycopg.Connection[Any]]
+TUTORIAL = """
+    CREATE USER app WITH PASSWORD 'secret' CREATEDB; CREATE DATABASE shop OWNER app;
+    ALTER ROLE app SET client_encoding TO 'utf8'; ALTER ROLE app SET default_transaction_isolation TO 'read committed';
+    ALTER ROLE app SET timezone TO 'UTC'; GRANT ALL PRIVILEGES ON DATABASE shop TO app
+"""
+DJANGO = """
+import sys, django
+from django.conf import settings
+from django.core.management import call_command
+from django.db import connection
+settings.configure(
+    INSTALLED_APPS=["django.contrib." + name for name in ("auth", "contenttypes", "sessions")],
+    DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "shop", "USER": "app",
+                           "PASSWORD": "secret", "HOST": "127.0.0.1", "PORT": sys.argv[1]}})
+django.setup()
+call_command("migrate", verbosity=0)
+from django.contrib.auth.models import User
+User.objects.create(username="ada")
+call_command("flush", interactive=False, verbosity=0)
+call_command("migrate", "auth", "zero", verbosity=0)
+connection.creation.create_test_db(verbosity=0)
+connection.creation.destroy_test_db("shop", verbosity=0)
+"""
+
+
+def test_django_migrates_as_its_user(db: phantomdb.Database, port: int) -> None:
+    pytest.importorskip("django")
+    db.sql(TUTORIAL)
+    subprocess.run([sys.executable, "-c", DJANGO, str(port)], check=True)
+    owners = db.session("shop").sql("SELECT DISTINCT tableowner FROM pg_tables WHERE schemaname = 'public'")
+    assert owners.fetchall() == [("app",)]
+
+
+@pytest.mark.parametrize("has_keys", [False, True])
+def test_who_gets_in(db: phantomdb.Database, tmp_path: Path, has_keys: bool) -> None:
+    db.sql("""
+        CREATE USER app PASSWORD 'secret'; CREATE ROLE team PASSWORD 'secret'; CREATE USER odd PASSWORD 'Ⅸ\u00a0ä';
+        CREATE USER late PASSWORD 'secret' VALID UNTIL '2001-01-01'; ALTER USER app VALID UNTIL 'infinity';
+        CREATE DATABASE closed; REVOKE CONNECT ON DATABASE closed FROM PUBLIC""")
+    key = keys.add(tmp_path, "ada", Role.ADMIN) if has_keys else "none"
+    with served(db, keys=keys.KeyRing(tmp_path / keys.FILE_NAME)) as port:
+        assert user_of(port, user="app", password="secret") == "app"
+        assert user_of(port, user="odd", password="Ⅸ\u00a0ä") == "odd"
+        assert user_of(port, password=key) == ("ada" if has_keys else "local")
+        for user, password in (("app", "wrong"), ("app", key), ("late", "secret")):
+            assert f'password authentication failed for user "{user}"' in user_of(port, user=user, password=password)
+        assert "not permitted to log in" in user_of(port, user="team", password="secret")
+        assert "permission denied for database" in user_of(port, user="app", password="secret", dbname="closed")
+    assert "secret" not in repr(db.session().catalog.role("app"))
+
+
+def test_a_role_changes_its_password(db: phantomdb.Database, port: int, connect: Connect) -> None:
+    db.sql("CREATE USER app PASSWORD 'old'")
+    client = connect(user="app", password="old")
+    verifier = client.pgconn.encrypt_password(b"new", b"app", b"scram-sha-256").decode()  # as \password does
+    client.execute(f"ALTER USER CURRENT_USER PASSWORD '{verifier}'".encode())
+    assert user_of(port, user="app", password="new") == "app"
+    assert "failed" in user_of(port, user="app", password="old")
+    with pytest.raises(psycopg.errors.FeatureNotSupported):
+        client.execute(f"ALTER USER app PASSWORD 'md5{'0' * 32}'".encode())
+    db.sql("DROP USER app; CREATE USER app PASSWORD 'other'")
+    with pytest.raises(psycopg.errors.InsufficientPrivilege, match="has been dropped"):
+        client.execute("ALTER USER app PASSWORD 'mine'")
+
+
+def test_the_settings_of_a_role(db: phantomdb.Database, connect: Connect) -> None:
+    db.sql("""
+        CREATE USER app PASSWORD 'x'; ALTER ROLE app SET role = nobody; ALTER ROLE app SET my.a = 'all';
+        ALTER ROLE app SET session_replication_role = replica; ALTER ROLE app IN DATABASE main SET my.b = 'main';
+        ALTER ROLE app SET my.b = 'all'; ALTER ROLE app SET my.c = 'all'; ALTER ROLE app SET search_path = a, public""")
+    client = connect(user="app", password="x", options="-c my.c=client")
+    client.execute("SET my.a = 'changed'; RESET ALL")
+    names = ("my.a", "my.b", "my.c", "search_path", "session_replication_role", "role")
+    shown = [client.execute("SELECT current_setting(%s)", [name]).fetchall()[0][0] for name in names]
+    assert shown == ["all", "main", "client", "a, public", "origin", "none"]
+    client.execute("ALTER ROLE app RESET ALL")
+    assert client.execute("SELECT setconfig FROM pg_db_role_setting").fetchall() == [(["my.b=main"],)]
+
+
+def test_a_dump_keeps_its_owners(db: phantomdb.Database, port: int, programs: Path, tmp_path: Path) -> None:
+    db.sql(TUTORIAL)
+    db.session("shop", role="app").sql(EVERYTHING)
+    script, folder = tmp_path / "shop.sql", tmp_path / "imported"
+    subprocess.run([programs / "pg_dump", f"postgresql://app:secret@127.0.0.1:{port}/shop", "-f", script], check=True)
+    subprocess.run([sys.executable, "-m", "phantomdb", "import", folder, script], check=True, capture_output=True)
+    with phantomdb.open(folder) as imported:
+        app = imported.session(role="app")
+        owners = "SELECT DISTINCT pg_get_userbyid(relowner) FROM pg_class WHERE relnamespace = 'own'::regnamespace"
+        assert app.sql(owners).fetchall() == [("app",)]
+        app.sql("INSERT INTO own.t (d) VALUES (1); REFRESH MATERIALIZED VIEW own.m; DROP SCHEMA own CASCADE")
