@@ -12,7 +12,7 @@ not know: each object that differs, and each piece of work on rows, needs a reas
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -94,6 +94,7 @@ class DefinitionCheck:
             raise InsufficientPrivilege(f"permission denied to {'create' if old is None else 'drop'} role")
         if old.name != self._rights.role or replace(new, password=old.password, settings=old.settings) != old:
             raise InsufficientPrivilege(f'permission denied to alter role "{old.name}"')
+        _require_settings([(one.name, one.value) for one in new.settings if one not in old.settings])
 
     def _require_within(self, old: Database, new: Database) -> None:
         """The database of another holds the role's default privileges, and the names of some extensions."""
@@ -139,6 +140,12 @@ class DefinitionCheck:
             self._require_room(self._rights, new)
         if isinstance(old, Database) and isinstance(new, Database):
             self._require_own_defaults(old, new)
+        if isinstance(old, Table) and isinstance(new, Table) and old.skips_foreign_keys != new.skips_foreign_keys:
+            raise InsufficientPrivilege(
+                f"permission denied: only the admin switches the foreign keys of table {old.name} off and on; name "
+                "TRIGGER USER, or make the keys DEFERRABLE",
+                table=old.name,
+            )
         self._require_uses(old, new)
 
     def _require_room(self, rights: Rights, item: Owned) -> None:
@@ -175,6 +182,8 @@ class DefinitionCheck:
                 if isinstance(function, Function):
                     self._rights.require_use(function)
                     self._rights.require("execute", function)
+        if isinstance(new, Function):
+            _require_settings({*new.settings} - {*(old.settings if isinstance(old, Function) else ())})
         if isinstance(new, Table):
             self._require_targets(old if isinstance(old, Table) else None, new)
 
@@ -268,6 +277,12 @@ class DefinitionCheck:
             return False
         source = self._before.get(database)
         return source is None or (isinstance(source, Database) and self._rights.owns(source))
+
+
+def _require_settings(added: Collection[tuple[str, str]]) -> None:
+    """A role stores no setting that only the admin may make."""
+    if ("session_replication_role", "replica") in added:
+        raise InsufficientPrivilege('permission denied to set parameter "session_replication_role"')
 
 
 def _ranges(item: CatalogObject) -> list[int]:

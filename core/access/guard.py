@@ -75,12 +75,13 @@ class _Reading(NamedTuple):
 class Guard:
     """Guards one statement, or the checks for single rows. Its methods raise InsufficientPrivilege, and
     InvalidObjectDefinition for a policy that needs itself. `applies_policies` False: row_security is off.
-    `rights` are those of the session, and inside a view those of its owner."""
+    `rights` are those of the session, and inside a view those of its owner. `lifts`: settings become parameters, which
+    only the result of finished() provides."""
 
-    def __init__(self, rights: Rights, catalog: Catalog, applies_policies: bool) -> None:
+    def __init__(self, rights: Rights, catalog: Catalog, applies_policies: bool, *, lifts: bool = True) -> None:
         self.rights, self.catalog, self._applies_policies = rights, catalog, applies_policies
         self._of_session = rights
-        self._lifts = True  # settings become parameters
+        self._lifts = lifts
         self._used = set(rights.role_ids)
         self._settings = Lifter()
         self._has_barriers = False
@@ -97,15 +98,19 @@ class Guard:
             if isinstance(part, plan.Lock):
                 self._locks.update({lock.key.id: lock for lock in part.rows})
         if traits_of(statement) & MODIFIES:
-            return self.finished(apart_from_changes(statement, self._statement, self._change))
+            return self.finished(apart_from_changes(statement, self._statement, self.change))
         return self.finished(self._statement(statement))
 
     def query_of(self, view: View) -> plan.Query:
         """The query of a view as its owner reads it, for a statement that does not pass the guard."""
-        self._lifts = False
         self._require_views_below(view)
         query = renumbered(view.query, plan.extra_column, _common_tables.__next__)
         return replace(query, plan=self._read(query.plan, _Reading(references(query), view)))
+
+    def part_of(self, view: View, expressions: T) -> T:
+        """The same for expressions from that query."""
+        self._require_views_below(view)
+        return self._read(expressions, _Reading(references(expressions), view))
 
     @contextmanager
     def _with_rights(self, rights: Rights) -> Iterator[None]:
@@ -133,7 +138,7 @@ class Guard:
 
     def _statement(self, statement: plan.Statement) -> plan.Statement:
         if not isinstance(statement, plan.Query):
-            return self._change(statement)
+            return self.change(statement)
         return self._read(statement, _Reading(references(statement), is_written=True))
 
     # ---------------------------------------------------------------- reading
@@ -308,7 +313,7 @@ class Guard:
             self._require_view("select", view, returned)
         return self._read(change, _Reading(named, is_written=True))
 
-    def _change(self, change: plan.Change) -> plan.Change:
+    def change(self, change: plan.Change) -> plan.Change:
         if isinstance(changed := self.catalog.get(change.table), View) and not isinstance(change, plan.Merge):
             return self._instead(change, changed)
         table = self.catalog.table(change.table)
@@ -374,7 +379,8 @@ class Guard:
                 with self._with_rights(writer):
                     for privilege, columns in needs:
                         self._require_view(privilege, current, [positions.get(column, -1) for column in columns])
-            writer = self._of_session if self._if_owners(view) is None else self._reader_in(current)
+            is_sessions = self._if_owners(view) is None and not current.owned_by
+            writer = self._of_session if is_sessions else self._reader_in(current)
             above, current = current, view_below(self.catalog, current)
             if writer is not None and any(privilege == "select" for privilege, _ in needs):  # of all that it names
                 self._require_views_below(above)
@@ -391,7 +397,8 @@ class Guard:
         if not conditions:
             return rows
         self._has_barriers = True
-        conditions = self._read(conditions, _Reading(references(conditions), self._if_owners(view)))
+        reader = view if self._of_session.role is Role.ADMIN else self._if_owners(view)
+        conditions = self._read(conditions, _Reading(references(conditions), reader))
         return barrier(plan.Filter(rows, conjunction(conditions) or plan.TRUE))
 
     def _checks_of(self, table: Table, change: plan.Change, reads: tuple[str, ...]) -> list[plan.PolicyCheck]:
@@ -501,10 +508,17 @@ class Guard:
         return transform(condition, lambda part: columns.get(part.id, part) if isinstance(part, plan.Column) else part)
 
 
-def read_as_owner(catalog: Catalog, view: View, role: AnyRole = Role.ADMIN) -> plan.Query:
-    """The query of a view with the rights and policies of the roles that own it and the views in it. `role`: who reads
-    those with security_invoker. Raises the errors of Guard."""
-    return Guard(rights_of(catalog, role), catalog, applies_policies=True).query_of(view)
+def is_of_roles(view: View) -> bool:
+    """Whether a role owns the view or one in it, so that rights count even for a session to which no rule applies."""
+    return view.partition is None and (
+        bool(view.owned_by) or any(isinstance(part, plan.Scan) and part.through for part in walk(view.query))
+    )
+
+
+def guard_for_views(catalog: Catalog, role: AnyRole) -> Guard:
+    """For a frontend that puts such a view into a plan: it adds the rights and policies of the owners. `role`: who uses
+    the view, and reads those with security_invoker."""
+    return Guard(rights_of(catalog, role), catalog, applies_policies=True, lifts=False)
 
 
 def _is_always_true(stored: StoredExpression) -> bool:
@@ -569,11 +583,9 @@ def _needs(table: Table, change: plan.Change, named: set[int]) -> list[tuple[str
     seen = list(target.columns) if (target := _target(change)) is not None else []
     read: list[int] = []
     if isinstance(change, plan.Merge):
-        needs += [
-            (clause.action.value, targets(clause.assignments))
-            for clause in change.clauses
-            if clause.action is not plan.MergeAction.NOTHING
-        ]
+        for clause in change.clauses:  # DO NOTHING still joins the rows, and so tells of them
+            is_nothing = clause.action is plan.MergeAction.NOTHING
+            needs.append(("select" if is_nothing else clause.action.value, targets(clause.assignments)))
     else:
         needs.append(
             (type(change).__name__.lower(), [] if isinstance(change, plan.Delete) else targets(change.assignments))

@@ -66,7 +66,9 @@ _FIELDS = {
     }.items()
 }
 
-_CLASSES_5 = frozenset("Collation Extension UserRange Aggregate Support Transition Cap PipelineView RoleSetting".split())
+_CLASSES_5 = frozenset(
+    "Collation Extension UserRange Aggregate Support Transition Cap PipelineView RoleSetting".split()
+)
 _FIELDS_5 = {
     **dict.fromkeys(("Database", "Schema", "Sequence", "Domain", "Composite"), frozenset({"owned_by"})),
     "RoleDefinition": frozenset({"password", "valid_until", "creates_databases", "settings"}),
@@ -77,7 +79,9 @@ _FIELDS_5 = {
     "Function": frozenset({"is_generic", "aggregate", "owned_by"}),
     "IndexColumn": frozenset({"exclusion"}),
     "Index": frozenset({"structure", "key_formats", "collation", "is_hidden", "is_prepared_unique"}),
-    "Table": frozenset({"key_formats", "skips_foreign_keys", "validation_level", "validation_action", "cap", "owned_by"}),
+    "Table": frozenset(
+        {"key_formats", "skips_foreign_keys", "validation_level", "validation_action", "cap", "owned_by"}
+    ),
     "Trigger": frozenset(
         "role is_instead old_table new_table is_constraint is_deferrable is_deferred built_in".split()
     ),

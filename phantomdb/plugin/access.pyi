@@ -6,7 +6,7 @@ from phantomdb.core.access.rights import Rights, column_ids, denied, memberships
 from phantomdb.core.access.rows import GuardedRows, hide_values
 from phantomdb.core.access.privileges import PRIVILEGES, class_of
 from phantomdb.core.access.calls import require_calls
-from phantomdb.core.access.guard import read_as_owner
+from phantomdb.core.access.guard import guard_for_views, is_of_roles
 from phantomdb.core.access.owners import leader_of, owned_by, with_owner
 from phantomdb.core.access.passwords import stored_password
 from phantomdb.core.access.grants import with_default_grants, with_grants
@@ -40,11 +40,12 @@ __all__ = [
     "denied",
     "drop_owned",
     "drop_role",
+    "guard_for_views",
     "hide_values",
+    "is_of_roles",
     "leader_of",
     "memberships",
     "owned_by",
-    "read_as_owner",
     "remove_member",
     "rename_role",
     "require_calls",

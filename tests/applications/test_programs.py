@@ -4,12 +4,20 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import psycopg
 import pytest
 
 from tests.support.applications import Application, Program, installed, programs
 from tests.support.paths import ROOT
 
 ROWS = 2000
+# What tutorials have the admin do in the database "shop" of a new user, and the programs that are tried after it.
+SETUPS = {
+    "ALTER DATABASE shop OWNER TO app": ("graphile_worker", "procrastinate"),
+    "ALTER DATABASE shop OWNER TO app; ALTER USER app CREATEDB": ("django",),  # its tests make databases
+    "GRANT ALL PRIVILEGES ON DATABASE shop TO app; GRANT ALL ON SCHEMA public TO app": ("knex", "pg_boss"),
+    "CREATE SCHEMA AUTHORIZATION app": ("sqlalchemy",),
+}
 
 
 @pytest.mark.long
@@ -24,6 +32,31 @@ def test_two_workers_do_the_work_of_a_day(
     application.migrate()
     program.fill(url, ROWS)
     application.day()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("server", ["url", "postgresql_url"], ids=["phantomdb", "postgresql"])
+@pytest.mark.parametrize(
+    ("program", "setup"),
+    [pytest.param(one, setup, id=one.name) for one in programs() for setup in SETUPS if one.name in SETUPS[setup]],
+)
+def test_a_program_runs_as_an_ordinary_user(
+    program: Program, setup: str, server: str, request: pytest.FixtureRequest, tmp_path: Path
+) -> None:
+    admins = request.getfixturevalue(server)
+    with psycopg.connect(admins, autocommit=True) as admin:
+        admin.execute("CREATE USER app WITH ENCRYPTED PASSWORD 'secret'")
+        admin.execute("ALTER ROLE app SET client_encoding TO 'utf8'; ALTER ROLE app SET timezone TO 'UTC'")
+        admin.execute("CREATE DATABASE shop")
+    with psycopg.connect(admins, dbname="shop", autocommit=True) as admin:
+        admin.execute(setup)
+        url = f"postgresql://app:secret@{admin.info.host}:{admin.info.port}/shop"
+        application = Application(installed(program.script, program.packages), url, tmp_path)
+        application.migrate()
+        program.fill(url, ROWS)
+        application.day()
+        owners = "SELECT DISTINCT tableowner FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema)'"
+        assert admin.execute(owners).fetchall() == [("app",)]
 
 
 def test_the_manual_lists_each_program_with_its_version() -> None:

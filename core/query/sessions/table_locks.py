@@ -12,10 +12,13 @@ from typing import TYPE_CHECKING
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.errors.statements import LockNotAvailable
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.storage.locks import Mode, Target
 from phantomdb.core.tables.rows import RowTransaction, await_visible, cover_validated
 
 if TYPE_CHECKING:
+    from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog, Relation
     from phantomdb.core.query.sessions.state import SessionState
 
@@ -35,8 +38,9 @@ def lock_table(
     relation = rows.catalog.relation(table)
     if (rights := session.limits(rows.catalog)) is not None:
         rights.require_use(relation)
-        for checked in _with_invoked(rows.catalog, relation):
-            rights.require_one(_PRIVILEGES.get(mode, _WRITING), checked)
+    for user, checked in _with_users(rows.catalog, rights, relation):
+        if user is not None:
+            user.require_one(_PRIVILEGES.get(mode, _WRITING), checked)
     if not session.may_write:  # a reader holds up nobody
         rows.fence(table)
         return
@@ -74,12 +78,20 @@ def _passes(rows: RowTransaction, relation: int, mode: Mode) -> bool:
     return bool(held) and min(mode, max(held)) < Mode.SHARE
 
 
-def _with_invoked(catalog: Catalog, relation: Relation) -> Iterator[Relation]:
-    """The relation, and those that it reads with the rights of its user."""
-    yield relation
-    if isinstance(relation, View) and relation.is_invoker:
-        for number in relation.depends_on:
-            yield from _with_invoked(catalog, catalog.relation(number))
+def _with_users(catalog: Catalog, user: Rights | None, relation: Relation) -> Iterator[tuple[Rights | None, Relation]]:
+    """The relation and those that it reads, each with the rights that it is used with; None: no rule applies."""
+    yield user, relation
+    if not isinstance(relation, View) or relation.partition is not None:
+        return
+    named = relation.depends_on
+    if not relation.is_invoker:
+        from phantomdb.core.access.rights import owner_rights
+
+        user = owner_rights(catalog, relation)
+        scans = [part for part in walk(relation.query) if isinstance(part, plan.Scan) and not part.through]
+        named = (*(number for number, _ in relation.reads), *(scan.table for scan in scans)) if user else named
+    for number in named:
+        yield from _with_users(catalog, user, catalog.relation(number))
 
 
 def _stop_writers(session: SessionState, rows: RowTransaction, table: int) -> None:

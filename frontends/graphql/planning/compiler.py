@@ -44,6 +44,7 @@ from phantomdb.frontends.graphql.limits import READ_FEWER, Meter
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
+from phantomdb.plugin import access
 from phantomdb.plugin.catalog import FLEXIBLE_KEY, Table, View
 from phantomdb.plugin.documents import column_type
 from phantomdb.plugin.frontend import service
@@ -190,7 +191,10 @@ class RowSource:
             if self.compiler.as_of is not None:
                 raise GraphQLError(f"{self.entity.name} is a view, which only an admin can read with asOf")
             return plan.ViewScan(relation.id, tuple(plan.ScanColumn(item.column, item.stored + 1) for item in columns))
-        query = renumbered(relation.query, self.builder.column, lambda: next(self.compiler.common_tables))
+        schema, query = self.compiler.schema, relation.query
+        if schema.catalog.has_roles and access.is_of_roles(relation):
+            query = access.guard_for_views(schema.catalog, schema.rights.role).query_of(relation)
+        query = renumbered(query, self.builder.column, lambda: next(self.compiler.common_tables))
         node, as_of = query.plan, self.compiler.as_of
         if as_of is not None:
             node = transform(

@@ -22,6 +22,8 @@ from phantomdb.frontends.sql.definitions.expressions import INDEX, Columns
 from phantomdb.frontends.sql.routines.inlining import inlined, versioned
 from phantomdb.frontends.sql.syntax.hints import meant
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, part
+from phantomdb.plugin import access
+from phantomdb.plugin.access import AnyRole
 from phantomdb.plugin.catalog import Column, Index, Table, View, table_for
 from phantomdb.plugin.documents import DOCUMENT_COLUMN
 from phantomdb.plugin.errors import (
@@ -35,7 +37,7 @@ from phantomdb.plugin.errors import (
     UndefinedObject,
     WrongObjectType,
 )
-from phantomdb.plugin.plans import conjuncts, plan, transform
+from phantomdb.plugin.plans import SUBQUERY, conjuncts, facts, plan, transform
 from phantomdb.plugin.values import BIGINT, BYTES, JSON, Type
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
@@ -51,6 +53,7 @@ class ChangeBinder:
         self._alias = ""  # of the table that is changed
         self._overriding = ""
         self._view: UpdatableView | None = None  # that the statement names instead of a table
+        self._user: AnyRole | None = None  # if roles own that view or one in it: the role that changes it
         self._event = ""  # INSERT, UPDATE, ...
         self._triggered: View | None = None  # the view that it names, if a trigger makes the change instead
         self._old: tuple[plan.Column, ...] = ()  # the columns of that view in the source
@@ -73,11 +76,30 @@ class ChangeBinder:
             change = transform(
                 change, lambda part: plan.Literal(part.type, None) if isinstance(part, plan.Default) else part
             )
-        if self._view is not None and self.queries.names.keeps_views and not isinstance(change, plan.Merge):
+        if self._view is not None and self._is_guarded and not isinstance(change, plan.Merge):
             change = replace(change, view=self._view.view.id)
+        if self._user is not None and not self.queries.names.keeps_views:  # the session will not guard it
+            change = access.guard_for_views(self.queries.names.catalog, self._user).change(change)
         if tables:
             change = replace(change, source=plan.With(tuple(tables), change.source))
         return change
+
+    @property
+    def _is_guarded(self) -> bool:
+        """Whether the guard adds the conditions of the view, with the rights of its owner."""
+        return self.queries.names.keeps_views or self._user is not None
+
+    def _updatable(self, view: View, position: int | None) -> UpdatableView:
+        """The subqueries in the columns of a role's view become part of the statement, but read no more than that role
+        may."""
+        names = self.queries.names
+        found = updatable(names.catalog, view, position)
+        if names.runs_as is None or not (names.catalog.has_roles and access.is_of_roles(view)):
+            return found
+        self._user = names.runs_as
+        if not any(facts(column).traits & SUBQUERY for column in found.columns):
+            return found
+        return replace(found, columns=access.guard_for_views(names.catalog, self._user).part_of(view, found.columns))
 
     def _target(self, body: Node) -> tuple[Table, str]:
         """The table that is changed, and its name in the statement."""
@@ -95,7 +117,7 @@ class ChangeBinder:
             return table_for(relation), self._alias
         if isinstance(relation, View):
             require_no_trigger_below(self.queries.names.catalog, relation, self._event, position)
-            self._view = updatable(self.queries.names.catalog, relation, position)
+            self._view = self._updatable(relation, position)
             self.queries.names.used.add(self._view.table.id)
             self._alias = body["alias"]["aliasname"] if "alias" in body else name
             return self._view.table, self._alias
@@ -388,7 +410,7 @@ class ChangeBinder:
             )
             item.scope = Scope([replace(shown.scope.relations[0], alias=alias, table=table.id)])
             item.plan, key = shown.plan, next(iter(self._old), key)
-        if self._view is not None and not self.queries.names.keeps_views:
+        if self._view is not None and not self._is_guarded:
             item.plan = self._view.restricted(item.plan, scan)
         if (
             not body["relation"].get("inh")

@@ -29,7 +29,7 @@ from phantomdb.plugin.errors import (
     UndefinedColumn,
     UndefinedTable,
 )
-from phantomdb.plugin.plans import ROUTINE, facts, outputs, plan, renumbered, transform, walk
+from phantomdb.plugin.plans import ROUTINE, facts, outputs, plan, renumbered, transform
 from phantomdb.plugin.sessions import context
 from phantomdb.plugin.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Type, row
 
@@ -338,8 +338,8 @@ class FromBinder:
             return view.query
         if names.runs_as is None:
             return read_through(view, view.query) if view.owned_by else view.query
-        if view.owned_by or any(isinstance(part, plan.Scan) and part.through for part in walk(view.query)):
-            return access.read_as_owner(names.catalog, view, names.runs_as)
+        if access.is_of_roles(view):
+            return access.guard_for_views(names.catalog, names.runs_as).query_of(view)
         return view.query
 
     def _sequence(self, sequence: SequenceObject, alias: str) -> FromItem:

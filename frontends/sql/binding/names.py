@@ -150,6 +150,8 @@ class Names:
         role must not hide one that the author has meant."""
         path = self.path(schema, position)
         found = find(path, name)
+        if found is not None and self.rights is not None and self.runs_as is None and self.routine is None:
+            self.rights.require("usage", self.catalog.schema_by_id(found.schema))  # a definition would depend on it
         if found is None or schema or self.routine is None or self.is_trusted(found):
             return found
         others = [item for number in (*path, *self.home_path()) if (item := find([number], name)) is not None]

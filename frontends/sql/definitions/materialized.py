@@ -96,7 +96,8 @@ def bind_refresh(work: Work, node: Node) -> None:
     builder = Builder()
     source = view.query
     if "skipData" not in node and catalog.has_roles:
-        source = access.read_as_owner(catalog, replace(view, owned_by=table.owned_by), table.owned_by or Role.ADMIN)
+        guard = access.guard_for_views(catalog, table.owned_by or Role.ADMIN)
+        source = guard.query_of(replace(view, owned_by=table.owned_by))
     query = renumbered(source, builder.column, work.queries.new_table)
     assignments = tuple(
         [

@@ -34,6 +34,7 @@ from phantomdb.plugin.catalog import (
     Schema,
     StoredExpression,
     Table,
+    View,
     as_table,
     composite_of,
     obstacle_to_storing,
@@ -221,7 +222,11 @@ def _source(names: Names, element: Node) -> Table:
         composite = names.composite([name.schema, name.name] if name.schema else [name.name], name.position)
         if composite is not None:
             return _bare_table(composite.names, composite.types)
-    table = as_table(names.catalog, names.relation(name.name, name.schema, name.position))
+    relation = names.relation(name.name, name.schema, name.position)
+    if names.rights is not None and isinstance(relation, Table | View):
+        names.rights.require_use(relation)
+        names.rights.require("select", relation)
+    table = as_table(names.catalog, relation)
     if not isinstance(table, Table):
         return _bare_table(table.column_names, table.column_types)
     if table.is_flexible:

@@ -63,7 +63,8 @@ def dbt(target, *words):
 
 def migrate():
     url = urlsplit(URL)
-    server = {"host": url.hostname, "port": url.port, "user": url.username, "password": "", "dbname": url.path[1:]}
+    server = {"host": url.hostname, "port": url.port, "user": url.username, "dbname": url.path[1:]}
+    server["password"] = url.password or ""
     outputs = {name: {"type": "postgres", "schema": name, "threads": 2, **server} for name in "ab"}
     for name, text in (PROJECT | {"profiles.yml": json.dumps({"shop": {"target": "a", "outputs": outputs}})}).items():
         Path(name).parent.mkdir(exist_ok=True)

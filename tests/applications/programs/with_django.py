@@ -97,6 +97,7 @@ def set_up():
     sys.modules["shop"] = importlib.util.module_from_spec(package)
     url = urlsplit(URL)
     database = {"HOST": url.hostname, "PORT": url.port, "USER": url.username, "NAME": url.path[1:]}
+    database["PASSWORD"] = url.password
     parts = ["admin", "auth", "contenttypes", "messages", "postgres", "sessions"]
     middleware = {"sessions": "Session", "auth": "Authentication", "messages": "Message"}
     processors = [

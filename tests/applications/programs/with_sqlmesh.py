@@ -36,7 +36,8 @@ def project(version):
     for name, text in MODELS.items():
         Path(version, "models", f"{name}.sql").write_text(text.replace("VERSION", version))
     url = urlsplit(URL)
-    server = {"host": url.hostname, "port": url.port, "user": url.username, "password": "", "database": url.path[1:]}
+    server = {"host": url.hostname, "port": url.port, "user": url.username, "database": url.path[1:]}
+    server["password"] = url.password or ""
     gateways = {"shop": {"connection": {"type": "postgres", **server}}}
     defaults = {"dialect": "postgres", "start": "2020-01-01"}
     return Context(paths=version, config=Config(gateways=gateways, model_defaults=defaults, project="shop"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import product
 from pathlib import Path
 from typing import Any, get_args
 
@@ -37,7 +38,7 @@ SETUP = """
     CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END';
     CREATE POLICY open ON secret USING (true);
     CREATE SCHEMA closed; CREATE TABLE closed.t (a integer); GRANT SELECT ON closed.t TO app;
-    CREATE DATABASE second
+    CREATE TYPE closed.e AS ENUM ('a'); CREATE DATABASE second
 """
 
 
@@ -165,7 +166,11 @@ FOREIGN = """
     CREATE AGGREGATE x(*) (sfunc = plain, stype = integer); CREATE POLICY p ON mine USING (plain(id) > 0);
     CREATE TABLE x AS SELECT * FROM read_csv('x.csv'); COPY mine FROM 'x.csv';
     ALTER TABLE mine ADD CHECK (set_config('role', 'none', false) > '');
-    CREATE VIEW x AS SELECT pg_terminate_backend(1)
+    CREATE VIEW x AS SELECT pg_terminate_backend(1); CREATE TABLE x (LIKE secret_view); CREATE TABLE x (LIKE parted);
+    CREATE TABLE x (LIKE closed.t); CREATE TABLE x (a closed.e); ALTER TABLE mine ADD x closed.e;
+    ALTER ROLE app SET session_replication_role = replica;
+    CREATE FUNCTION x() RETURNS integer SET session_replication_role = replica RETURN 1;
+    MERGE INTO secret USING mine ON true WHEN MATCHED THEN DO NOTHING
 """
 
 
@@ -205,6 +210,46 @@ def test_each_kind_of_work_needs_the_owner(app: Any) -> None:
         with pytest.raises(InsufficientPrivilege, match="must be owner"):
             app.run(lambda rows, change=change: app.define(rows, lambda _catalog: change))
     assert len(changes[0]) == 3
+
+
+def test_an_owner_does_not_switch_foreign_keys_off(app: Any) -> None:
+    app.sql("CREATE TABLE parent (id integer PRIMARY KEY); ALTER TABLE parent DISABLE TRIGGER ALL")
+    app.sql("CREATE TABLE child (id integer REFERENCES parent); ALTER TABLE child DISABLE TRIGGER USER")
+    for name in ("parent", "child"):
+        refused(app, f"ALTER TABLE {name} DISABLE TRIGGER ALL", "foreign keys")
+
+
+def test_a_role_owns_its_collections_and_their_views(db: phantomdb.Database, app: Any, other: Any) -> None:
+    app.documents.create_collection("notes")
+    app.documents.create_collection("short", viewOn="notes", pipeline=[])
+    app.sql("GRANT ALL ON notes TO other")
+    for command in ({"collMod": "notes", "validationLevel": "off"}, {"collMod": "short", "pipeline": [{"$limit": 1}]}):
+        with pytest.raises(InsufficientPrivilege):
+            other.documents.command(command)
+        app.documents.command(command)
+    with pytest.raises(InsufficientPrivilege):
+        other.collection("short").drop()
+    db.sql("DROP OWNED BY app; DROP ROLE app")
+    assert {"notes", "short"}.isdisjoint(db.documents.list_collection_names())
+
+
+def test_system_tables_follow_the_owner(db: phantomdb.Database, app: Any) -> None:
+    app.sql("CREATE TABLE u (id serial PRIMARY KEY); CREATE FUNCTION f() RETURNS integer RETURN 1")
+    questions = [
+        *(f"relowner FROM pg_class WHERE relname = '{name}'" for name in ("u", "u_pkey", "u_id_seq")),
+        *(f"typowner FROM pg_type WHERE typname = '{name}'" for name in ("u", "_u")),
+        "proowner FROM pg_proc WHERE proname = 'f'",
+    ]
+    for text, owner in [
+        ("SELECT 1", "app"),
+        ("REASSIGN OWNED BY app TO other", "other"),
+        ("ALTER ROLE other RENAME TO third", "third"),
+    ]:
+        db.sql(text)
+        expected = rows(db, f"SELECT oid FROM pg_roles WHERE rolname = '{owner}'")
+        assert [rows(db, f"SELECT {question}") for question in questions] == [expected] * len(questions)
+        for session in (db, app):
+            assert rows(session, "SELECT tableowner FROM pg_tables WHERE tablename = 'u'") == [(owner,)]
 
 
 def test_the_users_of_an_application_define_nothing(db: phantomdb.Database) -> None:
@@ -308,6 +353,61 @@ def test_a_view_reads_as_its_owner(db: phantomdb.Database, app: Any, other: Any)
     db.sql("ALTER POLICY open ON secret USING (n > 1)")
     assert rows(other, "TABLE over") == rows(db, "TABLE over") == rows(db, "TABLE a") == []
     assert other.sql("UPDATE a SET n = 5").row_count == 0
+
+
+@pytest.mark.parametrize("role", ["admin", "writer", "other"])
+@pytest.mark.parametrize("name", ["v", "over"])
+def test_a_change_through_a_view_has_the_rights_of_its_owner(
+    db: phantomdb.Database, app: Any, role: str, name: str
+) -> None:
+    app.sql("CREATE VIEW v AS TABLE secret")
+    db.sql("CREATE VIEW over AS TABLE v; GRANT ALL ON secret, secret_id_seq, v, over TO other; CREATE ROLE editor")
+    db.sql("GRANT ALL ON secret TO editor")
+    session, update = db.session(role=role), f"UPDATE {name} SET n = 2 WHERE id = 1"
+    texts = [
+        update,
+        f"INSERT INTO {name} (id) VALUES (5) ON CONFLICT DO NOTHING",
+        f"WITH gone AS (DELETE FROM {name} WHERE id = 5 RETURNING id) TABLE gone",
+        f"DO 'BEGIN {update}; END'",
+        f"DO 'BEGIN LOCK {name}; END'",
+    ]
+    db.sql("GRANT editor TO app")
+    for text in texts * 3:  # they become fast statements
+        session.sql(text)
+    db.sql("REVOKE editor FROM app")
+    for text in texts:
+        refused(session, text, "table secret")
+    db.sql("GRANT editor TO app; ALTER TABLE secret ENABLE ROW LEVEL SECURITY")
+    db.sql("ALTER POLICY open ON secret TO app USING (n > 5)")
+    assert session.sql(update).row_count == 0
+    refused(session, f"INSERT INTO {name} (id, n) VALUES (6, 1)", "row-level security")
+
+
+def test_the_subqueries_of_a_changed_view_read_as_its_owner(db: phantomdb.Database, app: Any, other: Any) -> None:
+    app.sql("""
+        CREATE TABLE t AS SELECT '' AS a; CREATE VIEW shown AS SELECT a, (SELECT word FROM secret) FROM t;
+        CREATE VIEW chosen AS SELECT a FROM t WHERE (SELECT word FROM secret) > ''; GRANT ALL ON shown, chosen TO other
+    """)
+    db.sql("GRANT SELECT ON secret TO other")
+    texts = ("UPDATE shown SET a = word", "UPDATE chosen SET a = 'yes'")
+    for session, text in product((db, other), texts):
+        refused(session, text, "table secret")
+    db.sql("GRANT SELECT ON secret TO app; ALTER TABLE secret ENABLE ROW LEVEL SECURITY")
+    db.sql("ALTER POLICY open ON secret TO other")
+    for session, text in product((db, other), texts):
+        session.sql(text)
+        assert rows(app, "TABLE t") == [(None,)]
+
+
+def test_the_admin_reads_a_view_as_its_owner_in_each_language(db: phantomdb.Database, app: Any) -> None:
+    app.sql("CREATE VIEW v AS SELECT id, word FROM secret")
+    db.sql("CREATE ROLE staff; GRANT SELECT ON secret TO staff; GRANT staff TO app")
+    for _ in range(3):
+        assert db.graphql("{ v { word } }").data == {"v": [{"word": "hidden"}]}
+        assert rows(db, "SELECT word FROM v WHERE id = 1") == [("hidden",)]
+    db.sql("REVOKE staff FROM app")
+    assert "permission denied for table secret" in str(db.graphql("{ v { word } }").errors)
+    refused(db, "SELECT word FROM v WHERE id = 1")
 
 
 def test_views_that_are_given_away(db: phantomdb.Database, app: Any) -> None:
