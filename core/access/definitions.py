@@ -41,14 +41,6 @@ from phantomdb.core.functions.registry import Volatility, overloads
 from phantomdb.core.plans import plan
 from phantomdb.core.roles import OWNER
 
-# Volatile built-in functions that a role may store in a definition. Any other, such as set_config(),
-# could change the session of whoever evaluates it, or use that one's rights.
-_HARMLESS = frozenset(
-    "nextval currval lastval gen_random_bytes gen_salt pg_blocking_pids pg_database_size pg_indexes_size".split()
-    + "pg_listening_channels pg_notify pg_relation_size pg_sleep pg_table_size pg_total_relation_size".split()
-    + ["call routine", "document id", "raise exception", "sequence state"]
-)
-
 
 class DefinitionCheck:
     """For one step. `may_call_python` tells whether the role may call the Python function of a call."""
@@ -199,8 +191,8 @@ class DefinitionCheck:
         elif not isinstance(call, Support) and plan.calls_python(call):
             if not self._may_call_python(call):
                 raise InsufficientPrivilege(f"permission denied for the Python function {plan.shown_name(call)}")
-        elif call.name not in _HARMLESS and any(
-            overload.volatility is Volatility.VOLATILE and not overload.is_traceless
+        elif any(
+            overload.volatility is Volatility.VOLATILE and not (overload.is_traceless or overload.is_harmless)
             for overload in overloads(call.name)
         ):
             raise InsufficientPrivilege(

@@ -14,7 +14,6 @@ from phantomdb.core.errors.statements import InvalidDefinition, ProgramLimitExce
 from phantomdb.core.plans import plan
 
 MAX_NAME_BYTES = 63  # of UTF-8; as in PostgreSQL, whose parser truncates longer names
-USER_SCHEMA = "$user"  # in a search path: the schema with the name of the role
 
 
 def checked(name: str) -> str:

@@ -29,6 +29,7 @@ from phantomdb.core.values import JSON_AS_JSONB, Composite, Enumeration, Type
 # Names that exist in every database.
 DEFAULT_DATABASE = "main"
 DEFAULT_SCHEMA = "public"
+USER_SCHEMA = "$user"  # in a search path: the schema with the name of the role
 TEMPORARY_SCHEMA = "pg_temp"  # each session has its own: core/tables/temporary.py
 SYSTEM_SCHEMA_ID = 0  # stands for pg_catalog, which is no object of the catalog
 

@@ -115,6 +115,8 @@ class Overload(PublicStruct, frozen=True):
     digits: Digits = Digits.UNKNOWN
     is_leakproof: bool = False  # no argument makes it fail, so it may see the rows that a policy hides
     is_traceless: bool = False  # although it is volatile, a call may be left out or made twice: random()
+    # Although it is volatile, a role may store a call for others to evaluate: nextval(), but not set_config().
+    is_harmless: bool = False
     is_not_longer: bool = False  # its result is at most about as long as its longest argument
     is_stable_in_postgresql: bool = False  # where settings decide its result; so an index must not contain it
     writes_arguments: bool = False  # its result has the text of an argument of any type: concat()

@@ -96,6 +96,7 @@ register(
         is_variadic=True,
         is_strict=False,
         volatility=Volatility.VOLATILE,
+        is_harmless=True,
         summary="the value of a function that a user has defined",
         operation=Operation.ROUTINE,
         is_internal=True,

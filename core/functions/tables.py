@@ -219,6 +219,7 @@ _table(
     "the state of a sequence as a row",
     columns=(("last_value", BIGINT), ("log_cnt", BIGINT), ("is_called", BOOL)),
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
     operation=Operation.SEQUENCE_STATE,
     is_internal=True,
 )

@@ -152,6 +152,7 @@ scalar(
     _identity,
     summary="the document's _id, or a new one",
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
     is_internal=True,
     shown_as="{0}._id",
 )

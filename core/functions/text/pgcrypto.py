@@ -142,6 +142,7 @@ _define(
     "a salt for crypt(): bf (bcrypt) with its cost, md5, xdes or des",
     optional=1,
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
 )
 _define(
     "gen_random_bytes",
@@ -151,4 +152,5 @@ _define(
     None,
     f"1 to {RANDOM_BYTES_MAX} random bytes, fit for keys",
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
 )

@@ -48,6 +48,7 @@ scalar(
     None,
     "sends a notification when the transaction commits",
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
     is_strict=False,
     needs_rows_if_volatile=True,
 )
@@ -78,6 +79,7 @@ scalar(
     None,
     "the sessions for whose lock a session waits",
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
 )
 scalar("pg_stat_statements_reset", (), VOID, _reset, None, "empties pg_stat_statements", volatility=Volatility.VOLATILE)
 register(
@@ -90,5 +92,6 @@ register(
         None,
         summary="the channels of the session's LISTEN",
         volatility=Volatility.VOLATILE,
+        is_harmless=True,
     )
 )

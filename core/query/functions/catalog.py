@@ -399,6 +399,7 @@ scalar(
     None,
     "the next number of a sequence",
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
     operation=Operation.NEXT_VALUE,
     names_relation=True,
 )
@@ -410,6 +411,7 @@ scalar(
     None,
     "the last number that this session got from a sequence",
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
     names_relation=True,
 )
 # ANY: with (BIGINT, BIGINT) a name in quotes beside a number would be read as a number

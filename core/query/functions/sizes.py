@@ -79,8 +79,8 @@ for _name, _choose, _summary in (
     ),
 ):
     _python = _measured(_choose)
-    scalar(_name, (BIGINT,), BIGINT, _python, None, _summary, volatility=Volatility.VOLATILE)
-    scalar(_name, (TEXT,), BIGINT, _of_name(_python), None, _summary, volatility=Volatility.VOLATILE)
+    scalar(_name, (BIGINT,), BIGINT, _python, None, _summary, volatility=Volatility.VOLATILE, is_harmless=True)
+    scalar(_name, (TEXT,), BIGINT, _of_name(_python), None, _summary, volatility=Volatility.VOLATILE, is_harmless=True)
 for _type in (TEXT, BIGINT):
     scalar(
         "pg_database_size",
@@ -90,6 +90,7 @@ for _type in (TEXT, BIGINT):
         None,
         "the estimated size of all tables in bytes",
         volatility=Volatility.VOLATILE,
+        is_harmless=True,
     )
     scalar(
         "pg_tablespace_size",

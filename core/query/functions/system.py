@@ -116,6 +116,7 @@ scalar(
     None,
     "RAISE in a function",
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
     is_strict=False,
     is_internal=True,
     shown_as="RAISE {0}",
@@ -278,6 +279,7 @@ _session(
     "the next number of a sequence",
     (TEXT,),
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
     operation=Operation.NEXT_VALUE,
     names_relation=True,
 )
@@ -288,6 +290,7 @@ _session(
     "the last number that this session got from a sequence",
     (TEXT,),
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
     names_relation=True,
 )
 _session(
@@ -296,6 +299,7 @@ _session(
     _last_value,
     "the last number that this session got from any sequence",
     volatility=Volatility.VOLATILE,
+    is_harmless=True,
 )
 _session(
     "setval",
@@ -355,4 +359,4 @@ _session(
 _session("pg_is_in_recovery", BOOL, lambda: False, "false: sessions can write, or name the node that can")
 _session("pg_is_wal_replay_paused", BOOL, _refuse_outside_recovery, "an error, since there is no recovery")
 _session("getdatabaseencoding", TEXT, lambda: "UTF8", "UTF8")
-_session("pg_sleep", VOID, _sleep, "waits for n seconds", (DOUBLE,), volatility=Volatility.VOLATILE)
+_session("pg_sleep", VOID, _sleep, "waits for n seconds", (DOUBLE,), volatility=Volatility.VOLATILE, is_harmless=True)

@@ -12,8 +12,7 @@ from msgspec.structs import replace
 from phantomdb.core import context
 from phantomdb.core._ext.rows.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
-from phantomdb.core.catalog.names import USER_SCHEMA, split_names
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, TEMPORARY_SCHEMA
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, TEMPORARY_SCHEMA, USER_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.context import Configuration, StatementContext
 from phantomdb.core.errors import PhantomError, RetryableConflict, TransactionClosed
@@ -373,6 +372,8 @@ class SessionState(SessionFields):
 
     def set_search_path(self, written: str) -> None:
         """The effect of the setting."""
+        from phantomdb.core.catalog.names import split_names
+
         self._user_schema = self.role if isinstance(self.role, str) else ""
         names = (self._user_schema if name == USER_SCHEMA else name for name in split_names(written))
         self.search_path = tuple(filter(None, names))
