@@ -22,19 +22,10 @@ from phantomdb.core.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.certificates import tls_context
 from phantomdb.server.node import gate
-from tests.support.postgresql.wire import VERSION, Wire, letters, message, query, served, startup, texts
+from tests.support.postgresql.wire import VERSION, Wire, letters, message, query, served, startup, texts, user_of
 from tests.support.waiting import PATIENCE_S, until
 
 Connect = Callable[..., psycopg.Connection[Any]]
-
-
-def user_of(port: int, **more: Any) -> str:
-    """current_user of a new connection, or the message of its refusal."""
-    try:
-        with psycopg.connect(**{"host": "127.0.0.1", "port": port, "dbname": "main", "user": "any", **more}) as client:
-            return str(client.execute("SELECT current_user").fetchall()[0][0])
-    except psycopg.OperationalError as error:
-        return str(error)
 
 
 @pytest.fixture

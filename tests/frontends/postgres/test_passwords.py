@@ -14,9 +14,8 @@ import pytest
 import phantomdb
 from phantomdb.core.roles import Role
 from phantomdb.server import keys
-from tests.core.access.test_owners import EVERYTHING
-from tests.frontends.postgres.test_login import user_of
-from tests.support.postgresql.wire import served
+from tests.support.postgresql.wire import served, user_of
+from tests.support.sql.owned import EVERYTHING
 
 Connect = Callable[..., psycopg.Connection[Any]]
 TUTORIAL = """

@@ -8,6 +8,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
+import psycopg
+
 from phantomdb.core.database import Database
 from phantomdb.server.listening import listen
 from phantomdb.server.node.loop import NodeServer
@@ -27,6 +29,15 @@ def served(database: Database, **arguments: Any) -> Iterator[int]:
             yield listener.getsockname()[1]
         finally:
             server.close()
+
+
+def user_of(port: int, **more: Any) -> str:
+    """current_user of a new connection, or the message of its refusal."""
+    try:
+        with psycopg.connect(**{"host": "127.0.0.1", "port": port, "dbname": "main", "user": "any", **more}) as client:
+            return str(client.execute("SELECT current_user").fetchall()[0][0])
+    except psycopg.OperationalError as error:
+        return str(error)
 
 
 def message(letter: bytes, body: bytes = b"") -> bytes:
