@@ -119,11 +119,11 @@ def add_identity(catalog: Catalog, table: int, name: str, identity: str, sequenc
     column = column_named(of, name)
     told = f'column "{name}" of relation "{of.name}"'
     if column.identity:
-        raise InvalidDefinition(f"{told} is already an identity column", table=of.name, column=name)
+        raise NotInThatState(f"{told} is already an identity column", table=of.name, column=name)
     if column.default is not None or column.generated is not None or column.sequence is not None:
-        raise InvalidDefinition(f"{told} already has a default value", table=of.name, column=name)
+        raise NotInThatState(f"{told} already has a default value", table=of.name, column=name)
     if column.is_nullable:
-        raise InvalidDefinition(
+        raise NotInThatState(
             f"{told} must be declared NOT NULL before identity can be added", table=of.name, column=name
         )
     if column.type.kind is not Kind.INT:
@@ -189,7 +189,7 @@ def drop_not_null(catalog: Catalog, table: int, name: str) -> Catalog:
 def change_type(catalog: Catalog, after: Table, column: Column, conversion: StoredExpression) -> Change:
     """`after`: the table with the new type, and with all expressions over the column bound to it; `column`: the column
     before the change. `conversion`: see ConvertColumn. FeatureNotSupported: a view or a generated column uses the
-    column; InvalidDefinition: an identity column would not be an integer; DatatypeMismatch: a foreign key would not
+    column; InvalidParameterValue: an identity column is no integer; DatatypeMismatch: a foreign key would not
     fit."""
     of = catalog.table(after.id)
     require_strict(of)
@@ -206,7 +206,7 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
     if column.generated is not None:
         raise FeatureNotSupported("changing the type of a generated column", table=of.name, column=column.name)
     if (column.identity or column.sequence is not None) and changed.type.kind is not Kind.INT:
-        raise InvalidDefinition(
+        raise InvalidParameterValue(
             f'column "{column.name}" takes its values from a sequence: its type must be smallint, integer or bigint',
             table=of.name,
             column=column.name,

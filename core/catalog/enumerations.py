@@ -19,7 +19,12 @@ from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.renaming import replace_object
 from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
-from phantomdb.core.errors.statements import DuplicateObject, FeatureNotSupported, InvalidParameterValue
+from phantomdb.core.errors.statements import (
+    DuplicateObject,
+    FeatureNotSupported,
+    InvalidNameSyntax,
+    InvalidParameterValue,
+)
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, Enumeration, Type
 from phantomdb.core.values.numbers import EXACT
@@ -35,7 +40,7 @@ def create_enumeration(catalog: Catalog, schema: int, name: str, labels: tuple[s
 
 def _check_label(label: str, others: tuple[str, ...]) -> None:
     if not 0 < len(label.encode()) <= names.MAX_NAME_BYTES:
-        raise InvalidParameterValue(f'invalid enum label "{label}": labels have 1 to {names.MAX_NAME_BYTES} bytes')
+        raise InvalidNameSyntax(f'invalid enum label "{label}": labels have 1 to {names.MAX_NAME_BYTES} bytes')
     if label in others:
         raise DuplicateObject(f'enum label "{label}" already exists')
 

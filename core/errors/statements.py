@@ -273,6 +273,10 @@ class InvalidForeignKey(QueryError):
     code, sqlstate = "invalid_foreign_key", "42830"
 
 
+class InvalidNameSyntax(QueryError):
+    code, sqlstate = "invalid_name_syntax", "42602"
+
+
 class ReservedName(QueryError):
     code, sqlstate = "reserved_name", "42939"
 

@@ -118,7 +118,7 @@ def encoding_named(name: str, *, is_any: bool = False) -> str:
     """Python's name for an encoding. A line break must be one byte in it, unless `is_any`. May raise
     InvalidParameterValue."""
     try:
-        encoding = codecs.lookup(re.sub(r"(?i)^win(?=\d)", "cp", name.replace("SQL_ASCII", "ascii"))).name
+        encoding = codecs.lookup(re.sub(r"(?i)^win(?=\d)", "cp", name.upper().replace("SQL_ASCII", "ascii"))).name
         if "\n".encode(encoding) == b"\n" or (is_any and b"\n" in "\n".encode(encoding)):
             return encoding
     except (LookupError, UnicodeError):

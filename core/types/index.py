@@ -13,7 +13,7 @@ MODULES = {
     "polymorphic": """anyelement anynonarray anyenum anyarray anyrange anymultirange anycompatible anycompatiblenonarray
         anycompatiblearray anycompatiblerange anycompatiblemultirange""",
     "containers": "record int2vector oidvector",
-    "object_names": "regproc regprocedure regclass regtype regnamespace regrole",
+    "object_names": "regproc regprocedure regclass regtype regnamespace regrole regoper regoperator regcollation",
     "bits": "bit varbit",
     "zoned_times": "timetz",
     "citext": "citext",

@@ -15,6 +15,7 @@ from phantomdb.core.types.registry import register
 from phantomdb.core.values import BIGINT, TEXT
 
 _BINARY = struct.Struct(">I")
+_OF_SAME_OBJECTS = ({"regproc", "regprocedure"}, {"regoper", "regoperator"})
 
 
 class _ObjectName(DataType):
@@ -48,7 +49,7 @@ class _ObjectName(DataType):
         if _holds_oids(source):
             return Cast(Context.ASSIGNMENT, self.name_of, is_immutable=False)
         other = source.data_type
-        if isinstance(other, _ObjectName) and {self.name, other.name} == {"regproc", "regprocedure"}:
+        if isinstance(other, _ObjectName) and {self.name, other.name} in _OF_SAME_OBJECTS:
             return Cast(Context.IMPLICIT, lambda text: self.name_of(other.oid_of(text)), is_immutable=False)
         return None
 
@@ -100,3 +101,18 @@ class Regnamespace(_ObjectName):
 @register
 class Regrole(_ObjectName):
     name, oid, array_oid = "regrole", 4096, 4097
+
+
+@register
+class Regoper(_ObjectName):
+    name, oid, array_oid = "regoper", 2203, 2208
+
+
+@register
+class Regoperator(_ObjectName):
+    name, oid, array_oid = "regoperator", 2204, 2209
+
+
+@register
+class Regcollation(_ObjectName):
+    name, oid, array_oid = "regcollation", 4191, 4192

@@ -169,7 +169,9 @@ REGCLASS = Type(Kind.TEXT, name="regclass")  # the name of a relation, which con
 REGTYPE = Type(Kind.TEXT, name="regtype")
 REGPROC = Type(Kind.TEXT, name="regproc")
 # The types that name objects of the catalog. The function of the same name converts: functions/object_names.py.
-OBJECT_NAMES = ("regclass", "regtype", "regproc", "regprocedure", "regnamespace", "regrole")
+OBJECT_NAMES = tuple(
+    "regclass regtype regproc regprocedure regnamespace regrole regoper regoperator regcollation".split()
+)
 VECTORS = ("int2vector", "oidvector")  # arrays whose text is "1 2 3"
 OID = Type(Kind.INT, 64, name="oid")
 NAME = Type(Kind.TEXT, name="name")

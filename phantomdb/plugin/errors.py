@@ -19,7 +19,7 @@ __all__, __getattr__ = publish(
         DuplicateTable, ExternalRoutineFailure, FeatureNotSupported, ForeignKeyViolation, GeneratedColumn,
         GroupingError, IndeterminateDatatype, InsufficientPrivilege, IntegrityViolation, InvalidArgumentForNthValue,
         InvalidArgumentForNtile, InvalidBinaryRepresentation, InvalidColumnReference, InvalidCursorState,
-        InvalidCursorDefinition,
+        InvalidCursorDefinition, InvalidNameSyntax,
         InvalidDatetime, InvalidDefinition, InvalidEscapeSequence, InvalidForeignKey, InvalidFunctionDefinition,
         InvalidGrantOperation, InvalidJson, InvalidJsonSubscript, InvalidLimit, InvalidLogarithmArgument,
         InvalidObjectDefinition, InvalidOffset, InvalidParameterValue, InvalidPowerArgument,

@@ -89,4 +89,14 @@ SAMPLES: dict[str, list[str | tuple[str, ...]]] = {
 }
 
 # A column of such a type holds oids, so the samples of oid stand for it.
-STORED_AS_OID = {"regproc", "regprocedure", "regclass", "regtype", "regnamespace", "regrole"}
+STORED_AS_OID = {
+    "regproc",
+    "regprocedure",
+    "regclass",
+    "regtype",
+    "regnamespace",
+    "regrole",
+    "regoper",
+    "regoperator",
+    "regcollation",
+}

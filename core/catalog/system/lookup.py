@@ -9,6 +9,7 @@ from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, schemas_of_extensions
 from phantomdb.core.catalog.kinds import TYPE_CLASSES
 from phantomdb.core.catalog.objects import (
+    TEMPORARY_SCHEMA,
     CatalogObject,
     Database,
     Function,
@@ -29,7 +30,13 @@ from phantomdb.core.catalog.system.types import (
     type_modifier,
     type_oid,
 )
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, UndefinedSchema, UndefinedTable
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidNameSyntax,
+    UndefinedObject,
+    UndefinedSchema,
+    UndefinedTable,
+)
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.values import Type
 
@@ -133,6 +140,7 @@ def relation_oid(text: str) -> int:
     """Raises UndefinedTable if the text names none."""
     number = 0 if text == "-" else find_relation(text)
     if number is None:
+        require_schema_of(text)
         raise UndefinedTable(f'relation "{".".join(parse_ident(text))}" does not exist')
     return number
 
@@ -153,10 +161,30 @@ def relation_name(number: int) -> str:
 # -------------------------------------------------------------------- schemas and types
 
 
+def single_name(text: str) -> str:
+    """The name of a schema or role. Raises InvalidNameSyntax if it is qualified."""
+    *qualifiers, name = parse_ident(text)
+    if qualifiers:
+        raise InvalidNameSyntax(f'invalid name syntax: "{text}"')
+    return name
+
+
+def require_schema(text: str) -> None:
+    """Raises UndefinedSchema unless the text is empty or names a schema."""
+    if text and parse_ident(text)[-1] != TEMPORARY_SCHEMA:
+        schema_oid(quote_ident(parse_ident(text)[-1]))
+
+
+def require_schema_of(text: str) -> None:
+    """The same for the schema in a name that may be qualified."""
+    for schema in parse_ident(text.strip().removesuffix("[]"))[-2:-1]:
+        require_schema(quote_ident(schema))
+
+
 def find_schema(text: str) -> int | None:
     if text.strip().isdecimal():
         return int(text)
-    name = parse_ident(text)[-1]
+    name = single_name(text)
     return oids.SYSTEM_SCHEMAS.get(name) or next(map(oid, path(catalog(), [name])), None)
 
 
@@ -204,6 +232,7 @@ def find_type(text: str) -> int | None:
 def oid_of_type(text: str) -> int:
     """Raises UndefinedObject if the text names no type."""
     if (number := 0 if text == "-" else find_type(text)) is None:
+        require_schema_of(text)
         raise UndefinedObject(f'type "{text}" does not exist')
     return number
 

@@ -206,13 +206,14 @@ def table(
     is_kept: bool = False,
 ) -> Callable[[_Maker], _Maker]:
     """Turns a function that returns rows into a virtual table. With `keys` these are the rows of the selected objects,
-    and `common` gives any others."""
+    and `common` gives any others. In information_schema `text` means varchar, the base of the standard's domains."""
     columns: list[tuple[str, Type]] = []
     defaults: dict[str, Value] = {}
     for item in definition.split(","):
         words, has_default, default = item.partition("=")
         column, type_name = words.split()
-        type_ = COLUMN_TYPES[type_name]
+        is_standard_text = type_name == "text" and name.startswith("information_schema.")
+        type_ = COLUMN_TYPES["varchar" if is_standard_text else type_name]
         columns.append((column, type_))
         defaults[column] = _constant(default.strip(), held_as(type_)) if has_default else None
     assert defaults.keys() >= (keys or {}).keys(), name

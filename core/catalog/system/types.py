@@ -188,6 +188,7 @@ COLUMN_TYPES: dict[str, Type] = {
     "oid": v.OID,
     "name": v.NAME,
     "text": v.TEXT,
+    "varchar": Type(Kind.TEXT, name="varchar"),
     "char": Type(Kind.TEXT, name="char"),
     "bool": v.BOOL,
     "int": v.INT,

@@ -9,6 +9,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.collations import built_in_collation, collation_oid
 from phantomdb.core.catalog.extensions import ALWAYS_THERE
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.catalog.system import built_ins, lookup, oids, routines
@@ -17,6 +19,7 @@ from phantomdb.core.errors.statements import AmbiguousFunction, UndefinedFunctio
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import Pattern, Volatility, scalar
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
+from phantomdb.core.types import Collation
 from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type, array
 
 
@@ -30,6 +33,12 @@ def define(
 # -------------------------------------------------------------------- functions
 
 
+def _is_reached(catalog: Catalog, item: built_ins.BuiltIn, schemas: list[str]) -> bool:
+    if schemas in ([], ["pg_catalog"]) and item.extension in ("", *ALWAYS_THERE):
+        return True
+    return lookup.is_in_reach(catalog, item.extension, schemas)
+
+
 def _functions(text: str) -> list[int]:
     """The oids of the functions with this name, and with the types in parentheses if there are any."""
     written, has_types, rest = text.partition("(")
@@ -40,17 +49,10 @@ def _functions(text: str) -> list[int]:
         for schema in lookup.path(catalog, schemas)
         for item in catalog.functions(schema, name)
     ]
-    is_system = schemas in ([], ["pg_catalog"])
-
-    def is_reached(extension: str) -> bool:
-        if is_system and extension in ("", *ALWAYS_THERE):
-            return True
-        return lookup.is_in_reach(catalog, extension, schemas)
-
     found = found or [
         (number, item.arguments)
         for number, item in built_ins.with_name(lookup.directory(), name).items()
-        if is_reached(item.extension)
+        if _is_reached(catalog, item, schemas)
     ]
     types = [lookup.oid_of_type(part) for part in rest.strip().removesuffix(")").split(",") if part.strip()]
     return [number for number, arguments in found if not has_types or arguments == types]
@@ -69,6 +71,7 @@ def function_oid(text: str) -> int:
         return number
     if _functions(text):
         raise AmbiguousFunction(f'more than one function named "{text}"')
+    lookup.require_schema_of(text.partition("(")[0])
     raise UndefinedFunction(f'function "{text}" does not exist')
 
 
@@ -86,6 +89,78 @@ def function_name(number: int, *, has_types: bool) -> str:
     return name + f"({','.join(lookup.type_name(catalog, type_) for type_ in types)})" * has_types
 
 
+# -------------------------------------------------------------------- operators and collations
+
+
+def _all_operators() -> dict[int, built_ins.BuiltIn]:
+    from phantomdb.core.catalog.system.pg.operators import operators
+
+    return {number: item for number, (item, _) in operators().items()}
+
+
+def _operators(text: str) -> list[int]:
+    """As _functions(). NONE stands for the left operand that a prefix operator lacks."""
+    written, has_types, rest = text.partition("(")
+    schema, _, name = written.strip().rpartition(".")
+    schemas = parse_ident(schema) if schema else []
+    operands = [part for part in rest.strip().removesuffix(")").split(",") if part.strip().upper() not in ("", "NONE")]
+    types, catalog = list(map(lookup.oid_of_type, operands)), lookup.catalog()
+    return [
+        number
+        for number, item in _all_operators().items()
+        if item.name == name and (not has_types or item.arguments == types) and _is_reached(catalog, item, schemas)
+    ]
+
+
+def _find_operator(text: str) -> int | None:
+    found = [int(text)] if text.isdecimal() else _operators(text)
+    return found[0] if len(found) == 1 else None
+
+
+def _operator_oid(text: str) -> int:
+    if (number := _find_operator(text)) is not None:
+        return number
+    if _operators(text):
+        raise AmbiguousFunction(f"more than one operator named {text}")
+    lookup.require_schema(text.partition("(")[0].rpartition(".")[0])
+    raise UndefinedFunction(f"operator does not exist: {text}")
+
+
+def _operator_name(number: int, *, has_types: bool) -> str:
+    catalog, known = lookup.catalog(), _all_operators()
+    if (item := known.get(number)) is None:
+        return str(number)
+    name = lookup.schema_prefix(catalog, item.extension) + item.name
+    if not has_types:
+        return name if item.extension or _find_operator(name) is not None else f"pg_catalog.{name}"
+    types = ["NONE", *[lookup.type_name(catalog, type_) for type_ in item.arguments]]
+    return f"{name}({','.join(types[-2:])})"
+
+
+def _find_collation(text: str) -> int | None:
+    if text.isdecimal():
+        return int(text)
+    *schemas, name = parse_ident(text)
+    catalog = lookup.catalog()
+    found = built_in_collation(name) if schemas in ([], ["pg_catalog"]) else None
+    found = found or catalog.find_object((Collation,), lookup.path(catalog, schemas[-1:]), name)
+    return None if found is None else collation_oid(found)
+
+
+def _collation_oid(text: str) -> int:
+    if (number := _find_collation(text)) is None:
+        lookup.require_schema_of(text)
+        raise UndefinedObject(f'collation "{text}" does not exist')
+    return number
+
+
+def _collation_name(number: int) -> str:
+    for item in (*filter(None, map(built_in_collation, oids.COLLATIONS)), *lookup.directory().collations):
+        if collation_oid(item) == number:
+            return lookup.name_of(lookup.catalog(), item) if item.id else quote_ident(item.name)
+    return str(number or "-")
+
+
 # -------------------------------------------------------------------- roles
 
 
@@ -100,7 +175,7 @@ def _roles() -> dict[str, int]:
 
 
 def _find_role(text: str) -> int | None:
-    return int(text) if text.isdecimal() else _roles().get(parse_ident(text)[-1])
+    return int(text) if text.isdecimal() else _roles().get(lookup.single_name(text))
 
 
 def _role_oid(text: str) -> int:
@@ -124,6 +199,9 @@ for _form, _what, _to_oid, _to_name, _find in (
     ("regrole", "role", _role_oid, _role_name, _find_role),
     ("regproc", "function", function_oid, partial(function_name, has_types=False), _find_function),
     ("regprocedure", "function with its types", function_oid, partial(function_name, has_types=True), _find_function),
+    ("regoper", "named operator", _operator_oid, partial(_operator_name, has_types=False), _find_operator),
+    ("regoperator", "typed operator", _operator_oid, partial(_operator_name, has_types=True), _find_operator),
+    ("regcollation", "collation", _collation_oid, _collation_name, _find_collation),
 ):
     _look_up = partial(define, _form, depends_on=Source.CATALOG)
     _look_up((TEXT,), OID, _to_oid, f"the oid of a {_what}", names_relation=_form == "regclass")

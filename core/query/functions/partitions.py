@@ -55,28 +55,38 @@ def _remainder_of(types: Sequence[Type]) -> Callable[..., int]:
     return remainder
 
 
+def _tables_above(number: int) -> list[int]:
+    """The ids of a table and of those above it; none if it is neither partitioned nor a partition."""
+    catalog = lookup.catalog()
+    is_in_tree = tree.partition_of(catalog, number) or tree.partitioning_of(catalog, number)
+    return tree.ancestors(catalog, number) if is_in_tree else []
+
+
 def _above(relation: int | str) -> list[int]:
-    """The relation and those above it; none if it is neither partitioned nor a partition."""
-    catalog, number = lookup.catalog(), id_of(lookup.relation_oid(str(relation)))
-    return (
-        tree.ancestors(catalog, number)
-        if tree.partition_of(catalog, number) or tree.partitioning_of(catalog, number)
-        else []
-    )
-
-
-def _name(number: int) -> str:
-    return lookup.relation_name(oid(number))
+    """The oids of a table or index and of those that it is a part of, as _tables_above()."""
+    number, known = lookup.relation_oid(str(relation)), lookup.directory()
+    if (entry := known.index(number)) is None:
+        return list(map(oid, _tables_above(id_of(number))))
+    if not entry.parent:
+        return [number] if tree.partitioning_of(known.catalog, entry.table.id) else []
+    return [number, *_above(entry.parent)]
 
 
 def _tree(relation: int | str) -> Iterator[tuple[str, str | None, bool, int]]:
-    catalog, top = lookup.catalog(), _above(relation)
-    paths = [tree.ancestors(catalog, number) for number in top[:1] + (tree.descendants(catalog, top[0]) if top else [])]
-    for path in sorted(paths, key=len):
+    known, top = lookup.directory(), _above(relation)
+    if not top:
+        return
+    index = known.index(top[0])
+    table = id_of(top[0]) if index is None else index.table.id
+    tables = [table, *tree.descendants(known.catalog, table)]
+    members = {oid(number): number for number in tables}
+    if index is not None:
+        members = {entry.oid: entry.table.id for entry in known.select(tables).indexes}
+    for path in sorted(filter(lambda path: top[0] in path, map(_above, members)), key=len):
         yield (
-            _name(path[0]),
-            _name(path[1]) if path[1:] else None,
-            tree.partitioning_of(catalog, path[0]) is None,
+            lookup.relation_name(path[0]),
+            lookup.relation_name(path[1]) if path[1:] else None,
+            tree.partitioning_of(known.catalog, members[path[0]]) is None,
             len(path) - len(top),
         )
 
@@ -99,8 +109,8 @@ for _type in (OID, TEXT):
         "pg_partition_root",
         (_type,),
         REGCLASS,
-        lambda relation: next(map(_name, _above(relation)[-1:]), None),
-        "the table at the top of a partition's tree",
+        lambda relation: next(map(lookup.relation_name, _above(relation)[-1:]), None),
+        "the table or index at the top of a partition's tree",
     )
     register(
         Overload(
@@ -108,7 +118,7 @@ for _type in (OID, TEXT):
             FunctionKind.TABLE,
             (_type,),
             REGCLASS,
-            lambda relation: [(_name(number),) for number in _above(relation)],
+            lambda relation: [(lookup.relation_name(number),) for number in _above(relation)],
             columns=(("relid", REGCLASS),),
             volatility=Volatility.STABLE,
             summary="a partition and the tables above it",
@@ -123,6 +133,6 @@ for _type in (OID, TEXT):
             _tree,
             volatility=Volatility.STABLE,
             columns=(("relid", REGCLASS), ("parentrelid", REGCLASS), ("isleaf", BOOL), ("level", INT)),
-            summary="a partitioned table and all its partitions",
+            summary="a partitioned table or index and all its partitions",
         )
     )

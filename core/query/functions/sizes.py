@@ -62,6 +62,12 @@ def _of_name(python: Callable[[int], int | None]) -> Callable[[str], int | None]
     return lambda name: python(lookup.relation_oid(name))
 
 
+def _of_fork(relation: int | str, fork: str) -> int | None:
+    if fork not in ("main", "fsm", "vm", "init"):
+        raise InvalidParameterValue(f'invalid fork name "{fork}"; there are main, fsm, vm and init')
+    return _measured(lambda rows, _indexes: rows if fork == "main" else 0)(lookup.relation_oid(str(relation)))
+
+
 def _database(_name: Any) -> int:
     return sum(
         sum(_bytes(table)) for schema in lookup.directory().schemas for table in lookup.catalog().tables(schema.id)
@@ -82,6 +88,15 @@ for _name, _choose, _summary in (
     scalar(_name, (BIGINT,), BIGINT, _python, None, _summary, volatility=Volatility.VOLATILE, is_harmless=True)
     scalar(_name, (TEXT,), BIGINT, _of_name(_python), None, _summary, volatility=Volatility.VOLATILE, is_harmless=True)
 for _type in (TEXT, BIGINT):
+    scalar(
+        "pg_relation_size",
+        (_type, TEXT),
+        BIGINT,
+        _of_fork,
+        None,
+        "the same for the fork main; fsm, vm and init have no bytes",
+        volatility=Volatility.VOLATILE,
+    )
     scalar(
         "pg_database_size",
         (_type,),

@@ -20,6 +20,7 @@ from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.binding.hypothetical import HYPOTHETICAL, bind_hypothetical, over_collected_rows
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.json import record_sets
+from phantomdb.frontends.sql.binding.operator_functions import bind_operator_function, operator_functions
 from phantomdb.frontends.sql.binding.rows import RowBinder
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
@@ -129,6 +130,8 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         if not moment.type.is_moment or moment.type.kind is Kind.DATE:
             raise UndefinedFunction(f"function {name} takes a date and a time", position=position)
         return binder.builder.cast(moment, type_named(name) or moment.type, position=position)
+    if kind is None and name in operator_functions():
+        return bind_operator_function(binder.builder, name, binder.bind_all(arguments), position)
     if name == "array_fill" and len(arguments) == 2 and len(sizes := _written_items(arguments[1])) > 1:
         return _filled(binder, arguments[0], sizes, position)
     if name == "pg_typeof" and len(arguments) == 1 and "sval" in arguments[0].get("A_Const", ()):

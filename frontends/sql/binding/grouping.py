@@ -66,6 +66,7 @@ class Grouping:
         if not self.clause and self.having is None and not self._has_aggregate(parts):
             return tree, parts
         self._add_dependent_columns(parts)
+        self._add_oids()
         if self.sets is not None:
             parts = tuple(type(part)(map(self._constant_key, part)) for part in parts)
         parts = tuple(type(part)(substitute(tuple(part), self._replace)) for part in parts)
@@ -253,6 +254,19 @@ class Grouping:
                             continue
                         self.sets = [(*keys, len(self.keys)) for keys in self.sets]
                     self.keys.append(plan.Item(self.builder.column(column.type, column.name), column))
+
+    def _add_oids(self) -> None:
+        """A regproc or its like is the name of an oid, and a cast back to a number leaves only that oid. So the oid is
+        a key wherever its name is one. This also tells apart the functions that share a name."""
+        for at, item in enumerate(self.keys[:]):
+            name = item.expression
+            if not (name.type.names_object and isinstance(name, plan.Call) and name.name == name.type.name):
+                continue
+            number = name.arguments[0]
+            if all(key.expression != number for key in self.keys):
+                if self.sets is not None:
+                    self.sets = [(*keys, len(self.keys)) if at in keys else keys for keys in self.sets]
+                self.keys.append(plan.Item(self.builder.column(number.type), number))
 
     def _require_grouped(self, parts: Any) -> None:
         own = self._own

@@ -62,8 +62,8 @@ from phantomdb.plugin.errors import (
     InsufficientPrivilege,
     QueryError,
     SyntaxFailure,
+    UndefinedDatabase,
     UndefinedParameter,
-    UndefinedSchema,
     WrongObjectType,
 )
 from phantomdb.plugin.plans import Builder, plan
@@ -379,7 +379,7 @@ def _drop_database(work: Work, node: Node) -> None:
     database = work.names.catalog.database(name)
     if database is None:
         if "missing_ok" not in node:
-            raise UndefinedSchema(f'database "{name}" does not exist')
+            raise UndefinedDatabase(f'database "{name}" does not exist')
         work.notice(f'database "{name}" does not exist, skipping')
     elif database.id == work.names.database.id:
         raise DependentObjects("cannot drop the currently open database")

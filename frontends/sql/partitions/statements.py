@@ -36,6 +36,7 @@ from phantomdb.plugin.ddl import Change, TransferRows, require_same_life
 from phantomdb.plugin.errors import (
     DependentObjects,
     FeatureNotSupported,
+    InvalidDefinition,
     InvalidObjectDefinition,
     UndefinedTable,
     WrongObjectType,
@@ -223,11 +224,14 @@ def _named_partition(names: Names, kind: str, node: Node) -> int | None:
 def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
     """Calls `bind`, the binder of the statement."""
     kind, node = part(work.statement.node)
+    if kind == "DropStmt":
+        _require_not_inherited(work.names, node)
     if (number := _named_partition(work.names, kind, node)) is None:
         bind(work, node)
         return
     for item in node.get("cmds", ()):
         _require_own_triggers(work.names.catalog, number, item["AlterTableCmd"])
+        _require_own_constraint(work.names, number, item["AlterTableCmd"])
         if item["AlterTableCmd"]["subtype"] == "AT_DisableTrigAll":
             work.notice(
                 "the foreign keys of a partition are checked unless its partitioned table disables all triggers"
@@ -240,6 +244,40 @@ def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
         else step
         for step in work.definition.steps
     ]
+
+
+def _require_not_inherited(names: Names, drop: Node) -> None:
+    """DependentObjects: DROP names an index or a trigger that a partition has from a table above it."""
+    kind = drop["removeType"]
+    for item in drop["objects"] if kind in ("OBJECT_INDEX", "OBJECT_TRIGGER") else ():
+        path = ["", *names_of(item["List"]["items"])]
+        name, owner = path[-1], path[-2:] if kind == "OBJECT_INDEX" else path[-3:-1]
+        if owner[0] and not names.has_schema(owner):
+            continue
+        is_inherited = False
+        if kind == "OBJECT_TRIGGER":
+            relation = names.catalog.find(names.path(owner[0]), owner[1])
+            if relation is not None and partition_of(names.catalog, relation.id):
+                is_inherited = name in ddl.inherited_triggers(names.catalog, relation.id)
+        elif names.catalog.find_index(names.path(owner[0]), name) is None:
+            with suppress(UndefinedTable):
+                is_inherited = bool(_index(names, QualifiedName(owner[0], name)).parent)
+        if is_inherited:
+            what = kind.removeprefix("OBJECT_").lower()
+            raise DependentObjects(f"cannot drop {what} {name} of a partition; drop that of the partitioned table")
+
+
+def _require_own_constraint(names: Names, number: int, command: Node) -> None:
+    """InvalidDefinition: the command drops a constraint that the partition has from a table above it."""
+    if command["subtype"] != "AT_DropConstraint":
+        return
+    for constraint in directory(names.catalog, names.database.name).select([number]).constraints:
+        if constraint.name == command["name"] and constraint.parent:
+            raise InvalidDefinition(
+                f'cannot drop inherited constraint "{constraint.name}" of relation "{constraint.owner.name}"',
+                table=constraint.owner.name,
+                constraint=constraint.name,
+            )
 
 
 def _require_own_triggers(catalog: Catalog, number: int, command: Node) -> None:

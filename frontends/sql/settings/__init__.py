@@ -34,9 +34,9 @@ from phantomdb.frontends.sql.settings.checks import (
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
 from phantomdb.plugin.access import Role
 from phantomdb.plugin.errors import (
+    ActiveTransaction,
     FeatureNotSupported,
     InvalidParameterValue,
-    InvalidTransactionState,
     SyntaxFailure,
     UndefinedObject,
 )
@@ -199,6 +199,8 @@ SETTINGS: dict[str, Setting] = {
     "intervalstyle": Setting("postgres", _interval_style, "how intervals are shown", _scope),
     "is_superuser": fixed("on", "whether the user may do everything"),
     "jit": switch("jit", "off", "no effect"),
+    "lc_collate": fixed("C", "order of texts that have no collation: by code point"),
+    "lc_ctype": fixed("C", "as `pg_database` shows it; `upper()` and `lower()` know all of Unicode"),
     "lc_messages": only("lc_messages", "C", "language of messages"),
     "lock_timeout": Setting(
         f"{LOCK_TIMEOUT_S:g}s", time_shown, "time a statement waits for a lock, in ms; 0: no limit", _lock_timeout
@@ -370,7 +372,7 @@ def _set_transaction(session: Session, name: str, setting: Setting, value: str |
         return
     only_reads = setting.check(value or "off") == "on"
     if session.is_read_only and not only_reads:
-        raise InvalidTransactionState("cannot set transaction read-write mode inside a read-only transaction")
+        raise ActiveTransaction("cannot set transaction read-write mode inside a read-only transaction")
     session.is_read_only = only_reads
 
 

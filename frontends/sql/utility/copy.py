@@ -32,6 +32,7 @@ from phantomdb.plugin.catalog import View, table_for
 from phantomdb.plugin.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
+    InvalidColumnReference,
     InvalidParameterValue,
     QueryError,
     SyntaxFailure,
@@ -286,7 +287,8 @@ def _load(
     if not wanted and form.kind == "csv":
         raise FeatureNotSupported("CSV for a table without columns is not supported; use the text or binary format")
     if unknown := {*form.force_null, *form.force_not_null} - {"*", *wanted}:
-        raise UndefinedColumn(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
+        kind = UndefinedColumn if table.column(min(unknown)) is None else InvalidColumnReference
+        raise kind(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
     with nesting_checked():
         if form.kind == "binary":
             from phantomdb.plugin.files import binary_batches

@@ -145,8 +145,8 @@ table(
 table(
     "pg_catalog.pg_locks",
     """locktype text, database oid, relation oid, page int, tuple int, virtualxid text,
-    transactionid bigint, classid oid, objid oid, objsubid int, virtualtransaction text, pid int, mode text, granted
-    bool, fastpath bool=f, waitstart timestamptz""",
+    transactionid bigint, classid oid, objid oid, objsubid smallint, virtualtransaction text, pid int, mode text,
+    granted bool, fastpath bool=f, waitstart timestamptz""",
 )(partial(_of_activity, "locks"))
 table(
     "pg_catalog.pg_stat_statements",

@@ -1,7 +1,7 @@
 """Binds the calls of an aggregate's functions.
 
 PostgreSQL has a named function behind each operator, and definitions of aggregates use these names: SFUNC = int4pl.
-Here they are expressions, and exist for aggregates alone.
+Here they are expressions. Those that keep an aggregate's state, such as int4_sum, exist for aggregates alone.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.operator_functions import NUMBERS, operator_functions
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.routines.calls import arguments_of
 from phantomdb.frontends.sql.routines.inlining import inside
@@ -28,12 +29,9 @@ from phantomdb.plugin.values import (
     BOOL,
     DATE,
     DOUBLE,
-    INT,
     INTERVAL,
-    JSON,
     NUMERIC,
     REAL,
-    SMALLINT,
     TEXT,
     TIMESTAMP,
     TIMESTAMPTZ,
@@ -44,7 +42,6 @@ from phantomdb.plugin.values import (
     same_shape,
 )
 
-_NUMBERS = {"int2": SMALLINT, "int4": INT, "int8": BIGINT, "float4": REAL, "float8": DOUBLE}
 _ORDERED = {
     "numeric_": NUMERIC,
     "text_": TEXT,
@@ -151,28 +148,20 @@ def _expressions() -> dict[str, Function]:
             is_generic=is_generic,
         )
 
-    for prefix, type_ in _NUMBERS.items():
-        bits = {"and": "&", "or": "|", "xor": "#"} if prefix.startswith("int") else {}
-        for word, operator in ({"pl": "+", "mi": "-", "mul": "*", "div": "/"} | bits).items():
-            define(f"{prefix}{word}", (type_, type_), f"$1 {operator} $2")
-    for word, operator in {"add": "+", "sub": "-", "mul": "*", "div": "/"}.items():
-        define(f"numeric_{word}", (NUMERIC, NUMERIC), f"$1 {operator} $2")
-    for prefix, type_ in (_NUMBERS | _ORDERED).items():
+    for name, (operator, type_) in operator_functions().items():
+        define(name, (type_, type_), f"$1 {operator} $2")
+    for prefix, type_ in (NUMBERS | _ORDERED).items():
         define(f"{prefix}larger", (type_, type_), "CASE WHEN $1 > $2 THEN $1 ELSE $2 END")
         define(f"{prefix}smaller", (type_, type_), "CASE WHEN $1 < $2 THEN $1 ELSE $2 END")
     for prefix in ("int2", "int4"):
-        define(f"{prefix}_sum", (BIGINT, _NUMBERS[prefix]), "coalesce($1 + $2, $1, $2)", is_strict=False)
-        define(f"{prefix}_avg_accum", (array(BIGINT), _NUMBERS[prefix]), "ARRAY[$1[1] + 1, $1[2] + $2]")
+        define(f"{prefix}_sum", (BIGINT, NUMBERS[prefix]), "coalesce($1 + $2, $1, $2)", is_strict=False)
+        define(f"{prefix}_avg_accum", (array(BIGINT), NUMBERS[prefix]), "ARRAY[$1[1] + 1, $1[2] + $2]")
     define("int8_avg", (array(BIGINT),), "$1[2]::numeric / nullif($1[1], 0)")
     define("int8inc", (BIGINT,), "$1 + 1")
     define("int8inc_any", (BIGINT, ANY), "$1 + 1")
     define("float4_accum", (array(DOUBLE), REAL), _ACCUMULATE)
     define("float8_accum", (array(DOUBLE), DOUBLE), _ACCUMULATE)
     define("float8_avg", (array(DOUBLE),), "$1[2] / nullif($1[1], 0)")
-    define("interval_pl", (INTERVAL, INTERVAL), "$1 + $2")
-    define("interval_mi", (INTERVAL, INTERVAL), "$1 - $2")
-    define("textcat", (TEXT, TEXT), "$1 || $2")
-    define("jsonb_concat", (JSON, JSON), "$1 || $2")
     define("booland_statefunc", (BOOL, BOOL), "$1 AND $2")
     define("boolor_statefunc", (BOOL, BOOL), "$1 OR $2")
     return found

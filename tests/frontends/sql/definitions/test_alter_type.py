@@ -94,7 +94,7 @@ def test_children_must_still_have_their_parents(sql: SqlSession) -> None:
         ("ALTER TABLE parent ALTER name TYPE varchar(1)", e.StringTooLong),
         ("ALTER TABLE parent ALTER id TYPE text", e.DatatypeMismatch),  # a foreign key points to it
         ("ALTER TABLE parent ALTER twice TYPE text", e.FeatureNotSupported),  # a view is made of it
-        ("ALTER TABLE parent ALTER number TYPE text", e.InvalidDefinition),  # it counts
+        ("ALTER TABLE parent ALTER number TYPE text", e.InvalidParameterValue),  # it counts
         ("ALTER TABLE parent ALTER price TYPE text", e.UndefinedFunction),  # price > 0 makes no sense any more
         ("ALTER TABLE parent ALTER number TYPE bigint USING name", e.DatatypeMismatch),
         ("ALTER TABLE parent ALTER price TYPE numeric(2,1)", e.NumericValueOutOfRange),

@@ -149,7 +149,7 @@ def test_add_value_puts_the_label_at_the_given_position(sql: SqlSession) -> None
     for text, error in (
         ("ADD VALUE 'ok'", e.DuplicateObject),
         ("ADD VALUE 'x' BEFORE 'nix'", e.InvalidParameterValue),
-        ("ADD VALUE ''", e.InvalidParameterValue),
+        ("ADD VALUE ''", e.InvalidNameSyntax),
         ("RENAME VALUE 'ok' TO 'sad'", e.DuplicateObject),
     ):
         with pytest.raises(error):

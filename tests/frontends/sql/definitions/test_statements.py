@@ -565,7 +565,7 @@ def test_alter_if_exists_skips_with_a_notice(sql: Sql) -> None:
         ("alter a type serial", "42704"),
         ("alter nix type bigint", "42703"),
         ("set schema x", "3F000"),
-        ("alter a add generated always as identity", "42P16"),
+        ("alter a add generated always as identity", "55000"),
         ("set (nix = 3)", "22023"),
         ("enable replica trigger x", "42704"),
         ("inherit x", "0A000"),
