@@ -69,16 +69,22 @@ Evaluator = Callable[[Row], Any]
 
 
 def compile_expression(
-    expression: Expression, columns: Mapping[int, int], context: EvaluationContext, *, has_runs: bool = False
+    expression: Expression,
+    columns: Mapping[int, int],
+    context: EvaluationContext,
+    *,
+    has_runs: bool = False,
+    only_reads: bool = False,
 ) -> RowExpression:
     """A function that computes `expression` for a row. `columns`: the position of each column in the row, by id.
     `has_runs`: `context.end_run()` follows each statement, so now() and what follows from it can be kept till then.
+    `only_reads`: nothing in such a run changes a row or a setting, so the results of STABLE functions can be kept too.
 
     Errors: StatementTooComplex beyond MAX_NESTING levels; FeatureNotSupported for a subquery without a hook. The
     function raises what the expression's functions raise, and CardinalityViolation for a scalar subquery of many rows.
     """
     try:
-        return _Compiler(columns, context, has_runs).compile(expression, 0)
+        return _Compiler(columns, context, has_runs, only_reads).compile(expression, 0)
     except RecursionError:  # the caller was deeply nested already
         raise StatementTooComplex from None
 
@@ -127,8 +133,10 @@ def _are_alike(left: Type, right: Type) -> bool:
 
 
 class _Compiler:
-    def __init__(self, columns: Mapping[int, int], context: EvaluationContext, has_runs: bool) -> None:
-        self.columns, self.context, self.has_runs = columns, context, has_runs
+    def __init__(
+        self, columns: Mapping[int, int], context: EvaluationContext, has_runs: bool, only_reads: bool
+    ) -> None:
+        self.columns, self.context, self.has_runs, self.only_reads = columns, context, has_runs, only_reads
 
     def compile(self, expression: Expression, depth: int) -> RowExpression:
         if depth > MAX_NESTING:
@@ -201,6 +209,11 @@ class _Compiler:
         if overload.volatility is Volatility.IMMUTABLE:
             return self.computed_once(compiled, arguments)
         is_stable_routine = call.operation is Operation.ROUTINE and call.arguments[1] != TRUE  # it may not write
+        if is_stable_routine and self.only_reads and not all(map(_is_fixed, arguments)):
+            from phantomdb.core.plans.repeated_calls import once_for_each
+
+            varying = [position for position, argument in enumerate(arguments) if not _is_fixed(argument)]
+            return FunctionValue(once_for_each(overload.python, varying, self.context), arguments, overload.is_strict)
         is_steady = overload.volatility is Volatility.STABLE and overload.depends_on in _STEADY
         return self.once_per_run(compiled, arguments) if is_stable_routine or is_steady else compiled
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
-from uuid import UUID
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.repeated_calls import exact_key
 from phantomdb.core.plans.rewrite import transform, walk
 from phantomdb.core.query.planning.function_inputs import named_by_functions
 from phantomdb.core.values import BOOL
@@ -27,7 +27,6 @@ Row = Sequence[Any]
 RunQuery = Callable[[plan.Query, Row], Sequence[Row]]  # (query, parameters) -> its rows
 Verdicts = dict[tuple[object, ...], bool]  # of one statement, by condition and values
 VERDICTS_MAX = 10_000
-_EXACT = frozenset({int, str, bool, bytes, UUID, type(None)})  # no function can tell two equal values of one apart
 
 
 class RowCondition:
@@ -65,11 +64,9 @@ class RowCondition:
         """Takes the answer from `verdicts` if an earlier row had the same values, and else adds it."""
         if verdicts is None or self._inputs is None:
             return self._computed(row, parameters, run)
-        values = [row[position] for position in self._inputs]
-        classes = [type(value) for value in values]
-        if not _EXACT.issuperset(classes):
+        if (values := exact_key([row[position] for position in self._inputs])) is None:
             return self._computed(row, parameters, run)
-        key = (self, *values, *classes)
+        key = (self, *values)
         verdict = verdicts.get(key)
         if verdict is None:
             verdict = self._computed(row, parameters, run)

@@ -92,7 +92,8 @@ class RowPlan(PlanRun):
         self.read_limit = read_limit
 
     def _program(self) -> tuple[RowProgram, EvaluationContext]:
-        preparer, assembly = self._preparer, Assembly(self._preparer.subplan)
+        preparer = self._preparer
+        assembly = Assembly(preparer.subplan, only_reads=not facts(preparer.query.plan).traits & (EFFECTS | MODIFIES))
         root = assembly.operator(self._root)
         if assembly.kept_rows:
             root = WithRows(root, assembly.kept_rows)

@@ -169,10 +169,11 @@ class Preparer(Protocol):
 
 
 class Assembly:
-    """Creates the operators of one program. `slots`: the slot in the frame of each column, by id."""
+    """Creates the operators of one program. `slots`: the slot in the frame of each column, by id. `only_reads`: see
+    compile_expression()."""
 
-    def __init__(self, subplan: Callable[[plan.Subquery], tuple[PhysicalNode, bool]]) -> None:
-        self._subplan = subplan
+    def __init__(self, subplan: Callable[[plan.Subquery], tuple[PhysicalNode, bool]], *, only_reads: bool) -> None:
+        self._subplan, self._only_reads = subplan, only_reads
         self.context = EvaluationContext(subquery=self._subquery)
         self.slots: dict[int, int] = {}
         self.made: dict[PhysicalNode, Operator] = {}
@@ -211,7 +212,7 @@ class Assembly:
     def expression(self, expression: plan.Expression) -> RowExpression:
         """The compiled expression. NotForRows: it reads a missing column, or cannot be computed for a row."""
         try:
-            return compile_expression(expression, self.slots, self.context, has_runs=True)
+            return compile_expression(expression, self.slots, self.context, has_runs=True, only_reads=self._only_reads)
         except (KeyError, FeatureNotSupported):
             raise NotForRows from None
 
