@@ -72,6 +72,10 @@ class Routines(Protocol):
     @property
     def trigger_depth(self) -> int: ...
 
+    @property
+    def volatile_steps(self) -> int | None:
+        """Grows with each step of a body that calls a volatile function or raises a notice. None: nobody counts."""
+
     def call(
         self,
         function: int,

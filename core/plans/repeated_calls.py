@@ -4,6 +4,9 @@
 
 A call interprets a body and runs its queries, which costs a hundred times as much as looking its result up. The results
 belong to one place in one run of a statement, so they never pass to another user, snapshot or statement.
+
+PostgreSQL makes each call, so programs get away with declaring a function STABLE that draws random numbers or raises
+notices. The result of a call that has done such a thing is not kept.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
+from phantomdb.core.context import current
 from phantomdb.core.values import Value
 
 if TYPE_CHECKING:
@@ -61,8 +65,15 @@ def once_for_each(
         if results is None:
             results = kept[call] = _Results()
         result: Any = results.get(key, _UNKNOWN)
-        if result is _UNKNOWN and not isinstance(result := function(*arguments), _CONTAINERS):
-            results.add(key, result)
+        if result is _UNKNOWN:
+            before, result = _volatile_steps(), function(*arguments)
+            if before is not None and before == _volatile_steps() and not isinstance(result, _CONTAINERS):
+                results.add(key, result)
         return result
 
     return call
+
+
+def _volatile_steps() -> int | None:
+    routines = current().routines
+    return None if routines is None else routines.volatile_steps

@@ -61,7 +61,7 @@ class Attempt(AttemptFields):
     """One run of a fast change. `open_rows`: those of the explicit transaction, if there is one."""
 
     __slots__ = ()
-    cancellation = statement_started = None
+    cancellation = statement_started = volatile_steps = None
     is_replica = False  # under that session_replication_role no fast change runs
 
     # ---------------------------------------------------------------- as a context

@@ -39,6 +39,7 @@ class CallingSession(Protocol):
     is_read_only: bool
     settings: dict[str, str]
     trigger_depth: int
+    volatile_steps: int
     transition: Changes
 
     @property
@@ -70,6 +71,10 @@ class SessionRoutines:
     @property
     def trigger_depth(self) -> int:
         return self._running()[0].trigger_depth
+
+    @property
+    def volatile_steps(self) -> int:
+        return self._running()[0].volatile_steps
 
     @property
     def is_replica(self) -> bool:
@@ -154,6 +159,7 @@ class DetachedRoutines:
     `table`: the work is on this table, and so has the rights of its owner."""
 
     trigger_depth = 0
+    volatile_steps = None
 
     def __init__(
         self,

@@ -178,6 +178,7 @@ class SessionState(SessionFields):
         self._make_routines = None
         self.depth = 0  # how many are running, one inside another
         self.trigger_depth: int = 0
+        self.volatile_steps = 0  # see context.Routines
         self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some
         self.is_enclosed = False  # the snapshot of a running statement must not move
         self.read_inside: set[int] | None = None  # collects the relations that they name

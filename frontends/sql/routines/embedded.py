@@ -40,6 +40,7 @@ from phantomdb.plugin.fast import IS_NULL, WHOLE, Arguments, NeedsSession, needs
 from phantomdb.plugin.plans import (
     CONTEXT,
     SUBQUERY,
+    VOLATILE,
     Builder,
     EvaluationContext,
     Operation,
@@ -48,6 +49,7 @@ from phantomdb.plugin.plans import (
     facts,
     plan,
     substitute,
+    traits_of,
 )
 from phantomdb.plugin.sessions import Result, StalePlan, context
 from phantomdb.plugin.values import BIGINT, BOOL, TEXT, Composite, Type, record
@@ -116,6 +118,7 @@ class Plan:
         "bound",
         "evaluate",
         "invocation",
+        "is_volatile",
         "needs_context",
         "needs_session",
         "row",
@@ -132,7 +135,7 @@ class Plan:
         self.version, self.scope = frame.rows.catalog.version, frame.session.scope
         self.types: list[tuple[int, Type | None]] = []
         self.evaluate: Callable[[list[Any]], Any] | None = None
-        self.needs_context = self.needs_session = False
+        self.needs_context = self.needs_session = self.is_volatile = False
         self.row = self.type = TEXT
 
     def replaces(self, other: Plan) -> bool:
@@ -190,6 +193,8 @@ class EmbeddedStatement:
         session, mismatches = frame.session, None
         while True:
             bound, arguments = planned.bound, planned.arguments(frame.values)
+            if planned.is_volatile:
+                session.volatile_steps += 1
             if session.read_inside is not None:
                 session.read_inside.update(bound.used)
             try:
@@ -236,6 +241,7 @@ class EmbeddedStatement:
 
     def _keep(self, frame: Frame, queries: BaseQueryBinder, planned: Plan, tree: plan.Query | plan.Change) -> None:
         planned.bound = frame.sql.planned(queries, tree, CHANGES.get(self.statement.kind, "SELECT"))
+        planned.is_volatile = bool(traits_of(planned.bound.statement) & VOLATILE)
         if isinstance(tree, plan.Query):
             planned.row = record(tree.names, [column.type for column in tree.columns])
         elif not isinstance(tree, plan.Merge) and tree.returning is not None:
@@ -292,9 +298,12 @@ class EmbeddedExpression(EmbeddedStatement):
         if frame.attempt is not None:
             if planned.needs_session:
                 raise NeedsSession
-        elif planned.needs_context and not _is_current(context.current(), frame):
-            with frame.session.context(frame.rows):
-                return planned.evaluate(frame.values), planned.type
+        elif planned.needs_context:
+            if planned.is_volatile:
+                frame.session.volatile_steps += 1
+            if not _is_current(context.current(), frame):
+                with frame.session.context(frame.rows):
+                    return planned.evaluate(frame.values), planned.type
         return planned.evaluate(frame.values), planned.type
 
     def value_as(self, frame: Frame, type_: Type) -> Any:
@@ -329,6 +338,7 @@ class EmbeddedExpression(EmbeddedStatement):
         assert isinstance(queries.variables, FrameVariables)
         planned.evaluate = _compiled(value, queries.variables.inputs)
         planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
+        planned.is_volatile = bool(facts(value).traits & VOLATILE)
 
     def _query(self, queries: BaseQueryBinder) -> plan.Query:
         return queries.resolve_types(queries.bind(self.statement.node))

@@ -66,6 +66,7 @@ def raising(
             severity = _SEVERITIES.get(level, "DEBUG")
             if level >= _INFO or frame.session.settings.get("client_min_messages", "").startswith(("debug", "log")):
                 state = sqlstate_of(code) if "errcode" in given else "01000" if severity == "WARNING" else "00000"
+                frame.session.volatile_steps += 1
                 frame.session.notices.append(
                     Notice(given.get("message", code), severity, state, given.get("detail"), given.get("hint"))
                 )

@@ -91,6 +91,21 @@ def test_a_volatile_function_runs_for_each_row(db: phantomdb.Database, calls: li
 
 
 @pytest.mark.parametrize(
+    "step",
+    ["PERFORM nextval('drawn')", "x := random()", "RAISE NOTICE 'seen'", "EXECUTE 'SELECT random()'", "x := inside(x)"],
+)
+def test_a_function_that_is_not_as_stable_as_declared_runs_for_each_row(
+    db: phantomdb.Database, calls: list[Sequence[Any]], step: str
+) -> None:
+    db.sql(f"""CREATE SEQUENCE drawn;
+        CREATE FUNCTION inside(x int) RETURNS int LANGUAGE sql STABLE AS 'SELECT (SELECT x + random())::int';
+        CREATE FUNCTION outside(x int, tag text) RETURNS int LANGUAGE plpgsql STABLE
+            AS $$ BEGIN {step}; RETURN x; END $$""")
+    db.sql("SELECT outside(id % 2, 'outer') FROM task")
+    assert sum("outer" in arguments for arguments in calls) == 120
+
+
+@pytest.mark.parametrize(
     ("type_", "texts"),
     [
         ("numeric", ["1.0", "1.00", "1"]),
