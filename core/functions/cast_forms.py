@@ -14,9 +14,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.functions.forms import IS_UTC, LOCAL, PYTHON, local, moment, once
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.functions.forms import IS_UTC, LOCAL, PYTHON, fast, local, moment, once
+from phantomdb.core.values import JSON_TEXT, TEXT, Kind, Type
 from phantomdb.core.values.casts import caster, keeps_values
+from phantomdb.core.values.json_text import START
 
 DECIMAL_DIGITS_MAX = 38
 FREE_SCALE = 16  # digits after the point of a numeric without a declared scale
@@ -76,7 +77,14 @@ _NATIVE = {
 _TEXT_ALIKE = (Kind.BOOL, Kind.INT, Kind.UUID, Kind.DATE, Kind.TIME, Kind.TIMESTAMP)
 # Texts that DuckDB parses as we do, unless it returns NULL. All others, such as the year 0, go to Python.
 _DATE = r"(?:[1-9]\d{3}|0[1-9]\d\d|00[1-9]\d|000[1-9])-\d\d-\d\d"
-_PLAIN_TEXTS = {Kind.DATE: _DATE, Kind.TIMESTAMP: _DATE + r"[ T][01]\d:[0-5]\d:[0-5]\d(?:\.\d{1,6})?"}
+_TIME = r"[ T](?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d{1,6})?"
+_PLAIN_TEXTS = {
+    Kind.BOOL: "true|false",
+    Kind.DATE: _DATE,
+    Kind.TIMESTAMP: _DATE + _TIME,
+    Kind.TIMESTAMPTZ: rf"[12]\d{{3}}-\d\d-\d\d{_TIME}(?:Z|[+-](?:0\d|1[0-4])(?::[0-5]\d)?)",
+}
+_PLAIN_DIGITS = {16: 4, 32: 9, 64: 18}  # that an integer of so many bits always holds
 
 
 def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str | None:
@@ -85,6 +93,8 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
         return sql
     if source.kind is Kind.NULL:
         return f"CAST({sql} AS {duckdb_type(target)})"
+    if (source, target) == (JSON_TEXT, TEXT):  # only a text with marks changes
+        return fast(f"NOT contains({{0}}, chr({ord(START)}))", "{0}")([sql], (source,), target)
     if not (source.is_primitive and target.is_primitive):
         is_stored_alike = source.kind is target.kind and keeps_values(caster(source, target, is_explicit))
         return sql if is_stored_alike else None
@@ -100,10 +110,10 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
         return None
     if (source.kind, target.kind) in _NATIVE:
         return f"CAST({sql} AS {duckdb_type(target)})"
-    if Kind.TIMESTAMPTZ in (source.kind, target.kind):
-        return _zone_cast(sql, source, target)
     if source.kind is Kind.TEXT and not source.is_padded and (plain := _plain_text(target)) is not None:
         return _read(sql, target, plain)
+    if Kind.TIMESTAMPTZ in (source.kind, target.kind):
+        return _zone_cast(sql, source, target)
     if source.kind in _EXACT and target.kind is Kind.DECIMAL:
         return _decimal_cast(sql, source, target)
     if source.kind is Kind.FLOAT and target.kind is Kind.FLOAT and target.bits >= source.bits:
@@ -160,11 +170,14 @@ def _with_offset(sql: str) -> str:
 def _plain_text(target: Type) -> str | None:
     """A pattern of the texts that DuckDB reads as we do. Those of a numeric need no rounding."""
     if target.kind is Kind.INT:
-        return r"-?\d{1,9}" if target.bits > 16 else r"-?\d{1,4}"
+        return rf"-?\d{{1,{_PLAIN_DIGITS[target.bits]}}}"
     if target.kind is Kind.FLOAT and target.bits == 64:
         return r"-?\d{1,20}(?:\.\d{1,20})?"
-    if target.kind is Kind.DECIMAL and 0 < (scale := target.scale or 0) < (target.precision or 0) <= DECIMAL_DIGITS_MAX:
-        return rf"-?\d{{1,{(target.precision or 0) - scale}}}(?:\.\d{{1,{scale}}})?"
+    if target.kind is Kind.DECIMAL:
+        precision = target.precision or DECIMAL_DIGITS_MAX
+        scale = FREE_SCALE if target.precision is None else target.scale or 0
+        if 0 <= scale < precision <= DECIMAL_DIGITS_MAX:
+            return rf"-?\d{{1,{precision - scale}}}" + (rf"(?:\.\d{{1,{scale}}})?" if scale else "")
     return _PLAIN_TEXTS.get(target.kind)
 
 
@@ -176,6 +189,20 @@ def _read(sql: str, target: Type, plain: str) -> str:
             f"TRY_CAST({names[0]} AS {name}) IS NOT NULL THEN TRY_CAST({names[0]} AS {name}) "
             f"ELSE {PYTHON}({names[0]}) END"
         )
+
+    return once([sql], body)
+
+
+def scalar_cast(sql: str, target: Type, text_of: str) -> str | None:
+    """SQL text that converts a jsonb to a number or a boolean; None for other types. `text_of` names the function that
+    gives the text of such a scalar, and NULL for all others."""
+    is_scalar = target.is_primitive and (target.is_number or target.kind is Kind.BOOL)
+    if not is_scalar or (plain := _plain_text(target)) is None:
+        return None
+
+    def body(names: Sequence[str]) -> str:
+        read = f"TRY_CAST(regexp_extract({text_of}({names[0]}), '^(?:{plain})$') AS {duckdb_type(target)})"
+        return f"CASE WHEN {names[0]} IS NOT NULL THEN coalesce({read}, {PYTHON}({names[0]})) END"
 
     return once([sql], body)
 

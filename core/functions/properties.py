@@ -61,6 +61,8 @@ class Operation(StrEnum):
     ROW_FIELD = auto()
     FIELD = auto()
     FIELD_AS_TEXT = auto()
+    PATH = auto()  # the part of a document at an array of steps, or at its further arguments; also as text
+    HAS_KEY = auto()
     HAS_ALL_ELEMENTS = auto()
     HAS_ANY_ELEMENT = auto()
     MATCHES_FILTER = auto()

@@ -258,10 +258,13 @@ for _second, _python in ((TEXT, _field), (INT, _element)):
         operation=Operation.FIELD_AS_TEXT,
         is_not_longer=True,
     )
-_register("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path", is_not_longer=True)
-_register("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text", is_not_longer=True)
-_register("jsonb_extract_path", (JSON, TEXT), JSON, _at_steps, None, "the value at a path", is_variadic=True)
-_register("jsonb_extract_path_text", (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text", is_variadic=True)
+_register_path = partial(_register, operation=Operation.PATH)
+_register_path("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path", is_not_longer=True)
+_register_path("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text", is_not_longer=True)
+_register_path("jsonb_extract_path", (JSON, TEXT), JSON, _at_steps, None, "the value at a path", is_variadic=True)
+_register_path(
+    "jsonb_extract_path_text", (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text", is_variadic=True
+)
 
 
 # ---- tests
@@ -304,7 +307,15 @@ _register(
 _register("jsonb_contains", (JSON, JSON), BOOL, documents.contains, None, "the operator @>")
 _register("jsonb_contained", (JSON, JSON), BOOL, lambda a, b: documents.contains(b, a), None, "the operator <@")
 for _name in ("?", "jsonb_exists"):
-    _register(_name, (JSON, TEXT), BOOL, _has_key, None, "whether the document has the key, or the text as an element")
+    _register(
+        _name,
+        (JSON, TEXT),
+        BOOL,
+        _has_key,
+        None,
+        "whether the document has the key, or the text as an element",
+        operation=Operation.HAS_KEY,
+    )
 for _name in ("?|", "jsonb_exists_any"):
     _register(_name, (JSON, TEXTS), BOOL, _has_any, None, "whether the document has any of the keys")
 for _name in ("?&", "jsonb_exists_all"):

@@ -72,7 +72,7 @@ for _name, _text_name, _second, _find, _summary in (
     ("json_extract_path", "json_extract_path_text", TEXT, _at_steps, "the value at a path, as it is written"),
 ):
     _define = partial(scalar, is_not_longer=True, is_variadic=_find is _at_steps)
-    _part, _text = (Operation.FIELD, Operation.FIELD_AS_TEXT) if _name == "->" else (Operation.OTHER,) * 2
+    _part, _text = (Operation.FIELD, Operation.FIELD_AS_TEXT) if _name == "->" else (Operation.PATH,) * 2
     _define(_name, (JSON_TEXT, _second), JSON_TEXT, _find, None, _summary, operation=_part)
     _define(_text_name, (JSON_TEXT, _second), TEXT, _as_text(_find), None, "... as text", operation=_text)
 

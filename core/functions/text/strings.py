@@ -17,7 +17,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
 )
 from phantomdb.core.functions import cast_forms as cast_duckdb
-from phantomdb.core.functions.forms import ASCII, fast
+from phantomdb.core.functions.forms import ASCII, PYTHON, fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.functions.text.hashes import hash_of_text
@@ -35,7 +35,8 @@ def _joined_form(arguments: Sequence[str], types: Sequence[Type], _result: Type)
     texts = [
         cast_duckdb.native_cast(argument, type_, TEXT, True) for argument, type_ in zip(arguments, types, strict=True)
     ]
-    return f"({texts[0]} || {texts[1]})" if None not in texts else None
+    is_native = all(text is not None and PYTHON not in text for text in texts)  # here the mark would not mean the cast
+    return f"({texts[0]} || {texts[1]})" if is_native else None
 
 
 def _both(first: str, second: str) -> str:

@@ -62,15 +62,30 @@ from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.plans.facts import writes_in_zone
 from phantomdb.core.query.vector import zones as vector_zones
 from phantomdb.core.query.vector.arrow.values import arrow_type, decoder, encoder, exact_decimal, have_infinite
-from phantomdb.core.query.vector.kernels import average_kernel, json_kernel
+from phantomdb.core.query.vector.kernels import Kernel, average_kernel, cast_kernel, json_kernel, number_texts
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, array, casts, decimal
+from phantomdb.core.values import (
+    BIGINT,
+    BOOL,
+    BYTES,
+    DOUBLE,
+    INT,
+    JSON,
+    NUMERIC,
+    TEXT,
+    Kind,
+    Type,
+    array,
+    casts,
+    decimal,
+)
 from phantomdb.core.values.order_bytes import order_bytes
 
 if TYPE_CHECKING:
     import duckdb
 
 _VARIANCE = "variance of sums"
+_NUMBER_TEXT = "text of a number of jsonb"
 _RAISED_MAX = 1000  # the most errors kept, in case translate() never collects them
 # Errors raised by our functions, by the number in the text DuckDB makes of them. Taken out by translate().
 _raised: Bounded[int, BaseException] = Bounded(_RAISED_MAX)
@@ -190,16 +205,20 @@ class StatementFunctions:
     def cast(self, sql: str, source: Type, target: Type, is_explicit: bool = False) -> str:
         """SQL text that converts `sql`. FeatureNotSupported: DuckDB has no such type."""
         native = cast_duckdb.native_cast(sql, source, target, is_explicit)
+        if native is None and source == JSON:
+            native = self._scalar_cast(sql, target)
         if native is not None and forms.PYTHON not in native:
             return self._with_zone(native)
         how = "cast" if is_explicit else "assign"
         name = f"{how} {_label(source)} to {_label(target)}"
         asks = asks_context(source, target)
+        convert = casts.caster(source, target, is_explicit)
+        kernel = cast_kernel(source, target, convert)
         self._functions.ensure(
             name,
-            casts.caster(source, target, is_explicit),
+            kernel or convert,
             (source,),
-            target,
+            target if kernel is None else _with_bytes(target),
             is_strict=True,
             asks_context=asks,
             is_volatile=False,
@@ -208,6 +227,16 @@ class StatementFunctions:
             return self._invoke(name, [sql], (source,), asks)
         self.asks_context = self.asks_context or asks
         return native.replace(f"{forms.PYTHON}(", f"{_quoted(name)}({f'{self._number}, ' * asks}")
+
+    def _scalar_cast(self, sql: str, target: Type) -> str | None:
+        """A cast of jsonb to a number or a boolean, by way of its text."""
+        native = cast_duckdb.scalar_cast(sql, target, _quoted(_NUMBER_TEXT))
+        if native is not None:
+            kernel = Kernel(lambda _document: None, number_texts)  # NULL leaves a row to the cast's definition
+            self._functions.ensure(
+                _NUMBER_TEXT, kernel, (BYTES,), TEXT, is_strict=True, asks_context=False, is_volatile=False
+            )
+        return native
 
     def sort_key(self, sql: str, type_: Type) -> str:
         """SQL text of the key by which DuckDB orders, groups and joins a value: the value itself, the key of its data

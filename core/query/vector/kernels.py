@@ -1,29 +1,29 @@
 """Functions that DuckDB lacks and that reports call for every row, computed for a whole Arrow column in one call.
 
-They are the fields and the containment of jsonb, which stays encoded, the fields of json, and the average of exact
-numbers. Their results equal those of the definitions in core/functions/, which get the rare rows.
+They are the parts, keys and containment of jsonb, which stays encoded, the parts of json, casts to both, and the
+average of exact numbers. Their results equal those of the definitions in core/functions/, which get the rare rows.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from functools import partial
+from functools import cache, partial, reduce
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.arrow import json_columns
 from phantomdb.core._ext.rows.arrow.averages import averages
-from phantomdb.core._ext.values.document import MISSING, decode, encode, get
 from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, ROUNDED_SCALE
-from phantomdb.core.functions.json.documents import contains, text_of
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import Resolved
-from phantomdb.core.values import JSON, JSON_TEXT, TEXT
+from phantomdb.core.functions.registry import Resolved, resolve
+from phantomdb.core.query.vector.arrow.values import arrow_type, read_document, write_document
+from phantomdb.core.values import JSON, JSON_TEXT, TEXT, Kind, Type
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
 _DECIMAL_BYTES = 16
+_PARTS = (Operation.FIELD, Operation.FIELD_AS_TEXT, Operation.PATH)
 
 
 class Kernel:
@@ -42,47 +42,125 @@ class Kernel:
 def json_kernel(resolved: Resolved) -> Kernel | None:
     """The same function, which takes and gives jsonb as bytes; None if there is no such variant."""
     operation, arguments = resolved.overload.operation, resolved.arguments
-    if operation in (Operation.FIELD, Operation.FIELD_AS_TEXT) and arguments in ((JSON, TEXT), (JSON_TEXT, TEXT)):
-        is_jsonb, as_text = arguments[0] == JSON, operation is Operation.FIELD_AS_TEXT
-        of_row = (_field_text if as_text else _field) if is_jsonb else resolved.overload.python
-        return Kernel(of_row, partial(_fields, of_row, is_jsonb, as_text))
-    if operation is Operation.CONTAINS and arguments == (JSON, JSON):
-        return Kernel(_contains, _containing)
+    compute: Callable[[Callable[..., Any], Sequence[pa.ChunkedArray]], pa.Array]
+    if operation in _PARTS and arguments[0] in (JSON, JSON_TEXT):
+        compute = partial(_parts, resolved)
+    elif operation is Operation.CONTAINS and arguments == (JSON, JSON):
+        compute = _containing
+    elif operation is Operation.CONTAINED and arguments == (JSON, JSON):
+        compute = _contained
+    elif operation is Operation.HAS_KEY and arguments == (JSON, TEXT):
+        compute = _having_keys
+    else:
+        return None
+    of_row = _of_bytes(resolved.overload.python, arguments, resolved.result)
+    return Kernel(of_row, partial(compute, of_row))
+
+
+def cast_kernel(source: Type, target: Type, convert: Callable[[Any], Any]) -> Kernel | None:
+    """The cast `convert`, which gives jsonb as bytes; None if there is no such variant."""
+    if target == JSON and source in (TEXT, JSON_TEXT):
+        of_row = _of_bytes(convert, (source,), target)
+        return Kernel(of_row, partial(_documents, lambda text: of_row(text.decode())))
+    if (source, target) == (TEXT, JSON_TEXT):
+        return Kernel(convert, partial(_valid_texts, convert))
     return None
 
 
-def _field(document: bytes, name: str) -> bytes | None:
-    value = get(document, (name,))
-    return None if value is MISSING else encode(value)
+def number_texts(columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    """The text of each jsonb that is a boolean or a number in plain digits; NULL for all others."""
+    return _array(json_columns.number_texts(_offsets_and_data(columns[0]), _present(columns)), TEXT)
 
 
-def _field_text(document: bytes, name: str) -> str | None:
-    value = get(document, (name,))
-    return None if value is MISSING else text_of(value)
+def _of_bytes(function: Callable[..., Any], arguments: Sequence[Type], result: Type) -> Callable[..., Any]:
+    def call(*values: Any) -> Any:
+        pairs = zip(values, arguments, strict=False)  # a variadic function is also called with one step
+        value = function(*[read_document(value) if type_ == JSON else value for value, type_ in pairs])
+        return write_document(value) if result == JSON and value is not None else value
+
+    return call
 
 
-def _contains(document: bytes, part: bytes) -> bool:
-    return contains(decode(document), decode(part))
+def _documents(define: Callable[[bytes], bytes], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    return _array(json_columns.documents_of(_offsets_and_data(columns[0]), _present(columns), define), JSON)
 
 
-def _fields(of_row: Callable[..., Any], is_jsonb: bool, as_text: bool, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+def _valid_texts(require: Callable[[str], object], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    def define(text: bytes) -> bytes:
+        require(text.decode())
+        return b""
+
+    _documents(define, columns)
+    return columns[0].combine_chunks()
+
+
+def _parts(resolved: Resolved, of_row: Callable[..., Any], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    """Goes into all documents by one step after the other."""
     import pyarrow as pa
 
-    def define(document: bytes, name: bytes) -> bytes | None:
-        value: str | bytes | None = of_row(document if is_jsonb else document.decode(), name.decode())
-        return value.encode() if isinstance(value, str) else value
+    (type_, second, *_), (part, *steps) = resolved.arguments, columns
+    if second.element is not None and not (steps := _steps_of(steps[0])):
+        rows = zip(*[column.to_pylist() for column in columns], strict=True)
+        return pa.array([None if None in row else of_row(*row) for row in rows], arrow_type(resolved.result))
+    is_path, is_index = resolved.overload.operation is Operation.PATH, second.kind is Kind.INT
+    for number, step in enumerate(steps, 1):
+        result = resolved.result if number == len(steps) else type_
+        find = _one_step(type_, result) if is_path else of_row
+        found = json_columns.parts(
+            _offsets_and_data(part),
+            _offsets_and_data(step.cast(pa.string())),
+            _present([part, step]),
+            partial(_defined_part, find, type_ == JSON, int if is_index else bytes.decode),
+            is_jsonb=type_ == JSON,
+            objects=not is_index,
+            arrays=is_path or is_index,
+            as_text=result == TEXT,
+        )
+        part = pa.chunked_array([_array(found, result)])
+    return part.chunk(0)
 
-    documents, keys = map(_offsets_and_data, columns)
-    valid, offsets, data = json_columns.fields(documents, keys, _present(columns), is_jsonb, as_text, define)
-    type_ = pa.binary() if is_jsonb and not as_text else pa.string()
-    return pa.Array.from_buffers(type_, len(valid), [_bits(valid), pa.py_buffer(offsets), pa.py_buffer(data)])
+
+def _steps_of(paths: pa.ChunkedArray) -> list[pa.ChunkedArray]:
+    """A column for each step, if all paths have the same length."""
+    import pyarrow.compute as pc
+
+    length, *others = pc.list_value_length(paths).unique().to_pylist()
+    return [] if others or not length else [pc.list_element(paths, index) for index in range(length)]
 
 
-def _containing(columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+@cache
+def _one_step(type_: Type, result: Type) -> Callable[..., Any]:
+    """The definition of a path of one step, which it takes as a text."""
+    name = f"{'jsonb' if type_ == JSON else 'json'}_extract_path{'_text' if result == TEXT else ''}"
+    return _of_bytes(resolve(name, (type_, TEXT)).overload.python, (type_, TEXT), result)
+
+
+def _defined_part(
+    find: Callable[..., Any], is_jsonb: bool, read_step: Callable[[bytes], object], document: bytes, step: bytes
+) -> bytes | None:
+    value: str | bytes | None = find(document if is_jsonb else document.decode(), read_step(step))
+    return value.encode() if isinstance(value, str) else value
+
+
+def _containing(of_row: Callable[..., Any], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    return _tested(json_columns.containing, of_row, columns)
+
+
+def _contained(of_row: Callable[..., Any], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    return _tested(json_columns.containing, lambda document, part: of_row(part, document), columns[::-1])
+
+
+def _having_keys(of_row: Callable[..., Any], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    return _tested(json_columns.having_keys, lambda document, key: of_row(document, key.decode()), columns)
+
+
+def _tested(
+    test: Callable[..., bytearray], define: Callable[[bytes, bytes], bool], columns: Sequence[pa.ChunkedArray]
+) -> pa.Array:
     import pyarrow as pa
 
-    (documents, parts), present = map(_offsets_and_data, columns), _present(columns)
-    results = json_columns.containing(documents, parts, present, _contains)
+    present = _present(columns)
+    results = test(*map(_offsets_and_data, columns), present, define)
     return pa.Array.from_buffers(pa.bool_(), len(results), [_bits(present), _bits(results)])
 
 
@@ -124,14 +202,22 @@ def _offsets_and_data(column: pa.ChunkedArray) -> tuple[memoryview, memoryview]:
 
 
 def _present(columns: Sequence[pa.ChunkedArray]) -> memoryview:
-    """A byte for each row: whether neither column is NULL."""
+    """A byte for each row: whether no column is NULL."""
     import pyarrow as pa
     import pyarrow.compute as pc
 
-    one, other = columns
-    if not one.null_count and not other.null_count:
-        return memoryview(b"\1" * len(one))
-    return _values(pc.and_(one.is_valid(), other.is_valid()).combine_chunks().cast(pa.uint8()), 1)
+    masks = [column.is_valid() for column in columns if column.null_count]
+    if not masks:
+        return memoryview(b"\1" * len(columns[0]))
+    return _values(reduce(pc.and_, masks).combine_chunks().cast(pa.uint8()), 1)
+
+
+def _array(results: tuple[bytearray, bytearray, bytes], type_: Type) -> pa.Array:
+    import pyarrow as pa
+
+    valid, offsets, data = results
+    buffers = [_bits(valid), pa.py_buffer(offsets), pa.py_buffer(data)]
+    return pa.Array.from_buffers(arrow_type(type_), len(valid), buffers)
 
 
 def _bits(flags: bytearray | memoryview) -> pa.Buffer:

@@ -1,20 +1,35 @@
-"""The operators ->, ->> and @> over whole columns of jsonb and json, without a Python object for each row."""
+"""Operators and casts over whole columns of jsonb and json, without a Python object for each row."""
 
 from collections.abc import Callable
 
 _Column = tuple[memoryview, memoryview]  # offsets of 32 bits, data
+_Results = tuple[bytearray, bytearray, bytes]  # a byte for each row, which is 0 for NULL; offsets; data
 
-def fields(
+def documents_of(texts: _Column, present: memoryview, define: Callable[[bytes], bytes]) -> _Results:
+    """The jsonb that each text means."""
+
+def number_texts(documents: _Column, present: memoryview) -> _Results:
+    """The text of each jsonb that is a boolean or a number in plain digits; NULL for all others."""
+
+def parts(
     documents: _Column,
-    keys: _Column,
+    steps: _Column,
     present: memoryview,
-    is_jsonb: bool,
-    as_text: bool,
     define: Callable[[bytes, bytes], bytes | None],
-) -> tuple[bytearray, bytearray, bytes]:
-    """The field of each document: (a byte for each row, which is 0 for NULL; offsets; data)."""
+    *,
+    is_jsonb: bool,
+    objects: bool,
+    arrays: bool,
+    as_text: bool,
+) -> _Results:
+    """The field or element of each document. A step is a key for `objects`, and an index in digits for `arrays`."""
 
 def containing(
     documents: _Column, parts: _Column, present: memoryview, define: Callable[[bytes, bytes], bool]
 ) -> bytearray:
     """A byte for each row: whether its document of jsonb contains its part."""
+
+def having_keys(
+    documents: _Column, keys: _Column, present: memoryview, define: Callable[[bytes, bytes], bool]
+) -> bytearray:
+    """A byte for each row: the operator ? of jsonb."""

@@ -1,8 +1,8 @@
-"""The operators ->, ->> and @> over whole columns of jsonb and json, without a Python object for each row.
+"""Operators and casts over whole columns of jsonb and json, without a Python object for each row.
 
 A column of values is (offsets, data), as Arrow has it; `present` has a byte for each row, which is 0 where an argument
 is NULL. Each function decides the usual cases itself, and calls `define`, the operator's definition, with the bytes of
-both arguments for any other row. So the definition alone knows how a float is written, or which numbers are equal.
+its arguments for any other row. So the definition alone knows how an exponent is written, or which numbers are equal.
 """
 cimport cython
 from libc.stdint cimport int32_t, int64_t, uint8_t, uint64_t
@@ -11,9 +11,15 @@ from libc.string cimport memchr, memcmp
 from ...storage.status cimport raise_status
 from ...text.json_text cimport MARK_START, Scan, next_part, scan_open
 from ...values.document cimport MAX_DOCUMENT_DEPTH, Container, container_find, container_open, container_piece
-from ...values.scalars cimport (VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_INT, VALUE_JSON, VALUE_NULL, VALUE_TEXT,
-                                Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, digits_append, int_get,
-                                is_scalar, number_text)
+from ...values.objects cimport float_text
+from ...values.scalars cimport (VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON, VALUE_NULL,
+                                VALUE_TEXT, Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, digits_append,
+                                float_get, int_get, is_scalar, number_text)
+from .json_parsing cimport string_append, text_to_document
+
+cdef enum:
+    INDEX_DIGITS_MAX = 9
+    FLOAT_CHARACTERS_MAX = 16        # a cast to numeric keeps 15 digits of a float
 
 cdef enum:                           # what a row gives; a negative status of the codecs leaves it undecided, too
     NO = 0                           # false, or NULL
@@ -24,7 +30,13 @@ cdef struct Bytes:
     const char *p
     size_t size
 
-ctypedef int (*FieldOf)(Bytes document, Bytes key, bint as_text, Buffer *out) noexcept nogil
+cdef struct Reach:                   # what a step goes into, and what it gives
+    bint objects
+    bint arrays
+    bint as_text
+
+ctypedef int (*PartOf)(Bytes document, Bytes step, Reach reach, Buffer *out) noexcept nogil
+ctypedef int (*Test)(Bytes document, Bytes other) noexcept nogil
 
 
 @cython.final
@@ -52,24 +64,101 @@ cdef inline int _written(int status) noexcept nogil:
     return YES if status == 0 else UNDECIDED
 
 
-# -------------------------------------------------------------------- fields
+@cython.final
+cdef class _Results:
+    """A column of texts or documents that is being written, row by row, into `out`."""
+
+    cdef Buffer out
+    cdef bytearray offsets, valid
+
+    def __cinit__(self, Py_ssize_t count):
+        buffer_init(&self.out, NULL, 0)
+        self.offsets, self.valid = bytearray(4 * (count + 1)), bytearray(count)
+
+    def __dealloc__(self):
+        buffer_free(&self.out)
+
+    cdef inline int end_row(self, Py_ssize_t row, bint is_valid) except -1:
+        if self.out.size >> 31:
+            raise OverflowError("the values are too long for one column")
+        (<char *> self.valid)[row], (<int32_t *> <char *> self.offsets)[row + 1] = is_valid, self.out.size
+        return 0
+
+    cdef int put_row(self, Py_ssize_t row, bytes value) except -1:
+        """Replaces what has been written for the row."""
+        self.out.size = (<int32_t *> <char *> self.offsets)[row]
+        if value is not None and (status := buffer_append(&self.out, value, len(value))) < 0:
+            raise_status(status)
+        return self.end_row(row, value is not None)
+
+    cdef tuple column(self):
+        return self.valid, self.offsets, self.out.data[:self.out.size] if self.out.size else b""
+
+
+# -------------------------------------------------------------------- casts
+
+def documents_of(tuple texts, const uint8_t[::1] present, define):
+    cdef Py_ssize_t count = present.shape[0], row
+    cdef _Column column = _Column(texts, count)
+    cdef _Results results = _Results(count)
+    cdef Bytes text
+    cdef Buffer ends
+    buffer_init(&ends, NULL, 0)
+    try:
+        for row in range(count):
+            text = column.at(row)
+            if present[row] and text_to_document(text.p, text.size, &results.out, &ends) < 0:
+                results.put_row(row, define(text.p[:text.size]))
+            else:
+                results.end_row(row, present[row])
+        return results.column()
+    finally:
+        buffer_free(&ends)
+
+
+def number_texts(tuple documents, const uint8_t[::1] present):
+    cdef Py_ssize_t count = present.shape[0], row
+    cdef _Column column = _Column(documents, count)
+    cdef _Results results = _Results(count)
+    cdef Bytes value
+    cdef size_t start
+    for row in range(count):
+        value, start = column.at(row), results.out.size
+        if (
+            present[row] and value.size and value.p[0] != VALUE_TEXT and _scalar_text(value, &results.out) == YES
+            and (value.p[0] != VALUE_FLOAT or results.out.size - start <= FLOAT_CHARACTERS_MAX)
+        ):
+            results.end_row(row, True)
+        else:
+            results.put_row(row, None)
+    return results.column()
+
+
+# -------------------------------------------------------------------- fields and elements
+
+cdef int _plain_number(int status, const Buffer *out, size_t start) noexcept nogil:
+    """The outcome of writing a number at `start`. An exponent or a name has rules of its own."""
+    cdef size_t at
+    for at in range(start, out.size):
+        if out.data[at] not in b"-.0123456789":
+            return UNDECIDED
+    return _written(status)
+
 
 cdef int _scalar_text(Bytes value, Buffer *out) noexcept nogil:
     """The result of ->> for a value of jsonb."""
     cdef int kind = <uint8_t> value.p[0]
     cdef int64_t whole = 0
-    cdef size_t at, start = out.size
+    cdef double real = 0
+    cdef size_t start = out.size
     if kind == VALUE_NULL:
         return NO
     if kind == VALUE_TEXT:
         return _written(buffer_append(out, value.p + 1, value.size - 1))
     if kind == VALUE_DECIMAL:
-        if number_text(value.p + 1, value.size - 1, out) < 0:
-            return UNDECIDED
-        for at in range(start, out.size):                    # an exponent, a sign or a name has rules of its own
-            if out.data[at] != c'.' and not c'0' <= out.data[at] <= c'9':
-                return UNDECIDED
-        return YES
+        return _plain_number(number_text(value.p + 1, value.size - 1, out), out, start)
+    if kind == VALUE_FLOAT and float_get(value.p + 1, value.size - 1, &real) == 0:
+        return _plain_number(float_text(real, out), out, start)
     if (kind != VALUE_BOOL and kind != VALUE_INT) or int_get(value.p + 1, value.size - 1, &whole) < 0:
         return UNDECIDED
     if kind == VALUE_BOOL:
@@ -79,75 +168,94 @@ cdef int _scalar_text(Bytes value, Buffer *out) noexcept nogil:
     return _written(digits_append(out, 0 - <uint64_t> whole if whole < 0 else <uint64_t> whole))
 
 
-cdef int _document_field(Bytes document, Bytes key, bint as_text, Buffer *out) noexcept nogil:
+cdef int64_t _index_of(Bytes step) noexcept nogil:
+    """UNDECIDED: the step is more than a few digits."""
+    cdef int64_t index = 0
+    cdef size_t at
+    if not 0 < step.size <= INDEX_DIGITS_MAX:
+        return UNDECIDED
+    for at in range(step.size):
+        if not c'0' <= step.p[at] <= c'9':
+            return UNDECIDED
+        index = index * 10 + (step.p[at] - c'0')
+    return index
+
+
+cdef int _document_part(Bytes document, Bytes step, Reach reach, Buffer *out) noexcept nogil:
     cdef Container container
     cdef Bytes value
+    cdef int64_t index
     cdef int found
     if document.size and is_scalar(<uint8_t> document.p[0]):
-        return NO
+        return NO if reach.objects else UNDECIDED            # for -> with a number it is its own element
     if container_open(document.p, document.size, &container) < 0:
         return UNDECIDED
-    if container.kind != VALUE_JSON:
+    if not (reach.objects if container.kind == VALUE_JSON else reach.arrays):
         return NO
-    if (found := container_find(&container, key.p, key.size, &value.p, &value.size)) != YES:
-        return found
+    if container.kind == VALUE_JSON:
+        if (found := container_find(&container, step.p, step.size, &value.p, &value.size)) != YES:
+            return found
+    elif (index := _index_of(step)) >= <int64_t> container.piece_count:
+        return NO
+    elif index < 0 or container_piece(&container, index, &value.p, &value.size) < 0:
+        return UNDECIDED
     if not value.size:
         return UNDECIDED
-    return _scalar_text(value, out) if as_text else _written(buffer_append(out, value.p, value.size))
+    return _scalar_text(value, out) if reach.as_text else _written(buffer_append(out, value.p, value.size))
 
 
-cdef int _text_field(Bytes document, Bytes key, bint as_text, Buffer *out) noexcept nogil:
-    """The last value of the key counts."""
+cdef int _text_part(Bytes document, Bytes step, Reach reach, Buffer *out) noexcept nogil:
+    """The last value of a key counts."""
     cdef Scan scan
     cdef Bytes value = Bytes(NULL, 0)
+    cdef char first = scan_open(&scan, document.p, document.size)
+    cdef int64_t index
     cdef bint is_wanted
-    if scan_open(&scan, document.p, document.size) != c'{':
-        return NO
-    while next_part(&scan):
-        if memchr(scan.part, c'\\', scan.size) != NULL:
+    if first == c'{' and reach.objects:
+        while next_part(&scan):
+            if memchr(scan.part, c'\\', scan.size) != NULL:
+                return UNDECIDED
+            is_wanted = scan.size == step.size + 2 and memcmp(scan.part + 1, step.p, step.size) == 0
+            if next_part(&scan) and is_wanted:
+                value = Bytes(scan.part, scan.size)
+    elif first == c'[' and reach.arrays:
+        if (index := _index_of(step)) < 0:
             return UNDECIDED
-        is_wanted = scan.size == key.size + 2 and memcmp(scan.part + 1, key.p, key.size) == 0
-        if next_part(&scan) and is_wanted:
+        while index >= 0 and next_part(&scan):
+            index -= 1
+        if index < 0:
             value = Bytes(scan.part, scan.size)
-    if value.p == NULL or (as_text and value.size == 4 and memcmp(value.p, b"null", 4) == 0):
+    if value.p == NULL or (reach.as_text and value.size == 4 and memcmp(value.p, b"null", 4) == 0):
         return NO
-    if as_text and (memchr(value.p, MARK_START, value.size) != NULL or memchr(value.p, c'\\', value.size) != NULL):
+    if reach.as_text and value.p[0] == c'"':
+        return _written(string_append(&value.p, value.p + value.size, out))
+    if reach.as_text and memchr(value.p, MARK_START, value.size) != NULL:
         return UNDECIDED
-    if as_text and value.p[0] == c'"' and value.size > 1:
-        value = Bytes(value.p + 1, value.size - 2)
     return _written(buffer_append(out, value.p, value.size))
 
 
-def fields(tuple documents, tuple keys, const uint8_t[::1] present, bint is_jsonb, bint as_text, define):
+def parts(
+    tuple documents, tuple steps, const uint8_t[::1] present, define, *, bint is_jsonb, bint objects, bint arrays,
+    bint as_text
+):
     cdef Py_ssize_t count = present.shape[0], row
-    cdef _Column left = _Column(documents, count), right = _Column(keys, count)
-    cdef bytearray offsets = bytearray(4 * (count + 1)), valid = bytearray(count)
-    cdef int32_t *ends = <int32_t *> <char *> offsets
-    cdef char *is_valid = valid
-    cdef FieldOf field_of = _document_field if is_jsonb else _text_field
-    cdef Bytes document, key
-    cdef Buffer out
+    cdef _Column left = _Column(documents, count), right = _Column(steps, count)
+    cdef _Results results = _Results(count)
+    cdef PartOf part_of = _document_part if is_jsonb else _text_part
+    cdef Reach reach = Reach(objects, arrays, as_text)
+    cdef Bytes document, step
     cdef int outcome
-    buffer_init(&out, NULL, 0)
-    try:
-        for row in range(count):
-            document, key = left.at(row), right.at(row)
-            outcome = field_of(document, key, as_text, &out) if present[row] else NO
-            if outcome < 0:
-                out.size = ends[row]
-                value = define(document.p[:document.size], key.p[:key.size])
-                outcome = value is not None
-                if outcome and (status := buffer_append(&out, <bytes?> value, len(value))) < 0:
-                    raise_status(status)
-            if out.size >> 31:
-                raise OverflowError("the values are too long for one column")
-            is_valid[row], ends[row + 1] = outcome, out.size
-        return valid, offsets, out.data[:out.size] if out.size else b""
-    finally:
-        buffer_free(&out)
+    for row in range(count):
+        document, step = left.at(row), right.at(row)
+        outcome = part_of(document, step, reach, &results.out) if present[row] else NO
+        if outcome < 0:
+            results.put_row(row, define(document.p[:document.size], step.p[:step.size]))
+        else:
+            results.end_row(row, outcome)
+    return results.column()
 
 
-# -------------------------------------------------------------------- containment
+# -------------------------------------------------------------------- containment and keys
 
 cdef int _scalars_equal(Bytes one, Bytes other) noexcept nogil:
     cdef int kind = <uint8_t> one.p[0], other_kind = <uint8_t> other.p[0]
@@ -207,15 +315,49 @@ cdef int _contains(Bytes document, Bytes part, int depth) noexcept nogil:
     return outcome
 
 
-def containing(tuple documents, tuple parts, const uint8_t[::1] present, define):
+cdef int _has_part(Bytes document, Bytes part) noexcept nogil:
+    return _contains(document, part, 0)
+
+
+cdef int _has_key(Bytes document, Bytes key) noexcept nogil:
+    cdef Container container
+    cdef Bytes item = document
+    cdef uint64_t index
+    if document.size and is_scalar(<uint8_t> document.p[0]):
+        return _is_string(item, key)
+    if container_open(document.p, document.size, &container) < 0:
+        return UNDECIDED
+    if container.kind == VALUE_JSON:
+        return container_find(&container, key.p, key.size, &item.p, &item.size)
+    for index in range(container.piece_count):
+        if container_piece(&container, index, &item.p, &item.size) < 0:
+            return UNDECIDED
+        if _is_string(item, key):
+            return YES
+    return NO
+
+
+cdef inline bint _is_string(Bytes value, Bytes text) noexcept nogil:
+    return value.size == text.size + 1 and value.p[0] == VALUE_TEXT and memcmp(value.p + 1, text.p, text.size) == 0
+
+
+cdef bytearray _tested(Test test, tuple documents, tuple others, const uint8_t[::1] present, define):
     cdef Py_ssize_t count = present.shape[0], row
-    cdef _Column left = _Column(documents, count), right = _Column(parts, count)
+    cdef _Column left = _Column(documents, count), right = _Column(others, count)
     cdef bytearray results = bytearray(count)
     cdef char *is_true = results
-    cdef Bytes document, part
+    cdef Bytes document, other
     cdef int outcome
     for row in range(count):
-        document, part = left.at(row), right.at(row)
-        outcome = _contains(document, part, 0) if present[row] else NO
-        is_true[row] = outcome if outcome >= 0 else bool(define(document.p[:document.size], part.p[:part.size]))
+        document, other = left.at(row), right.at(row)
+        outcome = test(document, other) if present[row] else NO
+        is_true[row] = outcome if outcome >= 0 else bool(define(document.p[:document.size], other.p[:other.size]))
     return results
+
+
+def containing(tuple documents, tuple parts, const uint8_t[::1] present, define):
+    return _tested(_has_part, documents, parts, present, define)
+
+
+def having_keys(tuple documents, tuple keys, const uint8_t[::1] present, define):
+    return _tested(_has_key, documents, keys, present, define)

@@ -27,7 +27,7 @@ from phantomdb.core.functions import registry
 from phantomdb.core.functions.forms import once
 from phantomdb.core.query.vector import functions as vector_functions
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions, translate
-from phantomdb.core.values import BOOL, DOUBLE, INT, NUMERIC, SMALLINT, TEXT, TIMESTAMPTZ, Type, decimal, varchar
+from phantomdb.core.values import BYTES, DOUBLE, INT, NUMERIC, SMALLINT, TEXT, TIMESTAMPTZ, Type, decimal, varchar
 
 NOON = datetime.datetime(2024, 7, 1, 12, tzinfo=datetime.UTC)
 
@@ -69,7 +69,7 @@ def test_native_operators_and_casts_print_as_plain_duckdb_sql(statement: Stateme
 
 def test_python_functions_and_casts_are_named_by_their_signature(statement: StatementFunctions) -> None:
     assert call(statement, "initcap", (TEXT,), ["c1"]) == '"initcap(text) -> text"(c1)'
-    assert statement.cast("c1", TEXT, BOOL, True) == '"cast text to boolean"(c1)'
+    assert statement.cast("c1", TEXT, BYTES, True) == '"cast text to bytea"(c1)'
     assert statement.cast("c1", TEXT, varchar(3), False) == '"assign text to character varying(3)"(c1)'
 
 

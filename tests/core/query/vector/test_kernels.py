@@ -1,16 +1,21 @@
 """What the vector executor computes for whole columns, or leaves to DuckDB's patterns, equals the definitions."""
 
+import itertools
 import random
+import sys
 from decimal import Decimal
 
 import pyarrow as pa
 import pytest
 
 import phantomdb
+from phantomdb.core._ext.rows.arrow import json_columns
 from phantomdb.core._ext.rows.arrow.averages import averages
 from phantomdb.core.errors.statements import InvalidRegularExpression
 from phantomdb.core.functions.numbers.arithmetic import numeric_quotient
 from phantomdb.core.functions.text.pattern_forms import match_form, replace_form
+from phantomdb.core.query.vector.arrow.values import write_document
+from phantomdb.core.values.json import read_json
 
 SCALARS = r"""null true false 0 -7 1 1.0 1.50 -0.5 0.0000001 1e3 -9223372036854775808 123456789012345678901234
     "" "a" "1" "é" "a\"b" "\u00e9\n" "null" """.split()
@@ -48,6 +53,44 @@ def test_fields_of_documents(db, type_):
     rows = [(n, document(chance) if n % 50 else None, chance.choice(["a", "b", "é", "", None])) for n in range(3000)]
     db.executemany(f"INSERT INTO t VALUES (?, ?::text::{type_}, ?)", rows)
     assert_alike(db, "SELECT (doc -> key)::text, doc ->> key, doc -> 'a' ->> 'b' FROM t ORDER BY id")
+    assert_alike(db, "SELECT (doc -> (id % 5 - 1))::text, doc ->> (id % 5 - 1) FROM t ORDER BY id")
+    paths = ["'{}'", "'{a}'", "'{0}'", "'{a,1}'", "'{-1,b}'", "'{+0,NULL}'", "'{\" 1\",01}'", "ARRAY[key, '0']", "NULL"]
+    paths.append("(ARRAY['0', key])[:id % 3]")
+    parts = [f"(doc #> {path})::text, doc #>> {path}" for path in paths]
+    assert_alike(db, f"SELECT {', '.join(parts)}, {type_}_extract_path_text(doc, '1', key) FROM t ORDER BY id")
+    casts = "doc::jsonb::text, doc::text::jsonb::text, doc::text::json::text"
+    assert_alike(db, f"SELECT {casts}, jsonb_exists(doc::jsonb, key) FROM t ORDER BY id")
+
+
+def test_a_text_is_parsed_as_the_definition_does_or_left_to_it():
+    chance = random.Random(4)
+    texts = [document(chance) for _ in range(1500)]
+    texts += [
+        r'"\u20ac\u07FF\/\b\f\r\t\\"',
+        r'"\ud83d\ude00"',
+        r'"\u0000"',
+        "-0",
+        "-0.00",
+        "0.00",
+        "[" * 101 + "]" * 101,
+    ]
+    for text in texts[:] * 4:
+        at = chance.randrange(len(text))
+        texts.append(text[:at] + chance.choice(["", *'",:{}[]\\0-.eu \n\1\0']) + text[at + chance.randrange(2) :])
+    column = pa.array([text.encode() for text in texts])
+    _, offsets, data = column.buffers()
+    buffers = memoryview(offsets).cast("B").cast("i")[: len(texts) + 1], memoryview(data).cast("B")
+    _, ends, documents = json_columns.documents_of(buffers, memoryview(b"\1" * len(texts)), lambda _text: b"")
+    found = [documents[start:end] for start, end in itertools.pairwise(memoryview(ends).cast("i"))]
+    assert sum(map(bool, found)) > 1000
+    for text, encoded in zip(texts, found, strict=True):
+        assert not encoded or encoded == write_document(read_json(text)), text
+
+
+@pytest.mark.parametrize("type_", ["json", "jsonb"])
+def test_invalid_documents_have_the_same_errors(db, type_):
+    texts = ["1", '{"a": 1}', "[]", "", "[1,]", "{,}", '{"a"}', "01", "nul", "1 1", r'"\u0000"', r'"\ud800"', '"\n"']
+    assert_cast_alike(db, "text", texts, f"{type_}::text")
 
 
 def test_containment(db):
@@ -55,7 +98,7 @@ def test_containment(db):
     db.sql("CREATE TABLE t (id int PRIMARY KEY, doc jsonb)")
     rows = [(n, document(chance, n % 4) if n else None) for n in range(150)]
     db.executemany("INSERT INTO t VALUES (?, ?::text::jsonb)", rows)
-    assert_alike(db, "SELECT a.doc @> b.doc FROM t a, t b ORDER BY a.id, b.id")
+    assert_alike(db, "SELECT a.doc @> b.doc, a.doc <@ b.doc FROM t a, t b ORDER BY a.id, b.id")
     assert db.sql("SELECT count(*) > 500 FROM t a, t b WHERE a.doc @> b.doc").fetchall() == [(True,)]
 
 
@@ -88,25 +131,84 @@ def test_averages_of_groups_and_windows(db, type_):
     assert_alike(db, "SELECT avg(n) OVER (ORDER BY id ROWS 2 PRECEDING) FROM t ORDER BY id")
 
 
-@pytest.mark.parametrize("type_", ["numeric(8, 2)", "float8"])
-def test_texts_become_the_same_numbers(db, type_):
-    texts = [
-        "0",
-        "-0",
-        "-0.0",
-        "007.5",
-        "0.1",
-        "1.005",
-        "-2.675",
-        "999999.99",
-        " 3 ",
-        "1e2",
-        ".5",
-        "0.30000000000000004",
-    ]
-    db.sql("CREATE TABLE t (id int PRIMARY KEY, s text)")
-    db.executemany("INSERT INTO t VALUES (?, ?)", list(enumerate([*texts, None])))
-    assert_alike(db, f"SELECT s::{type_}, s::{type_}::text FROM t ORDER BY id")
+NUMBERS = """0 -0 -0.0 007.5 0.1 1.005 -2.675 999999.99 1e2 .5 0.30000000000000004 12 -9999 32768 2.5 1.0000000000000001
+    999999999999999999 -9223372036854775808 true false 1. +1 "1" null [1]""".split()
+MOMENTS = [
+    *[f"2024-02-29T23:59:59{end}" for end in ("", "Z", ".5Z", ".1234567Z", "+05:30", "-14", "+15:59", "+24", "-00:30")],
+    *["2023-02-29 10:00:00Z", "1000-01-01 00:00:00+14", "1582-10-10 20:00:00Z", "2024-01-01 24:00:00", "2024-01-01"],
+]
+
+
+def assert_cast_alike(db, type_, values, target):
+    """Also the errors, so each value that has one gets a query of its own."""
+    db.sql(f"CREATE TABLE t (id int PRIMARY KEY, v {type_}); SET phantomdb.executor = 'row'")
+    db.executemany(f"INSERT INTO t VALUES (?, ?::{type_})", list(enumerate([*values, None])))
+    query, good = f"SELECT v::{target} FROM t WHERE id = ANY (?) ORDER BY id", []
+    for number in range(len(values) + 1):
+        try:
+            db.sql(query, [[number]]).fetchall()
+            good.append(number)
+        except phantomdb.PhantomError as error:
+            db.sql("SET phantomdb.executor = 'vector'")
+            with pytest.raises(type(error)):
+                db.sql(query, [[number]]).fetchall()
+            db.sql("SET phantomdb.executor = 'row'")
+    assert len(good) > 2
+    assert_alike(db, query.replace("?", f"ARRAY{good}"))
+
+
+@pytest.mark.parametrize("type_", ["numeric(8, 2)", "numeric(4)", "numeric", "float8", "smallint", "bigint", "boolean"])
+def test_texts_and_documents_become_the_same_numbers(db, type_):
+    fitting = [text for text in NUMBERS if type_ != "numeric" or len(text.partition(".")[2]) <= 16]
+    assert_cast_alike(db, "text", [*fitting, " 3 "], type_)
+    db.sql("DROP TABLE t")
+    documents = [text for text in fitting if text not in ("007.5", ".5", "1.", "+1")]
+    assert_cast_alike(db, "jsonb", documents, type_)
+
+
+def test_floats_of_a_program_become_the_same_texts_and_numbers(db):
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, doc jsonb)")
+    floats = [9.99, -0.0, 3.0, 0.1 + 0.2, 1 / 3, 1e-7, -1234567.890123456, 1e16, 0.0001]
+    db.executemany("INSERT INTO t VALUES (?, ?)", [(n, {"x": value}) for n, value in enumerate(floats)])
+    casts = ", ".join(f"(doc -> 'x')::{type_}" for type_ in ("float8", "numeric", "numeric(38, 20)", "bigint"))
+    assert_alike(db, f"SELECT doc ->> 'x', {casts} FROM t ORDER BY id")
+    db.sql("CREATE TABLE marked AS SELECT id, doc::json FROM t")
+    assert_alike(db, "SELECT doc::text, doc ->> 'x', doc::jsonb FROM marked ORDER BY id")
+
+
+@pytest.mark.parametrize("type_", ["timestamp", "timestamptz"])
+def test_texts_become_the_same_moments(db, type_):
+    db.sql("SET TIME ZONE 'Asia/Kolkata'")
+    assert_cast_alike(db, "text", MOMENTS, type_)
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        """doc::jsonb @> '{"n": 1}'""",
+        """'{"n": 1}' <@ doc::jsonb""",
+        "jsonb_exists(doc::jsonb, 'n')",
+        "doc::text::jsonb ->> 'n'",
+        "doc::text::json #>> '{tags,1}'",
+        "jsonb_extract_path_text(doc::jsonb, 'tags', '0')",
+        "doc -> 'tags' ->> 0",
+        "(doc ->> 'price')::numeric",
+        "(doc::jsonb -> 'price')::numeric",
+        "(doc ->> 'at')::timestamptz",
+    ],
+)
+def test_usual_reports_over_documents_call_no_python_for_each_row(db, value):
+    db.sql(r"""CREATE TABLE t AS SELECT format('{"n": %s, "price": -%1$s.50, "tags": ["\u00e9\n", "b"], '
+        '"at": "2024-05-01T22:00:00Z"}', n)::json AS doc FROM generate_series(1, 2000) n""")
+    db.sql("SET phantomdb.executor = 'vector'")
+    query, calls = f"SELECT count({value}) FROM t", []
+    db.sql(query).fetchall()
+    sys.setprofile(lambda _frame, event, _argument: calls.append(event))
+    try:
+        assert db.sql(query).fetchall() == [(2000,)]
+    finally:
+        sys.setprofile(None)
+    assert calls.count("call") < 1500
 
 
 PIECES = r"a b A é 1 . \. \d \W [a-c] [^/] [\d_-] / ( ) (?: | ^ $ * + ? {2} {1,} \s \y *? [[:alpha:]]".split()
