@@ -221,6 +221,8 @@ NAMES: dict[str, set[str]] = {
         "justify_days",
         "justify_hours",
         "justify_interval",
+        "local time end",
+        "local time start",
         "localtime",
         "localtimestamp",
         "make_date",

@@ -143,7 +143,9 @@ for _name, _test, _form in (
     ("is unknown", lambda value: value is None, "({0} IS NULL)"),
     ("is not unknown", lambda value: value is not None, "({0} IS NOT NULL)"),
 ):
-    _scalar(_name, (BOOL,), _test, _form, is_strict=False, summary="a test whose result is never NULL")
+    _summary = "a test whose result is never NULL"
+    _operation = {"is true": Operation.IS_TRUE, "is false": Operation.IS_FALSE}.get(_name, Operation.OTHER)
+    _scalar(_name, (BOOL,), _test, _form, is_strict=False, summary=_summary, operation=_operation)
 
 
 def _differ(types: Sequence[Type], left: Any, right: Any) -> bool:

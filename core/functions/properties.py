@@ -31,6 +31,8 @@ class Operation(StrEnum):
     NOT_EQUAL_ALL = auto()
     IS_NULL = auto()
     IS_NOT_NULL = auto()
+    IS_TRUE = auto()
+    IS_FALSE = auto()
 
     # These evaluate only the arguments that they need.
     AND = auto()

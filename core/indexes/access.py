@@ -13,13 +13,17 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog.objects import ColumnStatistics, Index, Table
 from phantomdb.core.indexes.conditions import Condition
-from phantomdb.core.indexes.selectivity import DISTINCT_VALUES
-from phantomdb.core.indexes.terms import Choice, Sources, Term
+from phantomdb.core.indexes.implication import predicate_parts
+from phantomdb.core.indexes.selectivity import fraction_of_rest
+from phantomdb.core.indexes.terms import Choice, Sources, Term, terms
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
 
 ASSUMED_ROWS = 1000.0  # in a table without statistics
+PARTIAL_FRACTION = 0.2  # of a table's rows that a partial index is assumed to have at most
 ENTRY_COST = 1.5  # of fetching a row through an index; reading a row in key order costs 1
 START_COST = 2.0  # of starting a range
+SKIP_COST = 20.0  # of finding the next value of a skipped part, and starting its range
 
 # A part of a key by which rows can be ordered: a stored column, or (stored column, path) for a field in it.
 KeyColumn = int | tuple[int, tuple[str | int, ...]]
@@ -50,7 +54,10 @@ class Bound(Struct):
 class Access(Struct):
     """A range of the primary key (`index` None) or of an ordered index; without `equal` and bounds it is the whole key.
     A Choice among `equal` makes a range for each of its values. With `searched` it is no range: the index's method
-    finds the rows for these conditions."""
+    finds the rows for these conditions.
+
+    With `skipped` it is a skip scan: no condition gives the part at that position, so there is a range for each value
+    that the key has there. Its item of `equal` is a NULL that only keeps the place."""
 
     index: Index | None = None
     equal: list[plan.Expression] = field(default_factory=list)
@@ -69,7 +76,9 @@ class Access(Struct):
     may_have_arrays: bool = False  # `order` holds only as long as no document has an array in the index's one field
     fixed: tuple[int, ...] = ()  # stored columns with the same value in all rows
     searched: tuple[Condition, ...] = ()
-    search_cost: float = 0.0  # of finding the row keys for `searched`
+    search_cost: float = 0.0  # of finding the row keys for `searched`, or the values of the skipped part
+    skipped: int | None = None
+    is_guessed: bool = False  # `read_rows` depends on a bound that only a run knows
 
     @property
     def is_everything(self) -> bool:
@@ -84,10 +93,14 @@ class Access(Struct):
             and (self.index is None or self.index.predicate is None)
         )
 
+    def has_one_value(self, position: int) -> bool:
+        """Whether `equal` gives the part of the key at that position."""
+        return position < len(self.equal) and position != self.skipped
+
     def with_moved_nulls(self) -> Access | None:
         """The same rows in two ranges, so that the NULLs of the first column of `order` are at its other end. None:
         that column has none."""
-        if not self.order or self.is_null or self.order[0][2] is None:
+        if not self.order or self.is_null or self.skipped is not None or self.order[0][2] is None:
             return None
         column, is_descending, nulls_first = self.order[0]
         return replace(self, order=((column, is_descending, not nulls_first), *self.order[1:]), moves_nulls=True)
@@ -116,7 +129,9 @@ class Access(Struct):
             name = table.primary_key_name or "primary key"
         else:
             name = self.index.name
-        parts = [f"{len(self.equal)} equal"] if self.equal else []
+        equal_count = len(self.equal) - (self.skipped is not None)
+        parts = [f"{equal_count} equal"] if equal_count else []
+        parts += [f"each value of column {self.skipped + 1}"] if self.skipped is not None else []
         parts += [
             f"any of {len(choice.items)}" if not choice.is_array else "any of an array" for choice in self.choices
         ]
@@ -131,7 +146,8 @@ class Access(Struct):
 
 class Request(Struct):
     """What a scan asks of a table. `conditions` must all hold; `terms` are those parts of them that ordered keys can
-    answer. `sources` tells what each column in the conditions reads. `is_ordered`: the caller can use an order."""
+    answer. `sources` tells what each column in the conditions reads. `is_ordered`: the caller can use an order;
+    `may_skip`: ... and a skip scan. `is_optimistic`: a bound that only a run knows is assumed to leave few rows."""
 
     table: Table
     conditions: Sequence[plan.Expression]
@@ -139,8 +155,16 @@ class Request(Struct):
     sources: Sources
     figures: Figures
     is_ordered: bool
+    may_skip: bool = False
+    is_optimistic: bool = False
 
     def rows_in(self, index: Index | None) -> float:
         """The estimated number of rows that the index contains; None stands for the primary key."""
-        share = 1.0 if index is None or index.predicate is None else 10 / DISTINCT_VALUES
-        return max(1.0, self.figures.row_count) * share
+        rows = max(1.0, self.figures.row_count)
+        if index is None or index.predicate is None:
+            return rows
+        if self.table.is_flexible:
+            return rows * PARTIAL_FRACTION
+        parts = predicate_parts(index.predicate.bound)
+        own = terms(parts, {number: number for number in facts(index.predicate.bound).columns})
+        return rows * min(PARTIAL_FRACTION, fraction_of_rest(parts, own, self.figures.column))

@@ -1,20 +1,25 @@
 """The range of an ordered key that conditions describe, and the order of its rows.
 
 WHERE a = 1 AND b > ? AND c < 9      index on (a, b)       equal (1), next > ?, rest: c < 9
+WHERE b > ?                          index on (a, b)       for each value of a: next > ?      (a skip scan)
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
-from phantomdb.core.indexes.access import Access, Bound, KeyOrder, Request
+from phantomdb.core.indexes.access import SKIP_COST, Access, Bound, KeyOrder, Request
 from phantomdb.core.indexes.keys import finds_equal, format_at
 from phantomdb.core.indexes.selectivity import fraction_of, fraction_of_rest
 from phantomdb.core.indexes.terms import Choice, Term
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.types.keys import key_format
 from phantomdb.core.values import ANY, Kind, Type
+
+FEW_ROWS = 20.0  # in a range whose bounds only a run knows, for an optimistic request
 
 
 def key_type(part: IndexColumn, table: Table, is_multi_key: bool) -> Type:
@@ -26,17 +31,24 @@ def key_type(part: IndexColumn, table: Table, is_multi_key: bool) -> Type:
 
 
 def range_access(
-    request: Request, index: Index | None, parts: Sequence[IndexColumn], conditions: Sequence[plan.Expression]
+    request: Request,
+    index: Index | None,
+    parts: Sequence[IndexColumn],
+    conditions: Sequence[plan.Expression],
+    skipped: int | None = None,
 ) -> Access:
     """The range that a key with these parts gives: that of an ordered index, or with `index` None the primary key.
     `conditions`: those of the request that the index's predicate does not guarantee."""
     table, key_terms, known = request.table, request.terms, request.figures
-    access = Access(index)
+    access = Access(index, skipped=skipped)
     is_multi_key = index is not None and index.is_multi_key
     used: list[Term] = []
     fraction = 1.0
     formats = (index or table).key_formats
     for position, part in enumerate(parts):
+        if position == skipped:
+            access.equal.append(plan.Literal(part.type_in(table), None))
+            continue
         about = [term for term in key_terms if term.is_about(part, is_multi_key, table)]
         if about:
             about = _answered(about, key_type(part, table, is_multi_key), format_at(formats, position))
@@ -78,7 +90,7 @@ def range_access(
     exact = [id(term.condition) for term in used if term.exact]
     access.rest = [condition for condition in conditions if id(condition) not in exact]
     whole = len(access.equal) == len(parts) > 0
-    access.is_unique = whole and (index is None or (index.is_unique and not is_multi_key))
+    access.is_unique = whole and skipped is None and (index is None or (index.is_unique and not is_multi_key))
     count = 1.0
     for choice in access.choices:
         count *= len(choice.items)
@@ -86,6 +98,9 @@ def range_access(
     access.read_rows = (
         count if access.is_unique else max(count, rows * fraction) if access.equal else max(1.0, rows * fraction)
     )
+    access.is_guessed = any(_is_unknown(bound.expression) for bound in (access.low, access.high) if bound is not None)
+    if access.is_guessed and request.is_optimistic:
+        access.read_rows = min(access.read_rows, FEW_ROWS * count)
     served = [id(term.condition) for term in used]  # inexact terms are tested again, but mostly hold
     left = [condition for condition in access.rest if id(condition) not in served]
     access.estimated_rows = max(
@@ -98,12 +113,35 @@ def range_access(
         access.fixed = tuple(
             [
                 part.column
-                for part, value in zip(parts, access.equal, strict=False)
-                if part.column and not part.path and not isinstance(value, Choice)
+                for position, (part, value) in enumerate(zip(parts, access.equal, strict=False))
+                if part.column and not part.path and not isinstance(value, Choice) and position != skipped
             ]
         )
     access.order = _order(table, index, access)
     return access
+
+
+def skip_access(
+    request: Request, plain: Access, parts: Sequence[IndexColumn], conditions: Sequence[plan.Expression]
+) -> Access | None:
+    """A skip scan over the part at which the range `plain` ends; None: no condition is about the part after it."""
+    table, index, position = request.table, plain.index, len(plain.equal)
+    if position + 1 >= len(parts) or table.is_flexible or (index is not None and index.is_multi_key):
+        return None
+    part, following = parts[position : position + 2]
+    if part.column is None or part.path or not any(term.is_about(following, False, table) for term in request.terms):
+        return None
+    if (known := request.figures.column(part.column)) is None:
+        return None
+    access = range_access(request, index, parts, conditions, position)
+    range_count = math.prod([len(choice.items) for choice in access.choices], start=known.distinct_count + 1)
+    access.search_cost = SKIP_COST * range_count
+    return access
+
+
+def _is_unknown(value: plan.Expression) -> bool:
+    """Whether it is the same for a whole run, but not known before: a parameter, or now()."""
+    return not isinstance(value, plan.Literal) and not facts(value).columns
 
 
 def _answered(terms: list[Term], type_: Type, recorded: str) -> list[Term]:
@@ -120,15 +158,17 @@ def _is_in_order(type_: Type, recorded: str) -> bool:
 
 
 def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder, ...]:
-    """The order of the rows in a range: by the key's parts after the equal ones, then by the primary key. An index with
-    several entries for a row has an order only if each row has one entry in the range."""
+    """The order of the rows in a range: by the key's parts that have no equal value, then by the primary key. An index
+    with several entries for a row has an order only if each row has one entry in the range."""
     if access.choices or access.is_unique or not (access.is_once or access.may_have_arrays):
         return ()
     order: list[KeyOrder] = []
     parts = () if index is None else index.columns
-    for position, part in list(enumerate(parts))[len(access.equal) :]:
+    for position, part in enumerate(parts):
+        if access.has_one_value(position):
+            continue
+        is_bounded = position == len(access.equal) and bool(access.low or access.high or access.is_not_null)
         if part.column is not None and part.path:
-            is_bounded = not order and (access.low is not None or access.high is not None or access.is_not_null)
             order.append(((part.column, part.path), part.is_descending, None if is_bounded else part.nulls_first))
             continue
         if part.column is None or table.column_by_id(part.column).type.kind in (Kind.JSON, Kind.ANY, Kind.ARRAY):
@@ -136,14 +176,13 @@ def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder,
         column = table.column_by_id(part.column)
         if index is not None and not _is_in_order(column.type, format_at(index.key_formats, position)):
             return tuple(order)
-        has_nulls = column.is_nullable and part.column not in table.primary_key
-        if not order and (access.low or access.high or access.is_not_null):
-            has_nulls = False
+        has_nulls = column.is_nullable and part.column not in table.primary_key and not is_bounded
         order.append((part.column, part.is_descending, part.nulls_first if has_nulls else None))
         if column.type.kind is Kind.INTERVAL:  # equal intervals are ordered by their fields
             return tuple(order)
-    skipped = len(access.equal) if index is None else 0
-    for position, number in list(enumerate(table.primary_key))[skipped:]:
+    for position, number in enumerate(table.primary_key):
+        if index is None and access.has_one_value(position):
+            continue
         if number and not _is_in_order(table.column_by_id(number).type, format_at(table.key_formats, position)):
             break
         if number and table.column_by_id(number).type.innermost.kind is Kind.JSON:  # keys have the order of documents

@@ -9,6 +9,7 @@ Estimates decide how a result is computed, never what it is.
 
 from __future__ import annotations
 
+import operator
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -25,6 +26,7 @@ DISTINCT_VALUES = 50.0  # assumed for an expression, or a column without statist
 BOUND_FRACTION = 0.2  # for each bound with an unknown value
 CONDITION_FRACTION = 0.3  # for each condition of any other form
 ARRAY_ITEMS = 8  # assumed for an array with an unknown value
+_ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 
 
 def fraction_of(term: Term, columns: ColumnFigures) -> float:
@@ -75,9 +77,7 @@ def _below(term: Term, known: ColumnStatistics | None) -> float:
         key = sort_key(term.side.type)
         at = key(term.value.value)
         is_below = term.operator in ("<", "<=")
-        common = sum(
-            fraction for value, fraction in known.most_common if (key(value) < at if is_below else key(value) > at)
-        )
+        common = sum(fraction for value, fraction in known.most_common if _ORDERS[term.operator](key(value), at))
         slices = len(known.histogram) - 1
         rest = max(0.0, 1 - known.null_fraction - sum(fraction for _, fraction in known.most_common))
         if slices < 1:

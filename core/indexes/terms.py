@@ -1,8 +1,9 @@
-"""Derives from conditions the terms that index keys can answer, and decides whether one condition implies another.
+"""Derives from conditions the terms that index keys can answer.
 
     price > 5                    Term(column price, ">", 5)              index (price)
     lower(name) = ?              Term(lower(name), "=", ?)               index (lower(name))
     name LIKE 'ab%'              Term(column name, ">=", 'ab'), Term(column name, "<", 'ac')
+    created < now(), a timestamp Term(column created, "<=", local time)  index (created)
     doc->>'a' = 'x'              Term(doc, path a, "=", 'x')             index (doc.a)
     age > 5, a field             Term(fields, path age, ">", 5)          index (age) of a collection
     ? = ANY (tags)               Term(elements of tags, "=", ?)          multi-key index (tags), also of a collection
@@ -16,7 +17,7 @@ A term that is not `exact` finds all rows that meet its condition and perhaps ot
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any
@@ -25,9 +26,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core._ext.values.key_tuple import KeyCodec
-from phantomdb.core.catalog.objects import Index, IndexColumn, Table
+from phantomdb.core.catalog.objects import IndexColumn, Table
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.functions.properties import COMPARISONS, RANGE_COMPARISONS, Operation
+from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
@@ -53,6 +54,7 @@ from phantomdb.core.values import (
 )
 
 _OF_A_SCALAR = pattern(r"\d+[:-]\d\d[:-]|[\da-f]{8}-|\\x|-?[iI]nfinity$|NaN$")
+_LOCAL_TIMES = ((Kind.TIMESTAMP, TIMESTAMPTZ), (Kind.DATE, TIMESTAMPTZ), (Kind.DATE, TIMESTAMP))  # (from, to)
 _UNORDERED = (Kind.JSON, Kind.ARRAY, Kind.ANY)
 
 
@@ -130,6 +132,19 @@ def terms(conditions: Iterable[plan.Expression], sources: Sources) -> list[Term]
 def _negated(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[Term]:
     if isinstance(column, plan.Column) and _is_read(column, sources):
         yield _column_term(condition, column, "=", plan.FALSE, sources)
+
+
+def _affirmed(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[Term]:
+    if isinstance(column, plan.Column) and _is_read(column, sources):
+        yield _column_term(condition, column, "=", plan.TRUE, sources)
+
+
+def _other_truth(
+    condition: plan.Expression, column: plan.Expression, value: plan.Expression, *, sources: Sources
+) -> Iterator[Term]:
+    """`flag <> false`, or `flag <> true`."""
+    if column.type.kind is Kind.BOOL and value in (plan.TRUE, plan.FALSE):
+        yield from (_negated if value == plan.TRUE else _affirmed)(condition, column, sources=sources)
 
 
 def _not_null(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[Term]:
@@ -214,7 +229,9 @@ def _comparison(
     if side.type.kind is Kind.INTERVAL:
         yield from _span(condition, side, operator, value, sources)
         return
-    column = _column(side)
+    if isinstance(side, plan.Cast) and (side.argument.type.kind, side.type) in _LOCAL_TIMES:
+        yield from _local_range(condition, side.argument, operator, value, sources)
+    column = column_of(side)
     if column is not None and not have_same_keys(column.type, side.type):  # such as under another collation
         column = None
     if column is not None and field is None and column.type.kind is not Kind.ANY:
@@ -251,7 +268,7 @@ def _span(
 ) -> Iterator[Term]:
     """The terms of an interval. Equal intervals, such as 24 hours and 1 day, have different keys side by side, so
     equality needs a range."""
-    column = _column(side)
+    column = column_of(side)
     if column is None or isinstance(value, Choice) or isinstance(sources[column.id], plan.FieldSource):
         return
     stored, is_exact = stored_form(column, sources), operator != "="
@@ -261,6 +278,21 @@ def _span(
         else ((operator, "interval start" if operator in ("<", ">=") else "interval end"),)
     ):
         yield Term(condition, stored, bound, plan.Call(INTERVAL, name, (value,)), exact=is_exact)
+
+
+def _local_range(
+    condition: plan.Expression, column: plan.Expression, operator: str, value: plan.Expression, sources: Sources
+) -> Iterator[Term]:
+    """The terms of a date or timestamp that is compared as a more exact type, as in `created < now()`. The bounds are
+    converted instead of the column, and leave room for changes of the zone's offset."""
+    if not isinstance(column, plan.Column) or isinstance(value, Choice) or not isinstance(sources[column.id], int):
+        return
+    for bound_operator, name in ((">=", "local time start"), ("<=", "local time end")):
+        if operator[0] in ("=", bound_operator[0]):
+            bound = plan.Call(TIMESTAMP, name, (value,)) if value.type.kind is Kind.TIMESTAMPTZ else value
+            if column.type.kind is Kind.DATE:
+                bound = plan.Cast(DATE, bound)
+            yield Term(condition, stored_form(column, sources), bound_operator, bound, exact=False)
 
 
 def _sample_value(item: plan.Expression) -> Any:
@@ -367,6 +399,9 @@ def _members(value: Any, path: tuple[str | int, ...]) -> Iterator[tuple[tuple[st
 
 _TERMS: dict[Operation, Callable[..., Iterator[Term]]] = {
     Operation.NOT: _negated,
+    Operation.IS_FALSE: _negated,
+    Operation.IS_TRUE: _affirmed,
+    Operation.NOT_EQUAL: _other_truth,
     Operation.IS_NOT_NULL: _not_null,
     Operation.IS_NULL: _null,
     Operation.LIKE: _like,
@@ -415,7 +450,7 @@ def is_stored(side: plan.Expression, sources: Sources) -> bool:
     )
 
 
-def _column(side: plan.Expression) -> plan.Column | None:
+def column_of(side: plan.Expression) -> plan.Column | None:
     """The column that `side` is, or converts to a wider type of the same kind."""
     inner = side.argument if isinstance(side, plan.Cast) else side
     if isinstance(inner, plan.Column) and inner.type.kind is side.type.kind and _has_room(side.type, inner.type):
@@ -532,81 +567,3 @@ def _has_key(value: Any) -> bool:
     except (PhantomError, ValueError, OverflowError, TypeError):
         return False
     return True
-
-
-# -------------------------------------------------------------------- partial indexes
-
-
-def implied(index: Index, conditions: Sequence[plan.Expression], sources: Sources) -> list[plan.Expression] | None:
-    """The conditions that the predicate of a partial index already guarantees; None: the conditions do not imply the
-    predicate, so the index may lack matching rows."""
-    if index.predicate is None:
-        return []
-    from phantomdb.core.plans.conditions import conjuncts
-
-    stored = [(condition, stored_form(condition, sources)) for condition in conditions if is_stored(condition, sources)]
-    same: list[plan.Expression] = []
-    for part in conjuncts(index.predicate.bound):
-        equal = next((condition for condition, form in stored if form == part), None)
-        if equal is not None:
-            same.append(equal)
-        elif not any(_implies(form, part) for _, form in stored):
-            return None
-    return same
-
-
-def _implies(premise: plan.Expression, conclusion: plan.Expression) -> bool:
-    """Whether `conclusion` is true wherever `premise` is. Decides comparisons with constants, and IS NOT NULL."""
-    if isinstance(conclusion, plan.Call) and conclusion.name == "or":
-        return any(_implies(premise, part) or premise == part for part in conclusion.arguments)
-    if not isinstance(premise, plan.Call) or not isinstance(conclusion, plan.Call):
-        return False
-    if conclusion.operation is Operation.IS_NOT_NULL:
-        compared = (
-            premise.arguments
-            if premise.operation in COMPARISONS
-            else premise.arguments[:1]
-            if premise.operation in (Operation.IN, Operation.EQUAL_ANY)
-            else ()
-        )
-        return any(_column(side) == conclusion.arguments[0] or side == conclusion.arguments[0] for side in compared)
-    have, want = _constant_comparison(premise), _constant_comparison(conclusion)
-    if have is None or want is None or have[0] != want[0]:
-        return False
-    _, operator, value = have
-    _, needed, bound = want
-    if type(value) is not type(bound) or value != value or bound != bound:
-        return False
-    tests: dict[str, tuple[str, ...]] = {
-        "<": ("<", "<=", "="),
-        "<=": ("<", "<=", "="),
-        ">": (">", ">=", "="),
-        ">=": (">", ">=", "="),
-        "=": ("=",),
-    }
-    if operator not in tests.get(needed, ()):
-        return needed == "<>" and operator == "=" and bool(value != bound)
-    if needed == "=":
-        return bool(value == bound)
-    is_strict = len(needed) == 1 and operator != needed
-    if needed[0] == "<":
-        return bool(value < bound) if is_strict else bool(value <= bound)
-    return bool(value > bound) if is_strict else bool(value >= bound)
-
-
-def _constant_comparison(condition: plan.Call) -> tuple[plan.Expression, str, Any] | None:
-    """(side, operator, value) of a comparison with a constant of an ordered type."""
-    if condition.operation not in COMPARISONS:
-        return None
-    left, right = condition.arguments
-    for side, other, operator in ((left, right, condition.name), (right, left, condition.overload.commutator)):
-        if (
-            isinstance(other, plan.Literal)
-            and other.value is not None
-            and other.type.kind
-            in (Kind.INT, Kind.DECIMAL, Kind.TEXT, Kind.BOOL, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
-            and not other.type.is_padded
-            and not other.type.has_key
-        ):
-            return _column(side) or side, operator, other.value
-    return None

@@ -203,7 +203,7 @@ class QueryExecutor:
             result = prepared.rows(core, parameters, rows=rows, check=check)
         elif only == "vector" and not _needs_session(prepared.query):
             return None
-        elif (row_plan := prepared.row_plan(core, is_forced=only == "row", is_own=is_own)) is not None:
+        elif row_plan := prepared.variant(parameters, core).row_plan(core, is_forced=only == "row", is_own=is_own):
             result = run(row_plan, may_give_up=only is None)
         elif only == "row":
             raise FeatureNotSupported("this query is not for the row executor (phantomdb.executor)")

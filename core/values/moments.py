@@ -461,6 +461,21 @@ def to_local(moment: datetime.datetime) -> datetime.datetime:
         raise DatetimeOutOfRange("timestamp out of range") from None
 
 
+def local_bound(moment: datetime.datetime, sign: int) -> datetime.datetime:
+    """The latest (`sign` 1) or earliest (-1) of the local times that `moment` has under the offsets of the days around
+    it. No local time beyond that is converted to a moment on this side of `moment`."""
+    if is_infinite(moment):
+        return to_local(moment)
+    try:
+        shifts = [datetime.timedelta(days) for days in range(-2, 3)]
+        return (max if sign > 0 else min)([to_local(moment + shift) - shift for shift in shifts])
+    except (OverflowError, DatetimeOutOfRange):
+        from phantomdb.core.values.infinite import infinite
+
+        unbounded: datetime.datetime = infinite(True, False, sign)
+        return unbounded
+
+
 def time_of(clock: int) -> datetime.time:
     """The time at `clock` microseconds since midnight, which are less than a day."""
     seconds, microsecond = divmod(clock, 1_000_000)

@@ -111,7 +111,7 @@ of_c = st.one_of(
 )
 of_d = built("d {} {}", comparison, st.sampled_from(["0", "1.5", "'NaN'::float8"]))
 of_e = built("e {} {}", comparison, st.sampled_from(["'a'", "'a  '", "'b'", "'a'::char(4)"]))
-of_f = st.sampled_from(["f", "NOT f", "f = true", "f"])
+of_f = st.sampled_from(["f", "NOT f", "f = true", "f", "f <> false", "f <> true", "f IS TRUE", "f IS FALSE"])
 of_g = st.one_of(
     built("{} = ANY (g)", number),
     built("g @> ARRAY[{}]", number),
@@ -168,6 +168,13 @@ INDEXES: dict[str, tuple[st.SearchStrategy[str], ...]] = {
     "(c) WHERE f": (of_c, of_f),
     "(k) WHERE a = 1 AND f": (of_k, st.just("a = 1"), of_f),
     "(b) WHERE a IN (1, 2)": (of_b, st.sampled_from(["a IN (1, 2)", "a = 1", "a IN (1, 2, 3)"])),
+    "(k) WHERE a <> 2 AND f IS NOT FALSE": (of_k, of_a, of_f),
+    # skip scans
+    "(a, k)": (of_k,),
+    "(b DESC, a)": (of_a,),
+    "(c NULLS FIRST, b DESC)": (of_b,),
+    "(k, e DESC NULLS LAST, a, b)": (built("k = {}", number), of_a),
+    "(f, a, k)": (of_a, of_k),
 }
 anything = st.one_of(of_a, of_b, of_c, of_d, of_e, of_f, of_g, of_k, of_x, of_z)
 
@@ -187,12 +194,13 @@ def only(place: int, used: Counter[str]) -> Iterator[list[int]]:
     counts: list[int] = []
 
     def candidates(table: Any, scan: Any, given: Any, figures: Any = None, **_: Any) -> list[access.Access]:
-        found = original(table, scan, given, figures)
+        found = original(table, scan, given, figures, may_skip=True)
         counts.append(len(found))
         if place < 0:
             return [access.Access(rest=list(given))]
         taken = found[min(place, len(found) - 1)]
         used["index" if taken.index is not None and not taken.is_everything else "other"] += 1
+        used["skip scan"] += taken.skipped is not None
         return [taken]
 
     with pytest.MonkeyPatch.context() as patch:
@@ -257,7 +265,7 @@ def check(count: int) -> Counter[str]:
 
 def test_every_access_gives_the_same_rows() -> None:
     used = check(15)
-    assert used["index"] > used["queries"] / 4
+    assert used["index"] > used["queries"] / 4 and used["skip scan"]
 
 
 @pytest.mark.long

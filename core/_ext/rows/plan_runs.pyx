@@ -45,7 +45,7 @@ cdef class PreparedRun:
 
     cdef public PlanRun _plan
     cdef public object _changed
-    cdef public tuple _limits
+    cdef public tuple _limits, _deciding
     cdef public Py_ssize_t _passed, _to_pass
 
     cpdef bint _is_stale(self) except -1:
@@ -65,6 +65,8 @@ cdef class PreparedRun:
         cdef PlanRun plan = self._plan
         if plan is None or self._is_stale():
             plan = self.row_plan(core)
+        if self._deciding and (variant := self._variant(parameters)) is not self:
+            return (<PreparedRun?> variant).result(core, parameters, rows, version, check, consume, most_cost)
         if plan is None or plan.cost > most_cost or (plan.needs_rows and rows is None):
             return None
         if self._to_pass > 0:

@@ -22,6 +22,7 @@ cdef enum RowSource:                 # where a value of a row is taken from
     ROW_FROM_ROW_KEY = 2             # the encoded primary key itself
     ROW_FROM_NOTHING = 3             # None: the value is not needed
     ROW_FROM_WHOLE_RECORD = 4        # the record itself
+    ROW_FROM_ELSEWHERE = 5           # its place is left as it is: see RowReader.only()
 
 cdef struct RowOutput:
     int source
@@ -57,14 +58,16 @@ cdef class RowReader:
     cdef bint has_bytes              # an output is the row key or the whole record
     cdef tuple defaults              # [count]: for fields that the record was written without
     cdef tuple restores              # [count]: a function from the key's form to the value, a FieldPath, or None
+    # A reader whose decode_values() writes the outputs at these positions, and leaves the places of all others alone.
+    cdef RowReader only(self, object positions)
     cdef int open(self, TransactionCore core, bytes version, uint64_t *snapshot) except -1
     cdef int close(self, TransactionCore core, uint64_t snapshot) except -1
     cdef int read(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size, Buffer *out) except -1
     cdef tuple point(self, TransactionCore core, uint64_t snapshot, object values)
     cdef tuple point_at(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size)
-    # Like point_at(), but the values replace the objects at `out`.
-    cdef int point_to(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size,
-                      PyObject **out) except -1
+    # Like read(), for a key that an index has given. CorruptionError: the row is not there.
+    cdef int read_indexed(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size,
+                          Buffer *out) except -1
     cdef tuple decode(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size)
     cdef int decode_to(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
                        PyObject **out) except -1

@@ -227,6 +227,16 @@ cdef class RowReader:
     def __dealloc__(self):
         free(self.outputs)
 
+    cdef RowReader only(self, object positions):
+        cdef uint32_t i
+        cdef RowReader part = RowReader(self.engine, self.prefix[PREFIX_BYTES:], self.keys, self.records, [
+            (self.outputs[i].source if i in positions else ROW_FROM_NOTHING, self.outputs[i].position,
+             self.defaults[i], self.restores[i]) for i in range(self.count)])
+        for i in range(self.count):
+            if i not in positions:
+                part.outputs[i].source = ROW_FROM_ELSEWHERE
+        return part
+
     # ---- snapshots
 
     cdef int open(self, TransactionCore core, bytes version, uint64_t *snapshot) except -1:
@@ -320,22 +330,21 @@ cdef class RowReader:
 
     cdef tuple point_at(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size):
         """The row to which an index leads, by its whole key."""
-        cdef tuple row = PyTuple_New(self.count)
-        self.point_to(core, snapshot, key, size, items_of(row))
-        return row
-
-    cdef int point_to(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size,
-                      PyObject **out) except -1:
         cdef char storage[ROW_STACK_BYTES]
         cdef Buffer record
         cdef size_t skipped = PyBytes_GET_SIZE(self.prefix)
         buffer_init(&record, storage, ROW_STACK_BYTES)
         try:
-            if self.read(core, snapshot, key, size, &record) == 0:
-                checked(fail(CORRUPTION, "an index leads to a row that is not there", NULL, <uint64_t> NO_OFFSET))
-            return self.decode_to(key + skipped, size - skipped, record.data, record.size, out)
+            self.read_indexed(core, snapshot, key, size, &record)
+            return self.decode(key + skipped, size - skipped, record.data, record.size)
         finally:
             buffer_free(&record)
+
+    cdef int read_indexed(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size,
+                          Buffer *out) except -1:
+        if self.read(core, snapshot, key, size, out) == 0:
+            checked(fail(CORRUPTION, "an index leads to a row that is not there", NULL, <uint64_t> NO_OFFSET))
+        return 0
 
     # ---- ranges
 

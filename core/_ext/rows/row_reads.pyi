@@ -47,7 +47,11 @@ class RangeRead(Operator):
     `index`: None, or the codec of the index's keys. `equal`: the leading values of the keys. `bounds`: None if that is
     all; else (is `low` inclusive, is `high` inclusive) for the next value, which is not NULL; () for NULL.
     `first_rows`: the size of the first fetch, if few rows will be needed; 0: the default. `array_mark`: for an index of
-    a field whose order is relied on; FieldMismatch with `label` if a document has an array there."""
+    a field whose order is relied on; FieldMismatch with `label` if a document has an array there.
+
+    `skipped`: the position of a key column that `equal` leaves out; there is a range for each of its values (a skip
+    scan). `tested`: for each test the positions of the outputs that it reads; a value is then decoded only if the
+    tests before have passed."""
 
     def __init__(
         self,
@@ -65,6 +69,8 @@ class RangeRead(Operator):
         first_rows: int = 0,
         array_mark: bytes | None = None,
         label: Any = None,
+        skipped: int | None = None,
+        tested: Iterable[Iterable[int]] | None = None,
     ) -> None: ...
     @property
     def is_one_scan(self) -> bool:

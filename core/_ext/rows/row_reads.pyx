@@ -18,11 +18,11 @@ from ..storage.cursors.scan cimport Row, Scan
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from ..storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
 from ..storage.transactions.write_set cimport write_set_count
-from ..values.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn
+from ..values.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn, key_read
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, fill, passes, values_of
-from .row_reader cimport ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of
+from .row_reader cimport ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of
 
 cdef enum:
     STACK_BYTES = 256
@@ -204,6 +204,10 @@ cdef class RangeRead(Operator):
     `first_rows`: the size of the first fetch, if few rows will be needed; 0: the default. `array_mark`: for an index of
     a field whose order is relied on; FieldMismatch with `label` if a document has an array there.
 
+    `skipped`: the position of a key column that `equal` leaves out; there is a range for each of its values (a skip
+    scan). `tested`: for each test the positions of the outputs that it reads; a value is then decoded only if the
+    tests before have passed.
+
     OFFSET skips rows without decoding them. The key of every MILESTONE_ROWS-th row is kept from run to run, so a later
     page need not begin at the first row again, as long as nothing before it has changed.
     """
@@ -222,7 +226,14 @@ cdef class RangeRead(Operator):
     cdef uint32_t first_rows
     cdef bytes array_mark
     cdef object label
+    cdef Py_ssize_t skipped          # -1: none
+    cdef tuple decoders              # for each test a RowReader of the values that it adds, or None; then of the rest
     # of a run
+    cdef list equal_values           # with None at `skipped`
+    cdef object low_value, high_value
+    cdef bytes head                  # of the keys of the present range, up to and with the skipped column
+    cdef Py_ssize_t null_head_bytes  # its size with a NULL there
+    cdef bytes unseen_begin, unseen_stop                     # the keys with the other values of that column
     cdef _Rows rows                  # None: there are no more
     cdef _RowKeys keys
     cdef uint32_t key_next
@@ -236,20 +247,27 @@ cdef class RangeRead(Operator):
 
     def __init__(self, RowReader reader not None, bytes prefix not None, KeyCodec codec not None, KeyCodec index, equal,
                  RowExpression low, RowExpression high, tuple bounds, tests, Py_ssize_t base, bint is_reverse,
-                 uint32_t first_rows=0, bytes array_mark=None, label=None):
+                 uint32_t first_rows=0, bytes array_mark=None, label=None, skipped=None, tested=None):
         self.array_mark, self.label = array_mark, label
+        self.skipped = -1 if skipped is None else skipped
         self.reader, self.prefix, self.codec, self.index = reader, prefix, codec, index
         self.equal, self.low, self.high, self.bounds = tuple(equal), low, high, bounds
         self.tests, self.base, self.is_reverse, self.first_rows = tuple(tests), base, is_reverse, first_rows
         self.milestones = []
+        if not -1 <= self.skipped <= min(len(self.equal), <Py_ssize_t> codec.count - 1):
+            raise ValueError(f"the key has no column {skipped} to skip")
+        if tested is not None:
+            self.decoders = decoders_for(reader, tested)
+            if len(self.decoders) != len(self.tests) + 1:
+                raise ValueError("`tested` needs an item for each test")
 
     @property
     def is_one_scan(self):
-        return self.index is None
+        return self.index is None and self.skipped < 0
 
     cdef int start(self, Execution execution) except -1:
         cdef list equal
-        cdef object low = None, high = None, begin, stop
+        cdef object low = None, high = None
         self.finish()
         equal = values_of(self.equal, execution.frame)
         if equal is None:
@@ -264,6 +282,60 @@ cdef class RangeRead(Operator):
                 return 0
             if high is ...:                                  # of LIKE: no bound
                 high = None
+        if self.skipped < 0:
+            return self.open_range(execution, equal, low, high)
+        self.unseen_begin = self.edge(equal[:self.skipped])
+        if PyBytes_GET_SIZE(self.unseen_begin) > MAX_KEY_BYTES:
+            return 0
+        self.unseen_stop = prefix_end(self.unseen_begin)
+        equal.insert(self.skipped, None)
+        self.null_head_bytes = PyBytes_GET_SIZE(self.edge(equal[:self.skipped + 1]))
+        self.equal_values, self.low_value, self.high_value = equal, low, high
+        return self.open_next_range(execution)
+
+    cdef int open_next_range(self, Execution execution) except -1:
+        """Opens the range for the next value of the skipped column, if there is one."""
+        while self.rows is None and self.unseen_begin < self.unseen_stop:
+            execution.count_row()
+            self.head = self.next_head(execution)
+            if self.head is None:
+                break
+            if self.is_reverse:
+                self.unseen_stop = self.head
+            else:
+                self.unseen_begin = prefix_end(self.head)
+            self.open_range(execution, self.equal_values, self.low_value, self.high_value)
+        return 0
+
+    cdef bytes next_head(self, Execution execution):
+        """The first of the unseen keys, cut off after the skipped column; None: there is none."""
+        cdef _Rows rows = _Rows.__new__(_Rows)
+        cdef Buffer value, spare
+        cdef const char *key
+        cdef const char *p
+        cdef Py_ssize_t i
+        rows.begin(execution.engine, execution.core, execution.snapshot, self.unseen_begin, self.unseen_stop, 1,
+                   self.is_reverse)
+        cdef Row *row = rows.next()
+        if row == NULL:
+            rows.end()
+            return None
+        rows.leave()
+        key = rows.scan.buffer + row.key_offset
+        p = key + min(<size_t> PyBytes_GET_SIZE(self.prefix), <size_t> row.key_size)
+        buffer_init(&value, NULL, 0)
+        buffer_init(&spare, NULL, 0)
+        try:
+            for i in range(self.skipped + 1):
+                value.size = 0
+                checked(key_read(&self.codec.column_array[i], &p, key + row.key_size, &value, &spare))
+            return PyBytes_FromStringAndSize(key, p - key)
+        finally:
+            buffer_free(&value)
+            buffer_free(&spare)
+
+    cdef int open_range(self, Execution execution, list equal, object low, object high) except -1:
+        cdef object begin, stop
         if self.bounds is None:
             begin = self.edge(equal)
             if PyBytes_GET_SIZE(begin) > MAX_KEY_BYTES:      # no row has it
@@ -306,11 +378,11 @@ cdef class RangeRead(Operator):
                 if self.read_direct(execution, slots):
                     return 1
             elif self.read_indexed(execution, slots):
-                if passes(self.tests, execution.frame):
-                    return 1
-                continue
+                return 1
             self.rows.end()
             self.rows = None
+            if self.skipped >= 0:
+                self.open_next_range(execution)
         return 0
 
     cdef int64_t skip(self, Execution execution, uint64_t count) except -1:
@@ -318,7 +390,7 @@ cdef class RangeRead(Operator):
             execution.core is None or write_set_count(execution.core.writes) == 0)
         cdef uint64_t skipped = 0
         cdef int64_t passed = 1
-        if self.rows is None or self.tests:
+        if self.rows is None or self.tests or self.skipped >= 0:
             return 0
         if is_marked:
             skipped = self.go_to_milestone(execution, count)
@@ -389,52 +461,86 @@ cdef class RangeRead(Operator):
         try:
             checked(buffer_append(&key, PyBytes_AS_STRING(self.prefix), PyBytes_GET_SIZE(self.prefix)))
             self.codec.append(values, <uint32_t> len(values), &key)
+            if self.head is not None:
+                return self.head + key.data[self.null_head_bytes:key.size]
             return PyBytes_FromStringAndSize(key.data, key.size)
         finally:
             buffer_free(&key)
 
+    cdef bint accepts(self, Execution execution, const char *key, size_t key_size, const char *record,
+                      size_t record_size, PyObject **slots) except -1:
+        """Whether a row passes the tests. If so, all its values are in the frame."""
+        cdef Py_ssize_t i
+        if self.decoders is None:
+            self.reader.decode_values(key, key_size, record, record_size, slots)
+            if not passes(self.tests, execution.frame):
+                return False
+        else:
+            for i in range(len(self.decoders)):
+                if (decoder := self.decoders[i]) is not None:
+                    (<RowReader> decoder).decode_values(key, key_size, record, record_size, slots)
+                if i < len(self.tests) and (<RowExpression> self.tests[i]).value(execution.frame) is not True:
+                    return False
+        if self.reader.has_bytes:
+            self.reader.add_bytes(key, key_size, record, record_size, slots)
+        return True
+
     cdef bint read_direct(self, Execution execution, PyObject **slots) except -1:
         """Reads the next passing row from the table, or from a covering index; False: there is none."""
-        cdef size_t skipped = PyBytes_GET_SIZE(self.prefix), key_size
+        cdef size_t skipped = PyBytes_GET_SIZE(self.prefix)
         cdef Scan scan = self.rows.scan
-        cdef RowReader reader = self.reader
-        cdef const char *key
-        cdef const char *record
         cdef Row *row
         while (row := self.rows.next()) != NULL:
             execution.count_row()
             if row.key_size < skipped:
                 checked(fail(CORRUPTION, "a key is shorter than its prefix", NULL, <uint64_t> NO_OFFSET))
-            key, key_size = scan.buffer + row.key_offset + skipped, row.key_size - skipped
-            record = scan.buffer + row.value_offset
-            reader.decode_values(key, key_size, record, row.value_size, slots)
-            if passes(self.tests, execution.frame):
-                if reader.has_bytes:
-                    reader.add_bytes(key, key_size, record, row.value_size, slots)
+            if self.accepts(execution, scan.buffer + row.key_offset + skipped, row.key_size - skipped,
+                            scan.buffer + row.value_offset, row.value_size, slots):
                 return True
         return False
 
     cdef bint read_indexed(self, Execution execution, PyObject **slots) except -1:
-        """The row to which the next entry of the index leads; False: there is none."""
+        """Reads the next passing row to which an entry of the index leads; False: there is none."""
         cdef _RowKeys keys = self.keys
-        cdef uint32_t at = self.key_next
-        if at == keys.count:
-            at = 0
-            if keys.gather(self.rows, self.reader.prefix, self.index) == 0:
-                return False
-            keys.prefetch(execution.engine)
-        self.key_next = at + 1
-        execution.count_row()
-        self.reader.point_to(execution.core, execution.snapshot, keys.bytes.data + keys.ends[at],
-                             keys.ends[at + 1] - keys.ends[at], slots)
-        return True
+        cdef size_t skipped = PyBytes_GET_SIZE(self.reader.prefix), key_size
+        cdef char storage[ROW_STACK_BYTES]
+        cdef const char *key
+        cdef Buffer record
+        cdef uint32_t at
+        buffer_init(&record, storage, ROW_STACK_BYTES)
+        try:
+            while True:
+                at = self.key_next
+                if at == keys.count:
+                    at = 0
+                    if keys.gather(self.rows, self.reader.prefix, self.index) == 0:
+                        return False
+                    keys.prefetch(execution.engine)
+                self.key_next = at + 1
+                execution.count_row()
+                key, key_size, record.size = keys.bytes.data + keys.ends[at], keys.ends[at + 1] - keys.ends[at], 0
+                self.reader.read_indexed(execution.core, execution.snapshot, key, key_size, &record)
+                if self.accepts(execution, key + skipped, key_size - skipped, record.data, record.size, slots):
+                    return True
+        finally:
+            buffer_free(&record)
 
     cdef int finish(self) except -1:
         cdef _Rows rows = self.rows
-        self.rows = None
+        self.rows = self.head = None
         if rows is not None and rows.scan is not None:
             rows.leave()
         return 0
+
+
+cdef tuple decoders_for(RowReader reader, object tested):
+    cdef list decoders = []
+    cdef set decoded = set(), added
+    for positions in (*tested, range(reader.count)):
+        added = set(positions) - decoded
+        decoders.append(reader.only(added) if added else None)
+        decoded |= added
+    return tuple(decoders)
 
 
 @cython.final

@@ -35,7 +35,14 @@ from phantomdb.core.values import (
     Type,
 )
 from phantomdb.core.values import digits as cast_digits
-from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, clock_of, is_infinite, read_timestamptz, time_of
+from phantomdb.core.values.moments import (
+    MICROSECONDS_PER_DAY,
+    clock_of,
+    is_infinite,
+    local_bound,
+    read_timestamptz,
+    time_of,
+)
 from phantomdb.core.values.ordering import equal_intervals
 
 IMMUTABLE, STABLE, VOLATILE = Volatility.IMMUTABLE, Volatility.STABLE, Volatility.VOLATILE
@@ -738,5 +745,25 @@ scalar(
     lambda value: equal_intervals(value)[1],
     None,
     "the last of all intervals equal to this one",
+    is_internal=True,
+)
+_scalar(
+    "local time start",
+    (TIMESTAMPTZ,),
+    TIMESTAMP,
+    lambda moment: local_bound(moment, -1),
+    None,
+    STABLE,
+    summary="a local time that is not after any of those that mean this moment or a later one",
+    is_internal=True,
+)
+_scalar(
+    "local time end",
+    (TIMESTAMPTZ,),
+    TIMESTAMP,
+    lambda moment: local_bound(moment, 1),
+    None,
+    STABLE,
+    summary="a local time that is not before any of those that mean this moment or an earlier one",
     is_internal=True,
 )

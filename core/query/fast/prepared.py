@@ -8,11 +8,14 @@
 Estimates choose the executor when a query is prepared, and again after many changes to its tables. A run of the row
 executor that reads far more rows than expected gives up. Then some of the next runs go straight to the vector executor,
 twice as many after each failure, because the parameters of one run say little about the next.
+
+Where the best plan depends on the values of parameters, each run takes the variant for its values
+(planning/variants.py), which is a prepared query of its own.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.plan_runs import PreparedRun
@@ -37,19 +40,23 @@ U = TypeVar("U")
 PREPARED_QUERIES = 1000  # in the cache
 PROVEN_CHANGES = 500_000  # of a table's rows up to which a plan's limit is extended
 LEAST_STEP = 500  # of such an extension, which grows with the table
+MOST_VARIANTS = 100  # of one query; further values get its general plan
+LONGEST_VALUE = 200  # characters of a text that gets a variant
 MOST_PASSED = 64  # runs that skip the row executor after one that gave up, at most
 
 
 class PreparedQuery(PreparedRun):
-    """A query prepared for one catalog. Any thread may run it."""
+    """A query prepared for one catalog. Any thread may run it. `is_variant`: it has no variants itself."""
 
-    def __init__(self, engine: QueryEngine, query: plan.Query, catalog: Catalog) -> None:
+    def __init__(self, engine: QueryEngine, query: plan.Query, catalog: Catalog, *, is_variant: bool = False) -> None:
         self._engine, self.catalog, self.source = engine, catalog, query
         self.query = optimize(query)
         self._forced: RowPlan | None = None
         self._needs_rows: dict[bool, bool] = {}  # by whether its rows are stored
         self._is_planned = False
-        self._limits = ()
+        self._limits = self._deciding = ()
+        self._is_variant = is_variant
+        self._variants: dict[tuple[tuple[int, Any], ...], PreparedQuery] = {}  # by the parameters and their values
         self._steps: dict[int, float] = {}  # by which the limit of a table may be extended
 
     @property
@@ -71,7 +78,9 @@ class PreparedQuery(PreparedRun):
             return self._forced
         if not self._is_planned or (self._is_stale() and not self._is_extended()):
             known: dict[int, TableFigures] = {}
-            self._plan = executor.prepare(self.query, self.catalog, self._engine, core, known=known)
+            deciding: set[int] = set()
+            self._plan = executor.prepare(self.query, self.catalog, self._engine, core, known=known, deciding=deciding)
+            self._deciding = () if self._is_variant else tuple(sorted(deciding))
             # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
             # table could have changed.
             self._changed = self._engine.figures.changed if known else {}
@@ -85,6 +94,24 @@ class PreparedQuery(PreparedRun):
             self._is_planned, self._forced = True, None
             self._passed = self._to_pass = 0
         return self._plan
+
+    def variant(self, parameters: Sequence[Any], core: TransactionCore | None = None) -> PreparedQuery:
+        """The prepared query that runs for these parameters, which may be this one."""
+        self.row_plan(core)
+        return self._variant(parameters) if self._deciding else self
+
+    def _variant(self, parameters: Sequence[Any]) -> PreparedQuery:
+        values = tuple([(index, parameters[index]) for index in self._deciding])
+        if (variant := self._variants.get(values)) is not None:
+            return variant
+        is_long = any(isinstance(value, str) and len(value) > LONGEST_VALUE for _, value in values)
+        if is_long or len(self._variants) >= MOST_VARIANTS:
+            return self
+        from phantomdb.core.query.planning.variants import with_values
+
+        query = with_values(self.source, dict(values))
+        variant = self._variants[values] = PreparedQuery(self._engine, query, self.catalog, is_variant=True)
+        return variant
 
     def exact_plan(self, *, is_stored: bool = False, is_own: bool = False) -> RowPlan | None:
         """The plan for a query that the estimates leave to the vector executor, although its numerics would get other

@@ -10,9 +10,10 @@ from collections.abc import Callable, Sequence
 
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.indexes.access import Access, Figures, KeyColumn, KeyOrder, NoFigures, Request
-from phantomdb.core.indexes.key_ranges import range_access
+from phantomdb.core.indexes.implication import implied
+from phantomdb.core.indexes.key_ranges import range_access, skip_access
 from phantomdb.core.indexes.registry import method_of
-from phantomdb.core.indexes.terms import Term, implied, terms
+from phantomdb.core.indexes.terms import Term, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind
 
@@ -31,11 +32,15 @@ def candidates(
     figures: Figures | None = None,
     *,
     is_ordered: bool = True,
+    may_skip: bool = False,
+    is_optimistic: bool = False,
 ) -> list[Access]:
-    """Every access that may be the best. The first one reads the primary key. `is_ordered`: the caller can use the
-    order of the rows."""
+    """Every access that may be the best. The first one reads the primary key. For the options see Request."""
     sources = {item.column.id: item.source for item in scan.columns}
-    request = Request(table, conditions, terms(conditions, sources), sources, figures or NoFigures(), is_ordered)
+    key_terms = terms(conditions, sources)
+    request = Request(
+        table, conditions, key_terms, sources, figures or NoFigures(), is_ordered, may_skip, is_optimistic
+    )
     return _accesses(request, lambda index: implied(index, conditions, sources))
 
 
@@ -59,12 +64,16 @@ def _accesses(request: Request, implies: Callable[[Index], list[plan.Expression]
     accesses = [range_access(request, None, parts, request.conditions)]
     if accesses[0].is_unique and not accesses[0].choices:  # nothing beats a single row
         return accesses
+    skips = [skip_access(request, accesses[0], parts, request.conditions)] if request.may_skip else []
     for index in table.indexes:
         if not index.serves_reads or (covered := implies(index)) is None:
             continue
         if (access := method_of(index, table).match(index, request, covered)) is not None:
             accesses.append(access)
-    return accesses
+        if request.may_skip and index.is_ordered:
+            left = [condition for condition in request.conditions if condition not in covered]
+            skips.append(skip_access(request, access or Access(index), index.columns, left))
+    return accesses + [access for access in skips if access is not None]
 
 
 def key_column(source: plan.Source) -> KeyColumn | None:

@@ -6,7 +6,8 @@
 A query becomes a tree of operators over one frame (core/_ext/rows/row_operators.pyx). The row executor runs queries
 that read few rows: points and ranges of keys and indexes, joins by key or with a small table, filters, order, limit,
 groups and subqueries. The number of rows is an estimate. A run that reads many more gives up (TooManyRows), and the
-vector executor takes over.
+vector executor takes over. If it is expensive only because a bound such as `due < ?` might leave many rows, the row
+executor tries it first, and gives up sooner.
 
 A RowPlan is cached as long as its catalog and its estimates are valid, so repeated statements need no planning.
 """
@@ -48,6 +49,7 @@ from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.ahead import ahead, first_rows
 from phantomdb.core.query.rows.common import CommonTables, with_dependencies
 from phantomdb.core.query.rows.parts import (
+    GOOD_COST,
     ROW_COST,
     Assembly,
     NodeSummary,
@@ -75,8 +77,7 @@ MOST_KEYS = 1000  # that a subquery is expected to give, for IN to read by
 DELEGATED_COST = 20_000.0  # above it, a report inside a plan with effects is a query of its own
 _IN_ORDER = EFFECTS | LOCKS | MODIFIES  # what depends on the rows that are read, and on their order
 _REPORTS = (plan.Aggregate, plan.Distinct, plan.Window, plan.Limit)
-GOOD_COST = 200.0  # up to which a second way to run a node would save less than it takes to plan it
-MOST_ALTERNATIVES = 32  # such ways in one query, whose number could otherwise double with each level of nesting
+MOST_ALTERNATIVES = 32  # second ways to run a node in one query, which could otherwise double with each nesting
 FILTER_FRACTION = 0.3  # of the rows, assumed for a condition without statistics
 
 
@@ -120,10 +121,12 @@ def prepare(
     *,
     is_forced: bool = False,
     known: dict[int, TableFigures] | None = None,
+    deciding: set[int] | None = None,
 ) -> RowPlan | None:
     """A plan for the optimized query, or None. `is_forced`: even if the vector executor is cheaper. Queries for stored
     records or with effects are always forced, since the vector executor cannot run them. `core`: a transaction whose
-    own rows count in new estimates. `known` gets the figures on which the choice rests, by table."""
+    own rows count in new estimates. `known` gets the figures on which the choice rests, by table; `deciding` the
+    parameters for whose values there may be better plans."""
     if core is not None and core.write_count:
         for part in walk(query.plan):
             if isinstance(part, plan.Scan) and isinstance(table := catalog.get(part.table), Table):
@@ -137,7 +140,7 @@ def prepare(
             return None
         most = MOST_COST + TABLE_SHARE * sum(figures.row_count for figures in preparer.known.values())
         if root.cost + root.once > most + min(root.rejected, MOST_REJECTED) * (1 + ROW_COST) and not is_forced:
-            return None
+            return _optimistic(preparer) if preparer.has_guessed and preparer.may_give_up else None
         return RowPlan(preparer, root, int(READ_FACTOR * most) if preparer.may_give_up else None)
     except (NotForRows, RecursionError, StatementTooComplex) as error:
         if asks & (LOCKS | MODIFIES):  # no other executor can run it
@@ -150,6 +153,17 @@ def prepare(
     finally:
         if known is not None:
             known.update(preparer.known)
+        if deciding is not None:
+            deciding.update(preparer.deciding)
+
+
+def _optimistic(first: _Preparer) -> RowPlan | None:
+    """A plan for the runs in which the ranges that the `first` planning had to guess are small. Other runs give up
+    after about the time in which the vector executor starts."""
+    preparer = _Preparer(first.catalog, first.engine, first.query, is_forced=False)
+    preparer.is_optimistic = True
+    root = preparer.root()
+    return RowPlan(preparer, root, int(MOST_COST)) if root.cost + root.once <= MOST_COST else None
 
 
 class _Preparer:
@@ -159,8 +173,9 @@ class _Preparer:
         self.catalog, self.engine, self.query, self.is_forced = catalog, engine, query, is_forced
         self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
         self.known: dict[int, TableFigures] = {}
+        self.deciding: set[int] = set()
         self.needs_rows = False
-        self.is_repeated = False
+        self.is_repeated = self.has_guessed = self.is_optimistic = False
         traits = facts(query.plan).traits
         self.has_changes = bool(traits & MODIFIES)
         self._is_beside_writes = bool(traits & WRITES)

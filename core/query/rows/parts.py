@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 SORT_COST = 0.5  # for each row that is stored and sorted
 ROW_COST = 0.2  # for each row that is computed, tested or joined
 SKIP_COST = 0.05  # for each row of a scan that OFFSET skips
+GOOD_COST = 200.0  # up to which a second way to run a node would save less than it takes to plan it
 
 Detail = str | Sequence[plan.Expression | plan.SortKey]
 OrderKey = tuple[int, bool, bool]  # column, is descending, NULLs first
@@ -147,7 +148,9 @@ def cost_of_all(nodes: Iterable[PhysicalNode]) -> float:
 
 class Preparer(Protocol):
     """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `is_forced`: the vector
-    executor must not take over; `may_give_up`: it may do so even during a run; `has_changes`: the plan has a Modify."""
+    executor must not take over; `may_give_up`: it may do so even during a run; `has_changes`: the plan has a Modify.
+    `has_guessed`: a scan has a range whose size only a run knows; `is_optimistic`: such ranges count as small.
+    `deciding`: the parameters for whose values there may be better plans (planning/variants.py)."""
 
     catalog: Catalog
     engine: QueryEngine
@@ -155,6 +158,9 @@ class Preparer(Protocol):
     may_give_up: bool
     is_repeated: bool
     has_changes: bool
+    has_guessed: bool
+    is_optimistic: bool
+    deciding: set[int]
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode: ...
     def nested(self, query: plan.Query, *, is_repeated: bool) -> PhysicalNode: ...

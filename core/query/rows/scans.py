@@ -3,6 +3,7 @@
 WHERE id = ?                PointRead                       the row reader by primary key
 WHERE email = ?             UniqueRead                      the entry of a unique index
 WHERE day >= ? ...          RangeRead                       a range of the primary key or an index
+ ... with an index on (a, day)                               a skip scan: that range for each value of a
 WHERE id IN (1, 2)          NestedLoop(EachValue, ...)      one of these for each value
 WHERE a = 1 OR b = 2        DistinctRows(AppendRows)        one of these for each condition, without duplicates
 WHERE name = ?              KeyedRead                       no index: see lookups.py
@@ -34,9 +35,11 @@ from phantomdb.core.plans.conditions import branches, conjuncts
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.access import candidates, key_column, order_match
 from phantomdb.core.query.planning.barriers import is_leakproof
+from phantomdb.core.query.planning.variants import deciding_parameters
 from phantomdb.core.query.rows.ahead import MOST_ROWS
 from phantomdb.core.query.rows.lookups import lookup
 from phantomdb.core.query.rows.parts import (
+    GOOD_COST,
     ROW_COST,
     SORT_COST,
     Assembly,
@@ -208,7 +211,21 @@ class _Scan:
                 )
             elif not wanted.order:
                 self.row_count = wanted.row_count
-        accesses = candidates(self.table, node, conditions, self.figures, is_ordered=bool(self.wanted))
+        self.trips: Trips | None = None
+        if (engine := preparer.engine.store.engine).has_rules:
+            from phantomdb.core.query.planning.trips import trips_of
+
+            self.trips = trips_of(engine.routing, self.layout)
+        accesses = candidates(
+            self.table,
+            node,
+            conditions,
+            self.figures,
+            is_ordered=bool(self.wanted),
+            may_skip=self.trips is None,
+            is_optimistic=preparer.is_optimistic,
+        )
+        preparer.has_guessed |= any(access.is_guessed for access in accesses)
         accesses += [
             moved
             for access in accesses
@@ -216,17 +233,14 @@ class _Scan:
             and (moved := access.with_moved_nulls()) is not None
             and self._direction(moved) is not None
         ]
-        self.trips: Trips | None = None
-        if (engine := preparer.engine.store.engine).has_rules:
-            from phantomdb.core.query.planning.trips import trips_of
-
-            self.trips = trips_of(engine.routing, self.layout)
         if self.trips is not None:
             for access in accesses:
                 access.trip_cost = self.trips.cost(access)
         elif self.row_count is not None and len(accesses) > 1:
             accesses = self._without_gambles(accesses)
         self.access = accesses[0] if len(accesses) == 1 else min(accesses, key=self._cost)
+        if self.access.cost > GOOD_COST:
+            preparer.deciding |= deciding_parameters(self.table, node, conditions, self.figures)
         if self.access.may_have_arrays and (not self.wanted or self._direction(self.access) is None):
             self.access.order = ()
         self.conditions = conditions
@@ -320,6 +334,7 @@ class _Scan:
         skips = (
             access.is_once
             and self.layout.expiry is None
+            and access.skipped is None
             and not (access.rest or access.choices or access.is_unique or access.moves_nulls)
         )
         physical = PhysicalNode(
@@ -411,19 +426,32 @@ class _Scan:
         # a range provides the row key only after its own tests
         keys = {item.column.id for item in self.node.columns if item.source == plan.ROW_KEY}
         late = [condition for condition in access.rest if facts(condition).columns & keys]
-        tests = [
-            *_is_alive(assembly, self.layout, base + width),
-            *assembly.expressions([condition for condition in access.rest if condition not in late]),
-        ]
-        operator = self._operator(assembly, [*sources, *extra], tests, base)
+        early = [condition for condition in access.rest if condition not in late]
+        tests = [*_is_alive(assembly, self.layout, base + width), *assembly.expressions(early)]
+        operator = self._operator(assembly, [*sources, *extra], tests, self._tested_columns(early), base)
         if late:
             operator = FilterRows(operator, assembly.expressions(late))
         if not access.is_once:
             operator = DistinctRows(operator, [(ColumnValue(base + width + len(extra) - 1), None)])
         return operator
 
+    def _tested_columns(self, conditions: Sequence[plan.Expression]) -> list[list[int]] | None:
+        """The positions of the columns that each condition reads, so that a range decodes no others of the rows that it
+        rejects. None: it does not pay."""
+        if not conditions or self.layout.expiry is not None or self.access.read_rows <= FEW_ROWS:
+            return None
+        return [
+            [position for position, column in enumerate(self.columns) if column.id in facts(condition).columns]
+            for condition in conditions
+        ]
+
     def _operator(
-        self, assembly: Assembly, sources: Sequence[plan.Source | None], tests: list[RowExpression], base: int
+        self,
+        assembly: Assembly,
+        sources: Sequence[plan.Source | None],
+        tests: list[RowExpression],
+        tested: list[list[int]] | None,
+        base: int,
     ) -> Operator:
         access, layout = self.access, self.layout
         engine = self.preparer.engine.store.engine
@@ -437,6 +465,7 @@ class _Scan:
         equal = [
             _key_value(assembly, value, keys.conversions[position], loops)
             for position, value in enumerate(access.equal)
+            if position != access.skipped
         ]
         operator: Operator
         if index is None and access.is_unique:
@@ -450,11 +479,12 @@ class _Scan:
                 reader = layout.reader(engine, sources)
             else:
                 reader, codec = _entry_reader(engine, layout, index, positions), None
+            bounded = len(access.equal)
             low, high = (
-                None if bound is None else _key_value(assembly, bound.expression, keys.conversions[len(equal)], [])
+                None if bound is None else _key_value(assembly, bound.expression, keys.conversions[bounded], [])
                 for bound in (access.low, access.high)
             )
-            marked: tuple[Any, ...] = ()
+            marked: tuple[bytes | None, Any] = None, None
             if index is not None and access.may_have_arrays and access.order:
                 marked = index.array_mark, index.index.columns[0].path
             is_reverse = bool(self._direction(access))
@@ -473,6 +503,8 @@ class _Scan:
                     is_reverse,
                     self._first_rows(access),
                     *marked,
+                    access.skipped,
+                    tested,
                 )
                 for bounds in _ranges(access, is_reverse)
             ]

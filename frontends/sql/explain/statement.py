@@ -76,8 +76,9 @@ def _explained(
     if "analyze" in options:
         profiles, measured = _measured(sql, bound, parameters)
         measured = {"Planning Time": round(planning_ms, 3), **measured}
+    values = parameter_values(bound.keys, parameters)
     with context.use(context.StatementContext(catalog=sql.session.catalog)):  # for the names of users' functions
-        root, is_for_rows = _statement(sql, bound.statement, "verbose" in options, profiles)
+        root, is_for_rows = _statement(sql, bound.statement, values, "verbose" in options, profiles)
     figures: dict[str, Any] = {
         "Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows),
         "Executor": _EXECUTORS[is_for_rows],
@@ -147,18 +148,19 @@ def _measured(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tu
 
 
 def _statement(
-    sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool, profiles: Sequence[Profile]
+    sql: BaseSqlSession, statement: plan.Statement, values: Sequence[Any], is_verbose: bool, profiles: Sequence[Profile]
 ) -> tuple[ExplainedNode, bool]:
     """(what is shown, whether the row executor runs it)"""
     catalog, engine = sql.session.catalog, sql.session.engine
     tree = Tree(catalog, engine.figures, is_verbose, engine.existing("copies"), partial(groups_of, engine.tables))
     statement = sql.session.executor.as_it_runs(statement)
     if isinstance(statement, plan.Query):
-        return _query(sql, statement, tree, profiles)
+        return _query(sql, statement, values, tree, profiles)
     if isinstance(statement, plan.Insert) and isinstance(statement.source, plan.Values):
         source, is_for_rows = tree.node(statement.source), True
     else:
-        source, is_for_rows = _query(sql, sql.session.executor.source_of(statement), tree, profiles, is_stored=True)
+        query = sql.session.executor.source_of(statement)
+        source, is_for_rows = _query(sql, query, values, tree, profiles, is_stored=True)
     changed = catalog.relation(statement.table)
     shown = ExplainedNode(f"{type(statement).__name__} on {changed.name}", {}, [source])
     if (
@@ -173,7 +175,13 @@ def _statement(
 
 
 def _query(
-    sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile], *, is_stored: bool = False
+    sql: BaseSqlSession,
+    query: plan.Query,
+    values: Sequence[Any],
+    tree: Tree,
+    profiles: Sequence[Profile],
+    *,
+    is_stored: bool = False,
 ) -> tuple[ExplainedNode, bool]:
     measured = next((profile for profile in profiles if profile.query is query), None)
     if measured is not None and measured.vector is not None:
@@ -184,7 +192,7 @@ def _query(
         return of_rows(measured.summary, is_measured=True), True
     prepared = sql.session.executor.prepared.of(query, tree.catalog)
     only = sql.session.only_executor
-    row_plan = None if only == "vector" or profiles else prepared.row_plan(is_forced=only == "row")
+    row_plan = None if only == "vector" or profiles else prepared.variant(values).row_plan(is_forced=only == "row")
     if row_plan is None and only is None and not profiles:
         row_plan = prepared.exact_plan(is_stored=is_stored)
     if row_plan is None or tree.is_verbose:

@@ -141,8 +141,8 @@ def test_the_expected_index_is_taken(shop: SqlSession, bare: SqlSession, query: 
     ("query", "access"),
     [
         ("SELECT * FROM customer WHERE city > 'city 38' OR city IS NULL", "scan of customer"),  # NULLs are not in it
-        ("SELECT id FROM orders WHERE total < 3", "scan of orders"),
-        ("SELECT id FROM orders WHERE state = 'done' AND total < 3", "scan of orders"),
+        ("SELECT state FROM orders WHERE total > 3", "scan of orders"),
+        ("SELECT id FROM orders WHERE state = 'done' AND total > 3", "scan of orders"),
         ("SELECT id FROM orders WHERE customer_id = floor(random() * 10)::int", "scan of orders"),
     ],
 )

@@ -1,0 +1,146 @@
+"""Decides whether the conditions of a scan imply the predicate of a partial index.
+
+    price > 9                 implies   price > 5,  price IS NOT NULL
+    state IN ('a', 'b')       implies   whatever is true for both values, such as state <> 'done'
+
+Both are compared in stored form (terms.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+from typing import Any
+
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.catalog.objects import Index
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.properties import COMPARISONS, Operation
+from phantomdb.core.indexes.terms import Sources, column_of, is_stored, stored_form
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import facts
+from phantomdb.core.values import Kind, Type
+
+_TOLD_BY_EQUALITY = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.UUID, Kind.DATE})
+
+
+def implied(
+    index: Index, conditions: Sequence[plan.Expression], sources: Sources, granted: Set[int] = frozenset()
+) -> list[plan.Expression] | None:
+    """The conditions that the predicate of a partial index already guarantees; None: the conditions do not imply the
+    predicate, so the index may lack matching rows. What it says about `granted` columns alone is taken as true."""
+    if index.predicate is None:
+        return []
+    stored = [(condition, stored_form(condition, sources)) for condition in conditions if is_stored(condition, sources)]
+    same: list[plan.Expression] = []
+    for part in predicate_parts(index.predicate.bound):
+        equal = next((condition for condition, form in stored if form == part), None)
+        if equal is not None:
+            same.append(equal)
+        elif not (granted and facts(part).columns <= granted) and not any(_implies(form, part) for _, form in stored):
+            return None
+    return same
+
+
+def predicate_parts(predicate: plan.Expression) -> list[plan.Expression]:
+    """The conditions that are all true where the predicate is. That of a partition's index has the form
+    `CASE WHEN within the bound THEN its own predicate ELSE false END`."""
+    parts: list[plan.Expression] = []
+    for part in conjuncts(predicate):
+        if isinstance(part, plan.Case) and len(part.branches) == 1 and part.default == plan.FALSE:
+            parts += [inner for side in part.branches[0] for inner in predicate_parts(side)]
+        else:
+            parts.append(part)
+    return parts
+
+
+def is_told_by_equality(type_: Type) -> bool:
+    """Whether equal values of the type are the same, unlike 1.0 and 1.00, or 'a' and 'A' under some collations."""
+    return type_.kind in _TOLD_BY_EQUALITY and not type_.is_padded and not type_.for_equality.has_key
+
+
+def _holds_for_each_value(premise: plan.Expression, conclusion: plan.Expression) -> bool:
+    """Whether the premise gives a column some constant values, and the conclusion is true for each of them."""
+    side: plan.Expression
+    values: list[plan.Expression]
+    match premise:
+        case (plan.Column() as side) | plan.Call(operation=Operation.IS_TRUE, arguments=(side,)):
+            values = [plan.TRUE]
+        case plan.Call(operation=Operation.NOT | Operation.IS_FALSE, arguments=(side,)):
+            values = [plan.FALSE]
+        case plan.Call(operation=Operation.EQUAL, arguments=(plan.Literal() as value, side)):
+            values = [value]
+        case plan.Call(operation=Operation.EQUAL | Operation.IN, arguments=(side, *values)):
+            pass
+        case _:
+            return False
+    if (column := column_of(side)) is None or facts(conclusion).columns != {column.id}:
+        return False
+    constants = [item.value for item in values if isinstance(item, plan.Literal) and item.type.kind is column.type.kind]
+    if len(constants) < len(values) or not all(is_told_by_equality(part.type) for part in (column, side, *values)):
+        return False
+    try:
+        holds = compile_expression(conclusion, {column.id: 0}, EvaluationContext())
+        return all(holds((constant,)) is True for constant in constants if constant is not None)
+    except QueryError:
+        return False
+
+
+def _implies(premise: plan.Expression, conclusion: plan.Expression) -> bool:
+    """Whether `conclusion` is true wherever `premise` is. Decides comparisons with constants, and IS NOT NULL."""
+    if _holds_for_each_value(premise, conclusion):
+        return True
+    if isinstance(conclusion, plan.Call) and conclusion.name == "or":
+        return any(_implies(premise, part) or premise == part for part in conclusion.arguments)
+    if not isinstance(premise, plan.Call) or not isinstance(conclusion, plan.Call):
+        return False
+    if conclusion.operation is Operation.IS_NOT_NULL:
+        compared = (
+            premise.arguments
+            if premise.operation in COMPARISONS
+            else premise.arguments[:1]
+            if premise.operation in (Operation.IN, Operation.EQUAL_ANY)
+            else ()
+        )
+        return any(column_of(side) == conclusion.arguments[0] or side == conclusion.arguments[0] for side in compared)
+    have, want = _constant_comparison(premise), _constant_comparison(conclusion)
+    if have is None or want is None or have[0] != want[0]:
+        return False
+    _, operator, value = have
+    _, needed, bound = want
+    if type(value) is not type(bound) or value != value or bound != bound:
+        return False
+    tests: dict[str, tuple[str, ...]] = {
+        "<": ("<", "<=", "="),
+        "<=": ("<", "<=", "="),
+        ">": (">", ">=", "="),
+        ">=": (">", ">=", "="),
+        "=": ("=",),
+    }
+    if operator not in tests.get(needed, ()):
+        return needed == "<>" and operator == "=" and bool(value != bound)
+    if needed == "=":
+        return bool(value == bound)
+    is_strict = len(needed) == 1 and operator != needed
+    if needed[0] == "<":
+        return bool(value < bound) if is_strict else bool(value <= bound)
+    return bool(value > bound) if is_strict else bool(value >= bound)
+
+
+def _constant_comparison(condition: plan.Call) -> tuple[plan.Expression, str, Any] | None:
+    """(side, operator, value) of a comparison with a constant of an ordered type."""
+    if condition.operation not in COMPARISONS:
+        return None
+    left, right = condition.arguments
+    for side, other, operator in ((left, right, condition.name), (right, left, condition.overload.commutator)):
+        if (
+            isinstance(other, plan.Literal)
+            and other.value is not None
+            and other.type.kind
+            in (Kind.INT, Kind.DECIMAL, Kind.TEXT, Kind.BOOL, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
+            and not other.type.is_padded
+            and not other.type.has_key
+        ):
+            return column_of(side) or side, operator, other.value
+    return None
