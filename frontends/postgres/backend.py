@@ -83,7 +83,7 @@ class Backend:
         self._portals: dict[str, Portal] = {}
         self._text_formats = TextFormats(self._sql)
         self.idle = IdleTimer(self._sql, host.wake)
-        self.fast = FastCalls(host, self._sql, self._portals, self.idle.restart)
+        self.fast = FastCalls(host, self._sql, self._portals, self.idle.restart, self._send_part)
         self._text, self._script = "", deque[Statement]()  # of the Query that runs, and what is left of it
         self._incoming: copying.Incoming | None = None
         self._is_simple = self._is_skipping = self._is_last = False
@@ -127,9 +127,8 @@ class Backend:
         request = self.fast.request(data)
         if request is None:
             return False
-        self._sql.forget_text()
         try:
-            if not self._host.run("query", partial(self.fast.run_waiting, request)):
+            if not self._host.run("query", partial(self._sql.run_known, request.text, self.fast.run_waiting, request)):
                 return False
             self._reports.notices()
             self._output.put(request.out)
@@ -138,6 +137,13 @@ class Backend:
             self._fail(error)
         self.ready()
         return True
+
+    def _send_part(self, out: bytearray) -> None:
+        """Takes the beginning of a long answer to a known statement."""
+        self._reports.notices()
+        self._output.put(out)
+        out.clear()
+        self._output.send_if_large()
 
     def _fail(self, error: Exception) -> None:
         """Reports the error of a message, or raises it if the connection must end."""

@@ -42,7 +42,14 @@ class FastCalls(FastQueries):
     unnamed: Prepared | None
     parsed: dict[bytes, Prepared]
 
-    def __init__(self, host: Host, sql: Statements, portals: dict[str, Portal], answered: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        host: Host,
+        sql: Statements,
+        portals: dict[str, Portal],
+        answered: Callable[[], None],
+        send_part: Callable[[bytearray], None],
+    ) -> None:
         super().__init__(
             sql.session,
             sql.prepared,
@@ -51,6 +58,7 @@ class FastCalls(FastQueries):
             sql_text.lift,
             sql.converter(),
             partial(host.commit_after, done=answered),
+            send_part,
         )
         self._host, self._sql, self._answered = host, sql, answered
 
@@ -69,6 +77,7 @@ class FastCalls(FastQueries):
                 prepared.known.clear()
             known = prepared.known[key] = self._known(shortcut, portal.form, tag)
             known.source, known.reader = description, prepared.flat_reader(formats)
+            known.text = description.statement.text
             known.reader_needs_context = prepared.needs_context
             known.portal_of = partial(_suspended, prepared, description, portal.form, portal.formats)
 

@@ -14,9 +14,15 @@ from phantomdb.frontends.postgres._ext.fields import (
     BINARY_INTEGER,
     BOOLEAN,
     CALL,
+    DATE,
+    FORMATTED,
+    FREE_SCALE,
     INTEGER,
     INTEGERS,
+    NUMERIC,
     PARSED,
+    TIMESTAMP,
+    TIMESTAMPTZ,
     UTF8,
     RowWriter,
     ValueReader,
@@ -33,6 +39,7 @@ from phantomdb.plugin.postgres import (
     shown_type,
     type_modifier,
 )
+from phantomdb.plugin.sessions import context
 from phantomdb.plugin.values import JSON, TEXT, VOID, Kind, Type, array, caster, text_writer
 
 if TYPE_CHECKING:
@@ -42,6 +49,8 @@ TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
 _COLUMN = struct.Struct(">IhIhih")
 _INTEGERS = {20: 8, 21: 2, 23: 4}  # bytes, by the id of the type
 _TEXTS = (19, 25, 1042, 1043)
+_MOMENTS = {1082: DATE, 1114: TIMESTAMP, 1184: TIMESTAMPTZ}
+_NUMERIC = 1700
 _MOST_DIMENSIONS = 6
 _BY_SETTINGS = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ARRAY, Kind.ANY)
 
@@ -81,7 +90,8 @@ class RowFormat:
         flags = binary_flags(formats if columns else TEXT_FORMAT, len(types), "result")
         self.oids = tuple(map(shown_oid, types))
         self.writer = RowWriter(
-            [_output(*column, encoding, styles) for column in zip(types, self.oids, flags, strict=True)]
+            [_output(*column, encoding, styles) for column in zip(types, self.oids, flags, strict=True)],
+            lambda: context.current().zone,
         )
         self.needs_context = depends_on_settings(types)
         self.head = (
@@ -115,7 +125,11 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str, styles: Style
         return code, _INTEGERS.get(oid, 0), binary_writer(type_, encoding)
     text = text_writer(type_, styles)
     code = UTF8 if is_plain else INTEGER if oid in _INTEGERS else BOOLEAN if type_.kind is Kind.BOOL else CALL
-    return code, 0, lambda value: encoded(text(value), encoding)
+    if code != CALL or encoding != "utf-8":
+        return code, 0, lambda value: encoded(text(value), encoding)
+    if oid == _NUMERIC and 0 <= (type_.scale or 0) < FREE_SCALE:
+        return NUMERIC, FREE_SCALE if type_.precision is None else type_.scale or 0, text
+    return _MOMENTS.get(oid, FORMATTED) if styles is None or styles.date == "ISO" else FORMATTED, 0, text
 
 
 def value_reader(

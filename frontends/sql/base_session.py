@@ -11,6 +11,8 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -27,6 +29,7 @@ from phantomdb.frontends.sql.parameters import (
     passed_types,
 )
 from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, PlanCache
+from phantomdb.frontends.sql.session_statements import SessionStatement
 from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfiguration
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.parse import CHANGES
@@ -46,7 +49,7 @@ from phantomdb.plugin.values import Type
 
 if TYPE_CHECKING:
     from phantomdb.plugin.catalog import Catalog, Function
-    from phantomdb.plugin.fast import Reason
+    from phantomdb.plugin.fast import FastStatement, Reason
     from phantomdb.plugin.sessions import Session
 
 T = TypeVar("T")
@@ -61,7 +64,7 @@ class BaseSqlSession(ABC):
         self.prepared: dict[str, PreparedStatement] = self.configuration.prepared
         self.notices: list[str] = session.notices  # of the last execute()
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
-        self._sent = ""  # the text whose constants have just been lifted
+        self.sent = ""  # the text whose constants have just been lifted
         self._scope: Any = None  # of the session when _fast was chosen
         self._fast: FastStatements = Bounded(0)
         self._orders = self._plans.orders
@@ -125,7 +128,7 @@ class BaseSqlSession(ABC):
                 return counted(_with_rows(result))
 
             return self.session.backend.run(
-                self.session, "sql", self._sent or statement.text, self.bound, statement, parameters, work
+                self.session, "sql", self.sent or statement.text, self.bound, statement, parameters, work
             )
         return use(_with_rows(self.run(statement, parameters)))
 
@@ -134,19 +137,24 @@ class BaseSqlSession(ABC):
         fast, missed = bound.fast, self.session.engine.shortcuts.missed
         if (obstacle := fast_paths.obstacle_to_run(self.session, bound, key, parameters)) is not None:
             missed(obstacle)
+            if fast is None and key is not None and bound.in_session is not None:
+                self._keep(bound.in_session, key, bound, parameters)
             return
         assert fast is not None and key is not None
+        is_new = self._keep(fast, key, bound, parameters)
+        missed("sql_first_run" if is_new else fast_paths.why_given_up(self.session, fast))
+
+    def _keep(self, fast: FastStatement, key: tuple[Any, ...], bound: BoundStatement, parameters: Parameters) -> bool:
+        """Lets the next call with that fast_key find the statement. False: it would have found it already."""
         if bound.keys != tuple(range(len(bound.keys))):
             key = self._plans.order(key[0], bound.keys), *map(type, given_values(bound.keys, parameters))
         other = self._fast.get(key[0])
         # the first one of a text is found by the text alone, further ones by the classes of the parameters, too
         is_first = other is None or other is fast or not other.is_for(fast.catalog)
         known_by = key[0] if fast.is_exact and is_first else key
-        if self._fast.get(known_by) is fast:
-            missed(fast_paths.why_given_up(self.session, fast))
-        else:
-            missed("sql_first_run")
+        if is_new := self._fast.get(known_by) is not fast:
             self._fast.put(known_by, fast)
+        return is_new
 
     # ---------------------------------------------------------------- binding
 
@@ -228,6 +236,9 @@ class BaseSqlSession(ABC):
             return self._bind(statement, parameters, mismatches)
         if entry.fast is not None:
             entry.fast.text = statement.text[:TEXT_MAX]
+        if self.session.engine.shortcuts.are_on and not (entry.frames or entry.fields or same or past):
+            declared = None if is_typed else queries.builder.parameter_types
+            entry = replace(entry, in_session=SessionStatement(statement, entry, catalog, declared))
         if not entry.frames:
             self._plans.bound.put(key, entry)
         return entry

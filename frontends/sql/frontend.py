@@ -32,8 +32,8 @@ from phantomdb.frontends.sql.syntax.lifting import (
     LONG_LIST,
     LongLists,
     Template,
+    liftable,
     long_lists,
-    template_of,
     unified,
     with_parameter_lists,
 )
@@ -100,14 +100,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
     def known_by_shape(self, text: str) -> tuple[FastStatement, tuple[int, ...]] | None:
         """known() for a text without parameters, and which of its constants are the values of the fast statement."""
-        if (fast := self.known(text, ())) is not None:
-            return fast, ()
         shape, constants, rows = _lifted(text) or ("", [], None)
         template = self._plans.templates.get(shape) if constants and rows is None else None
-        if template is None or not template.free:
-            return None
-        fast = self.known(template.text(text, constants), [constants[index] for index in template.free])
-        return None if fast is None else (fast, template.free)
+        if template is not None and template.free:
+            fast = self.known(template.text(text, constants), [constants[index] for index in template.free])
+            if fast is not None:
+                return fast, template.free
+        return None if (fast := self.known(text, ())) is None else (fast, ())
 
     def _execute_lifted(self, text: str) -> Result | None:
         """Runs a statement with constants in its text by the plan of the statements that differ only in their
@@ -172,18 +171,15 @@ class SqlSession(KnownTexts, BaseSqlSession):
     def _generally(self, text: str, shape: str, constants: list[Any], run: Callable[[str, list[Any]], T]) -> T | None:
         """Calls `run` with the text in which parameters replace the constants. None: as above."""
         templates = self._plans.templates
-        template = templates.get(shape)
-        if template is None:
-            if shape not in templates:  # analysing a shape pays from its second use on
-                templates.put(shape, None)
-                return None
-            template = self._template(text, len(constants))
-            templates.put(shape, template)
+        if (template := templates.get(shape)) is None:
+            template = templates.put(shape, Template(list(map(hash, constants))))
+        elif template.may_free(constants):
+            template = templates.put(shape, template.freed(constants, lambda: self._liftable(text)))
         if not template.free:
             return None
         parameters = [constants[index] for index in template.free]
         general = template.text(text, constants)
-        before, self._sent = self._sent, text
+        before, self.sent = self.sent, text
         try:
             return run(general, parameters)
         except QueryError as error:
@@ -191,7 +187,11 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 error.position = template.original_position(text, general, error.position)
             raise
         finally:
-            self._sent = before
+            self.sent = before
+
+    def split(self, text: str) -> list[parse.Statement]:
+        """The statements of a text. Several are parsed once: a pool sends the same ones to reset each connection."""
+        return list(self._plans.statements(text)) if ";" in text.rstrip("; \n") else parse.split(text)
 
     def _statements(self, text: str, parameters: Parameters) -> Sequence[parse.Statement]:
         try:
@@ -209,10 +209,10 @@ class SqlSession(KnownTexts, BaseSqlSession):
         long = long_lists(text)
         return long if long is not None and self._plans.statements(long.text)[0].word in _WITH_PARAMETERS else None
 
-    def _template(self, text: str, count: int) -> Template:
+    def _liftable(self, text: str) -> frozenset[int]:
         statements = self._plans.statements(text)
         if len(statements) != 1 or "current_query" in text:
-            return Template(count, ())
+            return frozenset()
         names = self.names()
         predicates = [
             index.predicate.bound
@@ -222,7 +222,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             if index.predicate is not None
         ]
         fixed = {part.name for part in walk(tuple(predicates)) if isinstance(part, plan.Column)}
-        return template_of(statements[0], count, fixed)
+        return liftable(statements[0], fixed)
 
     def _execute(self, text: str, parameters: Parameters) -> Result:
         """Parses, binds and runs the text."""
@@ -368,7 +368,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         session = self.session
         if session.backend.statement is not None:
             return self._run(statement, parameters, key)
-        return session.backend.run(session, "sql", self._sent or statement.text, self._run, statement, parameters, key)
+        return session.backend.run(session, "sql", self.sent or statement.text, self._run, statement, parameters, key)
 
     def _run(self, statement: parse.Statement, parameters: Parameters, key: tuple[Any, ...] | None) -> Result:
         try:

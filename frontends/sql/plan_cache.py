@@ -41,6 +41,7 @@ class BoundStatement(Struct, frozen=True):
     version: int  # of the catalog it was bound with
     fields: Mapping[int, int]  # versions of the known fields of collections that it was bound with
     frames: Sequence[object] = ()  # the files and data frames that it reads; such a statement is not cached
+    in_session: FastStatement | None = None  # repeats it where `fast` does not (session_statements.py)
 
 
 class PlanCache:
@@ -55,7 +56,7 @@ class PlanCache:
         self.bound: Bounded[Any, BoundStatement | None] = Bounded(CACHED_TEXTS)
         # By the identity of their `names`, which their results have, too, whichever way they have run.
         self.queries: Bounded[int, plan.Query] = Bounded(2 * CACHED_TEXTS)
-        self.templates: Bounded[str, Template | None] = Bounded(self._room)  # by shape; None: seen once
+        self.templates: Bounded[str, Template] = Bounded(self._room)  # by shape
         self.orders: Bounded[str, ParameterOrder] = Bounded(self._room)  # by text
 
     def order(self, text: str, keys: tuple[int | str, ...]) -> ParameterOrder:

@@ -15,7 +15,8 @@ import copy
 import datetime
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple, cast
+from functools import partial
+from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, cast
 
 from phantomdb.frontends.sql import descriptions, settings
 from phantomdb.frontends.sql.binding.datatypes import type_named
@@ -23,7 +24,7 @@ from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.settings.checks import milliseconds
-from phantomdb.frontends.sql.syntax.parse import Statement, part, split
+from phantomdb.frontends.sql.syntax.parse import Statement, part
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
@@ -36,7 +37,7 @@ from phantomdb.plugin.errors import (
     SyntaxFailure,
     UndefinedObject,
 )
-from phantomdb.plugin.fast import Control, FastChange, FastRead, FastSearch, FastStatement, RangeQuery
+from phantomdb.plugin.fast import Control, FastChange, FastQuery, FastRead, FastStatement, RangeQuery
 from phantomdb.plugin.postgres import ARRAY, TYPE, TYPES, VOID_OID, id_of
 from phantomdb.plugin.sessions import Result, context, warning
 from phantomdb.plugin.values import (
@@ -58,6 +59,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements"]
 
+T = TypeVar("T")
 _Control = Literal["", "begin", "end", "savepoint", "rollback to", "alone"]
 _CONTROLS: dict[str, _Control] = {
     "TRANS_STMT_BEGIN": "begin",
@@ -172,7 +174,7 @@ class Statements:
 
     def split(self, text: str) -> list[Statement]:
         """The statements of a text. If there are several, their syntax is checked."""
-        statements = split(text)
+        statements = self._sql.split(text)
         if len(statements) > 1:
             for statement in statements:
                 statement.require_syntax()
@@ -241,9 +243,14 @@ class Statements:
 
     # ---------------------------------------------------------------- running
 
-    def forget_text(self) -> None:
-        """Called before a shortcut runs, which does not note its text for current_query()."""
-        self._sql.configuration.text = ""
+    def run_known(self, text: str, run: Callable[[Any], T], request: Any) -> T:
+        """run(request), for a shortcut of that text. Others see the text while it runs, and current_query() has it."""
+        sql = self._sql
+        sql.sent = sql.configuration.text = text
+        try:
+            return run(request)
+        finally:
+            sql.sent = ""
 
     def run_text(self, text: str, statement: Statement) -> Result:
         """Runs a text without parameters that has just this statement."""
@@ -270,13 +277,8 @@ class Statements:
         self._sql.configuration.text = statement.text
 
         def work() -> Result:
-            if (
-                bound is not None
-                and bound.fast is not None
-                and session.only_executor is None
-                and (description.scope == session.scope)
-            ):
-                result = bound.fast.counted(session, [values[int(key)] for key in bound.keys])
+            if bound is not None and session.only_executor is None and description.scope == session.scope:
+                result = _again(bound.fast, bound.in_session, session, [values[int(key)] for key in bound.keys])
                 if result is not None:
                     return result
             return self._sql.run(statement, descriptions.typed(description, values))
@@ -363,13 +365,11 @@ class Statements:
     def shortcut(self, description: Description) -> Shortcut | None:
         """It holds while `scope` is the same."""
         bound = description.bound
-        shortcut = None if bound is None else self._shortcut(bound.fast, bound.keys)
-        if (
-            shortcut is None
-            or description.columns is not None
-            or sorted(shortcut.places) != list(range(len(description.parameters)))
-        ):
-            return shortcut
+        shortcut = None if bound is None else self._shortcut(bound.fast or bound.in_session, bound.keys)
+        if bound is None or shortcut is None:
+            return None
+        if description.columns is not None or sorted(shortcut.places) != list(range(len(description.parameters))):
+            return shortcut._replace(run=partial(_again, bound.fast, bound.in_session))
         # The client has been told nothing that a new plan could change, so this never needs to give up.
         order = sorted(range(len(shortcut.places)), key=shortcut.places.__getitem__)
         return shortcut._replace(run=lambda _, values: self.run(description, [values[place] for place in order]))
@@ -393,7 +393,7 @@ class Statements:
         if isinstance(fast, FastRead) and isinstance(read := fast.read, RangeQuery):
             at_once = few = copy.copy(fast)
             few.read = read.few
-        elif isinstance(fast, FastSearch):
+        elif isinstance(fast, FastQuery):
             at_once = fast.brief()
         return Shortcut(
             fast.counted,
@@ -446,6 +446,14 @@ class _Conversion:
             ),
             name,
         )
+
+
+def _again(
+    fast: FastStatement | None, in_session: FastStatement | None, session: Session, values: Sequence[Any]
+) -> Result | None:
+    """Repeats a bound statement in the first way that takes it. None: it must be bound again."""
+    result = None if fast is None else fast.counted(session, values)
+    return in_session.counted(session, values) if result is None and in_session is not None else result
 
 
 def _control(statement: Statement) -> _Control:

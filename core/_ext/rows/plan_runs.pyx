@@ -4,7 +4,8 @@ from libc.math cimport INFINITY
 from .row_operators import TooManyRows as _TooManyRows
 
 cdef enum:
-    BRIEF_ROWS = 100                 # that may be read while others wait
+    BRIEF_ROWS = 250                 # that may be read while others wait
+    MOST_PASSED = 63                 # brief runs that are not tried after one has given up
 
 
 def _give_up():
@@ -82,9 +83,11 @@ cdef class PreparedRun:
 
 
 cdef class BriefRun:
-    """The runs of a prepared query that end soon, or give up."""
+    """The runs of a prepared query that end soon, or give up. Each time that one gives up, twice as many of the next are
+    not tried."""
 
     cdef PreparedRun prepared
+    cdef int passed, to_pass
 
     def __init__(self, PreparedRun prepared not None):
         self.prepared = prepared
@@ -93,4 +96,13 @@ cdef class BriefRun:
         cdef PlanRun plan = self.prepared._plan
         if plan is None or plan.needs_rows or self.prepared._is_stale():
             return None
-        return plan.run_within(BRIEF_ROWS, core, parameters, rows, version, _give_up, False, None)
+        if self.to_pass:
+            self.to_pass -= 1
+            return None
+        try:
+            found = plan.run_within(BRIEF_ROWS, core, parameters, rows, version, _give_up, False, None)
+        except _TooManyRows:
+            self.to_pass = self.passed = min(2 * self.passed + 1, <int> MOST_PASSED)
+            return None
+        self.passed = 0
+        return found

@@ -49,17 +49,28 @@ class FastQuery(QueryRun, FastStatement):
         query = prepared.query
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
 
+    def brief(self) -> FastQuery | None:
+        """The same query for a caller that must not be held up: it gives up after a few rows. None: even those could
+        take long."""
+        if not self._is_brief():
+            return None
+        brief = copy.copy(self)
+        brief.prepared = cast("PreparedQuery", BriefRun(self.prepared))  # run() calls only rows()
+        return brief
+
+    def _is_brief(self) -> bool:
+        from phantomdb.core.query.fast.brevity import is_brief  # only a server asks
+
+        return is_brief(self.prepared.query.plan)
+
 
 class FastSearch(FastQuery):
     """A query of the rows that the method of an index finds, with no other work on them."""
 
     __slots__ = ()
 
-    def brief(self) -> FastSearch:
-        """The same query for a caller that must not be held up: it gives up if the search is not a narrow one."""
-        brief = copy.copy(self)
-        brief.prepared = cast("PreparedQuery", BriefRun(self.prepared))  # run() calls only rows()
-        return brief
+    def _is_brief(self) -> bool:
+        return True
 
 
 class ContextQuery(FastQuery):

@@ -13,6 +13,7 @@ class Known:
 
     source: object
     """What it was learned from: a description, or the constants of a text."""
+    text: str
     reader: ValueReader | None
     reader_needs_context: bool
     portal_of: Callable[[Result], object]
@@ -39,10 +40,14 @@ class Request:
     @property
     def out(self) -> bytearray:
         """Its answer so far, in whole messages."""
+    @property
+    def text(self) -> str:
+        """The statement as the client has sent it."""
 
 class FastQueries:
     """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `convert` calls a
-    function with the session's settings. `commit_after` runs a change outside of a transaction."""
+    function with the session's settings. `commit_after` runs a change outside of a transaction. `send_part`
+    empties the answer so far, if run_waiting() makes a long one."""
 
     is_ready: bool
     """Whether the session waits for a new request, and has not failed."""
@@ -59,6 +64,7 @@ class FastQueries:
         lift: Callable[[str], object],
         convert: Callable[..., Any],
         commit_after: Callable[[Callable[[], Result | None]], Result | None],
+        send_part: Callable[[bytearray], None],
     ) -> None: ...
     @property
     def epoch(self) -> int:

@@ -19,6 +19,7 @@ cdef enum:
     HEAD_BYTES = 5
     AT_ONCE_BYTES_MAX = 4096         # of a request; large values are synced at once, and that takes time
     DIGITS_BYTES = 24
+    PORTION_ROWS = 500               # converted at a time
 
 cdef bytes PARSE_COMPLETE = b"1\0\0\0\4", BIND_COMPLETE = b"2\0\0\0\4", SUSPENDED = b"s\0\0\0\4"
 cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
@@ -34,6 +35,7 @@ cdef class Known:
     cdef bytes head, tag
     cdef readonly long epoch
     cdef public object source, portal_of
+    cdef public str text
     cdef public ValueReader reader
     cdef public bint reader_needs_context
 
@@ -53,11 +55,13 @@ cdef class Request:
     cdef long long limit
     cdef object unnamed              # the unnamed statement afterwards
     cdef readonly bytearray out
+    cdef readonly str text
 
 
-cdef inline Request request_for(Known known, list given, bint is_simple):
+cdef inline Request request_for(Known known, str text, list given, bint is_simple):
     cdef Request request = Request.__new__(Request)
     request.known, request.given, request.is_simple, request.out = known, given, is_simple, bytearray()
+    request.text = text
     return request
 
 
@@ -101,7 +105,7 @@ cdef bint has_shape_of(list constants, Known known) except -1:
 
 
 cdef class FastQueries:
-    cdef object session, prepared_class, lift, convert, commit_after
+    cdef object session, prepared_class, lift, convert, commit_after, send_part
     cdef dict named, portals
     cdef public object unnamed
     cdef readonly dict parsed, texts, shapes
@@ -109,9 +113,9 @@ cdef class FastQueries:
     cdef public bint is_ready
 
     def __init__(self, session, dict named not None, dict portals not None, prepared_class, lift, convert,
-                 commit_after):
+                 commit_after, send_part):
         self.session, self.named, self.portals, self.commit_after = session, named, portals, commit_after
-        self.prepared_class, self.lift, self.convert = prepared_class, lift, convert
+        self.prepared_class, self.lift, self.convert, self.send_part = prepared_class, lift, convert, send_part
         self.parsed, self.texts, self.shapes = {}, {}, {}
 
     def forget(self):
@@ -158,7 +162,7 @@ cdef class FastQueries:
             known = self.shapes.get(shape)
             if known is None or rows is not None or not has_shape_of(constants, known):
                 return None
-        return request_for(known, constants, True)
+        return request_for(known, text, constants, True)
 
     cdef Request extended(self, const char *at, const char *end):
         cdef const char *stop = end_of(at, end, c'P')
@@ -186,7 +190,7 @@ cdef class FastQueries:
         known = (<dict> prepared.known).get(<bytes> fields[2] + b"," + <bytes> fields[4])
         if known is None or known.epoch != self.epoch:
             return None
-        request = request_for(known, fields[3], False)
+        request = request_for(known, known.text, fields[3], False)
         request.limit, request.unnamed = limit, unnamed
         if is_parsed:
             append(request.out, PARSE_COMPLETE)
@@ -224,10 +228,10 @@ cdef class FastQueries:
         if known.writer is None:
             complete(request.out, known.tag, result.row_count)
         elif waits or known.is_change:                       # it must not run again
-            self.write_rows(request, result)
+            self.write_rows(request, result, waits)
         else:
             try:
-                self.write_rows(request, result)
+                self.write_rows(request, result, False)
             except Exception:
                 return False
         self.unnamed = request.unnamed
@@ -237,17 +241,26 @@ cdef class FastQueries:
             self.portals.pop("", None)
         return True
 
-    cdef int write_rows(self, Request request, result) except -1:
+    cdef int write_rows(self, Request request, result, bint may_send) except -1:
         cdef Known known = request.known
-        cdef list rows = result.fetchmany(request.limit) if request.limit > 0 else result.fetchall()
-        cdef bint is_suspended = 0 < request.limit == len(rows)
+        cdef long long count = 0, size
+        cdef list rows
         if request.is_simple:
             append(request.out, known.head)
-        if known.needs_context:
-            self.convert((<object> known.writer).write, request.out, rows)
-        else:
-            known.writer.write(request.out, rows)
-        return append(request.out, SUSPENDED) if is_suspended else complete(request.out, known.tag, len(rows))
+        while True:
+            size = min(<long long> PORTION_ROWS, request.limit - count) if request.limit > 0 else PORTION_ROWS
+            if not size:
+                return append(request.out, SUSPENDED)
+            rows = result.fetchmany(size)
+            if known.needs_context:
+                self.convert((<object> known.writer).write, request.out, rows)
+            else:
+                known.writer.write(request.out, rows)
+            count += len(rows)
+            if len(rows) < size:
+                return complete(request.out, known.tag, count)
+            if may_send:
+                self.send_part(request.out)
 
 
 cdef int complete(bytearray out, bytes tag, long long count) except -1:

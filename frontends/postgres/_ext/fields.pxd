@@ -6,8 +6,10 @@ cdef class _Converters:
 
 
 cdef class RowWriter(_Converters):
+    cdef object zone_now, zone       # the second is what the first has given, during one write()
     cpdef write(self, bytearray out, list rows)
     cdef int put(self, bytearray out, Py_ssize_t column, object value) except -1
+    cdef int put_text(self, bytearray out, Py_ssize_t column, char code, int scale, object value) except -1
 
 
 cdef class ValueReader(_Converters):

@@ -1,6 +1,7 @@
 """Values in the messages of PostgreSQL's protocol."""
 
 from collections.abc import Callable
+from datetime import tzinfo
 from typing import Any, TypeAlias
 
 # The code, the bytes of an integer, and the function for all that the code does not convert.
@@ -13,13 +14,20 @@ PARSED: int
 BINARY_INTEGER: int
 UTF8: int
 BOOLEAN: int
+FORMATTED: int
+NUMERIC: int
+FREE_SCALE: int
+DATE: int
+TIMESTAMP: int
+TIMESTAMPTZ: int
 
 class _Converters:
     def __init__(self, converters: list[_Converter]) -> None: ...
 
 class RowWriter(_Converters):
-    """Has a converter for each column."""
+    """Has a converter for each column. `zone_now` gives the session's time zone."""
 
+    def __init__(self, converters: list[_Converter], zone_now: Callable[[], tzinfo]) -> None: ...
     def write(self, out: bytearray, rows: list[tuple[Any, ...]]) -> None:
         """Appends a DataRow for each row. After an error `out` has the rows before the one that failed."""
 

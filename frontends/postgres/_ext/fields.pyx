@@ -5,21 +5,34 @@ whatever the code does not, and so raises all errors.
 """
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE, PyByteArray_Resize
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.datetime cimport (date, datetime, datetime_day, datetime_hour, datetime_microsecond, datetime_minute,
+                               datetime_month, datetime_second, datetime_year, import_datetime, timedelta_days,
+                               timedelta_seconds)
 from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcpy
 
+from decimal import Decimal
+
+import_datetime()
+
 cdef enum:
     BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER, AS_LIST_OF_DIGITS, BY_FUNCTION_OF_UTF8
+    AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE, AS_NUMERIC, BY_FUNCTION_TO_UTF8
 
 cdef enum:
     DIGITS_BYTES = 24
+    MOMENT_BYTES = 32                # 2024-03-01 12:00:00.123456+05:30
+    ANY_SCALE = 127
     SAFE_DIGITS = 18                 # cannot overflow
     ROW_BYTES_MAX = 0x7fffffff
 
 CALL, INTEGER, BINARY_INTEGER, UTF8, BOOLEAN = BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER
 # Only for parameters. The function of PARSED takes a text, not bytes.
 INTEGERS, PARSED = AS_LIST_OF_DIGITS, BY_FUNCTION_OF_UTF8
+# Only for columns. Their functions give a text, not bytes. The size of NUMERIC is its scale, or FREE_SCALE.
+FORMATTED, NUMERIC, FREE_SCALE = BY_FUNCTION_TO_UTF8, AS_NUMERIC, ANY_SCALE
+DATE, TIMESTAMP, TIMESTAMPTZ = AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE
 
 
 cdef char *grown(bytearray out, Py_ssize_t size) except NULL:
@@ -69,6 +82,56 @@ cdef inline int put_field(bytearray out, const char *data, Py_ssize_t size) exce
     return 0
 
 
+cdef inline char *padded(char *at, char separator, int number, int size) noexcept:
+    """Writes the separator, unless it is 0, and `size` digits. Returns their end."""
+    cdef int i
+    if separator:
+        at[0] = separator
+        at += 1
+    for i in range(size):
+        at[size - 1 - i] = c'0' + number % 10
+        number //= 10
+    return at + size
+
+
+cdef char *iso_date(char *at, value) noexcept:
+    at = padded(at, 0, datetime_year(value), 4)
+    return padded(padded(at, c'-', datetime_month(value), 2), c'-', datetime_day(value), 2)
+
+
+cdef char *iso_timestamp(char *at, value) noexcept:
+    at = padded(iso_date(at, value), c' ', datetime_hour(value), 2)
+    at = padded(padded(at, c':', datetime_minute(value), 2), c':', datetime_second(value), 2)
+    if datetime_microsecond(value):
+        at = padded(at, c'.', datetime_microsecond(value), 6)
+        while (at - 1)[0] == c'0':
+            at -= 1
+    return at
+
+
+cdef char *iso_with_zone(char *at, value, zone) except? NULL:
+    """NULL: it is near the end of the years, or its offset has seconds."""
+    cdef int minutes, seconds
+    if not 1 < datetime_year(value) < 9999:
+        return NULL
+    local = value.astimezone(zone)
+    offset = local.utcoffset()
+    seconds = 86400 * timedelta_days(offset) + timedelta_seconds(offset)
+    if abs(seconds) % 60:
+        return NULL
+    minutes = abs(seconds) // 60
+    at = padded(iso_timestamp(at, local), c'-' if seconds < 0 else c'+', minutes // 60, 2)
+    return padded(at, c':', minutes % 60, 2) if minutes % 60 else at
+
+
+cdef bint is_plain_numeric(const char *text, Py_ssize_t size, int scale) noexcept:
+    """Whether str() of a Decimal is its text in a column of that scale: digits alone, and no negative zero."""
+    cdef const char *point = <const char *> memchr(text, c'.', size)
+    if memchr(text, c'E', size) != NULL or not c'0' <= text[size - 1] <= c'9' or (text[0] == c'-' and text[1] == c'0'):
+        return False
+    return scale == ANY_SCALE or scale == (0 if point == NULL else text + size - 1 - point)
+
+
 cdef class _Converters:
     def __init__(self, list converters not None):
         self.codes = bytes([converter[0] for converter in converters])
@@ -77,10 +140,15 @@ cdef class _Converters:
 
 
 cdef class RowWriter(_Converters):
+    def __init__(self, list converters not None, zone_now):
+        super().__init__(converters)
+        self.zone_now = zone_now
+
     cpdef write(self, bytearray out, list rows):
         cdef Py_ssize_t start = PyByteArray_GET_SIZE(out), count = len(self.functions), column, size
         cdef char *at
         cdef tuple row
+        self.zone = None
         try:
             for item in rows:
                 row = tuple(item)
@@ -125,8 +193,34 @@ cdef class RowWriter(_Converters):
             if not overflow and fits(number, width):
                 store(digits, number, width)
                 return put_field(out, digits, width)
+        if code >= AS_ISO_DATE:
+            return self.put_text(out, column, code, width, value)
         data = self.functions[column](value)
         return put_field(out, data, len(data))
+
+    cdef int put_text(self, bytearray out, Py_ssize_t column, char code, int scale, object value) except -1:
+        cdef char moment[MOMENT_BYTES]
+        cdef char *end = NULL
+        cdef const char *text
+        cdef Py_ssize_t size = 0
+        if code == AS_ISO_DATE and type(value) is date:
+            end = iso_date(moment, value)
+        elif code == AS_ISO_TIMESTAMP and type(value) is datetime:
+            end = iso_timestamp(moment, value)
+        elif code == AS_ISO_WITH_ZONE and type(value) is datetime:
+            if self.zone is None:
+                self.zone = self.zone_now()
+            end = iso_with_zone(moment, value, self.zone)
+        elif code == AS_NUMERIC and type(value) is Decimal:
+            shown = str(value)
+            text = PyUnicode_AsUTF8AndSize(shown, &size)
+            if is_plain_numeric(text, size, scale):
+                return put_field(out, text, size)
+        if end != NULL:
+            return put_field(out, moment, end - moment)
+        shown = self.functions[column](value)
+        text = PyUnicode_AsUTF8AndSize(shown, &size)
+        return put_field(out, text, size)
 
 
 cdef class ValueReader(_Converters):

@@ -4,14 +4,15 @@ constants share one plan.
     SELECT word FROM t WHERE id = 4711 LIMIT 5        ->  SELECT word FROM t WHERE id = $1 LIMIT 5         [4711]
     INSERT INTO t VALUES (1, 'a'), (2, 'b')           ->  INSERT INTO t VALUES ($1, $2)        [(1, 'a'), (2, 'b')]
 
-A constant is lifted if it is compared, inserted or assigned. Elsewhere it stays in the text, since its value may decide
-about the plan or the type of a result. It also stays if it is compared with a column in the condition of a partial
-index. _ext/text/sql_text.pyx finds the constants; this module decides once for each shape of statement which are free.
+A constant is lifted once it has had a second value, if it is compared, inserted or assigned. Elsewhere it stays in the
+text, since its value may decide about the plan or the type of a result. It also stays if it is compared with a column
+in the condition of a partial index. _ext/text/sql_text.pyx finds the constants; this module decides once for each shape
+of statement which may be lifted.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from decimal import Decimal
 from typing import Any
@@ -34,21 +35,41 @@ LONG_LIST = 1000  # constants in a list that goes as one parameter
 _COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
 _COMPARED = {"AEXPR_OP", "AEXPR_IN", "AEXPR_BETWEEN", "AEXPR_NOT_BETWEEN", "AEXPR_LIKE", "AEXPR_ILIKE"}
 _CONSTANTS = ("ival", "fval", "sval")
+# Types whose casts give the same type for a parameter as for a constant, and need neither the catalog nor the value.
+_CAST_TYPES = frozenset(
+    "bool bytea date float4 float8 inet int2 int4 int8 interval json jsonb text time timestamp timestamptz uuid "
+    "varchar".split()
+)
 
 
 class Template:
-    """The statements of one shape. `free`: which of their constants are parameters; the others stay in the text."""
+    """The statements of one shape. `free`: which of their constants are parameters; the others stay in the text, where
+    the planner can use their values. `first`: the hashes of the first statement's constants. `liftable` None: it has
+    not been analysed, since all statements have had those."""
 
-    __slots__ = ("_fixed", "_texts", "free")
+    __slots__ = ("_first", "_fixed", "_liftable", "_texts", "_watched", "free")
 
-    def __init__(self, count: int, free: Collection[int]) -> None:
-        self.free = tuple(sorted(free))
-        self._fixed = tuple(index for index in range(count) if index not in free)
+    def __init__(
+        self, first: Sequence[int], liftable: frozenset[int] | None = None, free: Collection[int] = frozenset()
+    ) -> None:
+        self._first, self._liftable, self.free = first, liftable, tuple(sorted(free))
+        self._fixed = tuple(index for index in range(len(first)) if index not in free)
+        self._watched = tuple(index for index in self._fixed if liftable is None or index in liftable)
         self._texts: Bounded[tuple[Any, ...], str] = Bounded(TEXTS_MAX)
+
+    def may_free(self, constants: Sequence[Any]) -> bool:
+        """Whether a constant that is not lifted, but might be, has a second value now."""
+        return any(hash(constants[index]) != self._first[index] for index in self._watched)
+
+    def freed(self, constants: Sequence[Any], analyse: Callable[[], frozenset[int]]) -> Template:
+        """The template in which such constants are parameters, too. `analyse` gives those that may be."""
+        liftable = analyse() if self._liftable is None else self._liftable
+        changed = {index for index in liftable if hash(constants[index]) != self._first[index]}
+        return Template(self._first, liftable, changed.union(self.free))
 
     def text(self, original: str, constants: Sequence[Any]) -> str:
         """The text with parameters, which is the same for the same fixed constants."""
-        key = tuple([constants[index] for index in self._fixed])
+        key = tuple([str(constants[index]) for index in self._fixed])  # 1.0 equals 1.00
         text = self._texts.get(key)
         if text is None:
             text = self._texts.put(key, _with_parameters(original, self.free))
@@ -107,13 +128,14 @@ def _has_one_class(items: Sequence[Any]) -> bool:
     return len(classes) == 1 or classes == {int, Decimal}
 
 
-def template_of(statement: Statement, count: int, fixed_columns: Collection[str]) -> Template:
-    """`count`: of constants. `fixed_columns`: names of columns in conditions of partial indexes."""
+def liftable(statement: Statement, fixed_columns: Collection[str]) -> frozenset[int]:
+    """The numbers of the constants that may be parameters. `fixed_columns`: names of columns in conditions of partial
+    indexes."""
     if not statement.is_plain:
-        return Template(count, ())
+        return frozenset()
     locations = {location for location, _ in _free(statement.node, fixed_columns)}
     spans = sql_text.constants(statement.text)
-    return Template(count, [number for number, (start, _) in enumerate(spans) if start in locations])
+    return frozenset([number for number, (start, _) in enumerate(spans) if start in locations])
 
 
 def unified(rows: list[tuple[Any, ...]]) -> list[tuple[Any, ...]]:
@@ -168,24 +190,44 @@ def _free(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
             for row in query.get("valuesLists", ()):
                 yield from _constants(row["List"]["items"])
             yield from _of_query(query, fixed)
-        for target in body.get("targetList", ()):
-            yield from _of_assigned(target["ResTarget"]["val"])
-        yield from _of_conditions(body, fixed)
+        for assigning in (body, body.get("onConflictClause", {})):
+            for target in assigning.get("targetList", ()):
+                yield from _of_assigned(target["ResTarget"]["val"])
+        yield from _of_rows(body, fixed)
 
 
 def _of_query(body: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
     if "larg" in body:
         yield from _of_query(body["larg"], fixed)
         yield from _of_query(body["rarg"], fixed)
-        return
-    if "limitOffset" in body:
+    elif "limitOffset" in body:
         yield from _constants([body["limitOffset"]])
-    yield from _of_conditions(body, fixed)
+    if "groupClause" not in body and "distinctClause" not in body:  # where an item must equal another one
+        for target in body.get("targetList", ()):
+            if "SubLink" in (value := target["ResTarget"]["val"]):
+                yield from _of_condition(value, fixed)
+    yield from _of_rows(body, fixed)
 
 
-def _of_conditions(body: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+def _of_rows(body: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+    """Of the clauses that say which rows a statement is about: WITH, FROM and WHERE."""
+    for common in body.get("withClause", {}).get("ctes", ()):
+        yield from _free(common["CommonTableExpr"]["ctequery"], fixed)
+    for source in (*body.get("fromClause", ()), *body.get("usingClause", ())):
+        yield from _of_source(source, fixed)
     if "whereClause" in body:
         yield from _of_condition(body["whereClause"], fixed)
+
+
+def _of_source(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+    kind, body = part(node)
+    if kind == "RangeSubselect":
+        yield from _free(body["subquery"], fixed)
+    elif kind == "JoinExpr":
+        yield from _of_source(body["larg"], fixed)
+        yield from _of_source(body["rarg"], fixed)
+        if "quals" in body:
+            yield from _of_condition(body["quals"], fixed)
 
 
 def _of_condition(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
@@ -203,7 +245,7 @@ def _of_condition(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Nod
     ):
         left, right = body["lexpr"], body["rexpr"]
         others = right["List"]["items"] if "List" in right else [right]
-        compared = [side for side in (left, *others) if "A_Const" not in side]
+        compared = [side for side in (left, *others) if not any(_constants([side]))]
         if compared and not any(
             "ColumnRef" in side and names_of(side["ColumnRef"]["fields"])[-1] in fixed for side in compared
         ):
@@ -221,6 +263,15 @@ def _of_assigned(node: Node) -> Iterator[tuple[int, Node]]:
 
 def _constants(nodes: Sequence[Node]) -> Iterator[tuple[int, Node]]:
     for node in nodes:
-        constant = node.get("A_Const")
+        constant = _cast_text(node["TypeCast"]) if "TypeCast" in node else node.get("A_Const")
         if constant is not None and any(name in constant for name in _CONSTANTS):
             yield constant.get("location", 0), constant
+
+
+def _cast_text(cast: Node) -> Node | None:
+    """The constant in '2024-03-01'::date, as drivers write values. In DATE '2024-03-01' no parameter could stand."""
+    constant: Node = cast["arg"].get("A_Const", {})
+    type_name = cast["typeName"]
+    is_plain = names_of(type_name["names"])[-1] in _CAST_TYPES and not {"typmods", "arrayBounds"} & type_name.keys()
+    is_after = type_name.get("location", 0) > constant.get("location", 0)
+    return constant if "sval" in constant and is_plain and is_after else None

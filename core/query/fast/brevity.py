@@ -1,0 +1,71 @@
+"""Tells the queries whose time grows only with the rows that they read.
+
+A server's loop may run such a query itself, and give up after a few rows. Any other could hold up all clients with a
+single row: by a pattern that backtracks, or a text that doubles at each step.
+"""
+
+from __future__ import annotations
+
+from phantomdb.core.functions.properties import COMPARISONS, Operation
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.values import Kind
+
+_PARTS = (
+    plan.Scan,
+    plan.Values,
+    plan.Filter,
+    plan.Project,
+    plan.Join,
+    plan.Aggregate,
+    plan.Distinct,
+    plan.Sort,
+    plan.Limit,
+    plan.SetOperation,
+    plan.Subquery,
+    plan.Literal,
+    plan.Parameter,
+    plan.Column,
+    plan.Field,
+    plan.Case,
+)
+_OPERATIONS = COMPARISONS | {
+    Operation.DISTINCT,
+    Operation.NOT_DISTINCT,
+    Operation.IN,
+    Operation.BETWEEN,
+    Operation.EXTREME,
+    Operation.EQUAL_ANY,
+    Operation.NOT_EQUAL_ALL,
+    Operation.IS_NULL,
+    Operation.IS_NOT_NULL,
+    Operation.AND,
+    Operation.OR,
+    Operation.NOT,
+    Operation.COALESCE,
+    Operation.ADD,
+    Operation.SUBTRACT,
+    Operation.FIELD,
+    Operation.FIELD_AS_TEXT,
+    Operation.TRANSACTION_TIME,
+    Operation.COUNT,
+    Operation.SUM,
+    Operation.MINIMUM,
+    Operation.MAXIMUM,
+}
+_OF_FIXED_SIZE = frozenset(
+    {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID}
+)
+
+
+def is_brief(node: plan.Node) -> bool:
+    return all(map(_is_cheap, walk(node)))
+
+
+def _is_cheap(part: plan.Part) -> bool:
+    if isinstance(part, plan.Call | plan.AggregateCall):
+        return part.operation in _OPERATIONS
+    if isinstance(part, plan.Cast):
+        source, target = part.argument.type, part.type
+        return target.kind in _OF_FIXED_SIZE or (source.kind is target.kind is Kind.TEXT and not target.is_padded)
+    return isinstance(part, _PARTS)

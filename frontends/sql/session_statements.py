@@ -1,0 +1,86 @@
+"""Repeats a statement that needs its session, without parsing, describing or binding it again.
+
+Every query and change gets such a statement when it is bound, unless its plan depends on more than the catalog and the
+types of its parameters. It runs whatever has no fast statement (core/query/fast), such as FOR UPDATE, changes in WITH
+and calls with effects; and for a client of PostgreSQL's protocol, whatever a fast statement has given up.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, cast
+
+from phantomdb.frontends.sql import fast_paths
+from phantomdb.frontends.sql.parameters import PLAIN, are_among
+from phantomdb.plugin.errors import (
+    CharacterNotInRepertoire,
+    FieldMismatch,
+    PhantomError,
+    QueryError,
+    StatementTooComplex,
+)
+from phantomdb.plugin.fast import FastStatement
+from phantomdb.plugin.plans import type_of_value
+from phantomdb.plugin.sessions import StalePlan
+from phantomdb.plugin.values import bound_value, own_values
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.plan_cache import BoundStatement
+    from phantomdb.frontends.sql.syntax.parse import Statement
+    from phantomdb.plugin.catalog import Catalog
+    from phantomdb.plugin.sessions import Result, Session
+    from phantomdb.plugin.values import Type
+
+_CLASSES = {*PLAIN, datetime.timedelta, dict, list}  # any other may stand for a table, as a data frame does
+
+
+class SessionStatement(FastStatement):
+    """Unlike other fast statements, it may wait, and raises the errors of its run. `types`: those that its parameters
+    must have; None: they are declared, and need no test."""
+
+    __slots__ = ("_bound", "_statement", "_types")
+
+    def __init__(
+        self, statement: Statement, bound: BoundStatement, catalog: Catalog, types: Sequence[Type] | None
+    ) -> None:
+        super().__init__(catalog, bound.tag, True)
+        self._statement, self._bound, self._types = statement, bound, None if types is None else list(types)
+
+    def run(self, session: Any, parameters: Sequence[Any]) -> Result | None:
+        if session.is_failed or (values := self._fitting(parameters)) is None:
+            return None
+        text = session.frontend("sql").sent or self._statement.text
+        result: Result | None = session.backend.run(session, "sql", text, self._execute, session, values)
+        return result
+
+    def _fitting(self, parameters: Sequence[Any]) -> Sequence[Any] | None:
+        """The parameters as Python's own types. None: they need another plan, or the general path words their error."""
+        if self._types is None:
+            return parameters
+        if not are_among(_CLASSES, set(map(type, parameters))):
+            return None
+        try:
+            values = cast("Sequence[Any]", own_values(parameters))
+            return values if list(map(type_of_value, values)) == self._types else None
+        except PhantomError:
+            return None
+
+    def _execute(self, session: Session, values: Sequence[Any]) -> Result | None:
+        bound = self._bound
+        session.engine.shortcuts.missed(
+            (bound.fast and fast_paths.why_given_up(session, bound.fast)) or bound.obstacle or "sql_gave_up"
+        )
+        try:
+            return session.execute(
+                bound.statement, list(map(bound_value, values)), bound.tag, bound.used, bound.version
+            )
+        except (StalePlan, FieldMismatch):
+            return None
+        except QueryError as error:
+            self._statement.placed(error)
+            raise
+        except RecursionError:
+            raise StatementTooComplex from None
+        except UnicodeEncodeError as error:
+            raise CharacterNotInRepertoire(f"half a surrogate pair is not a character: {error.reason}") from None
