@@ -19,7 +19,7 @@ from typing import IO, TYPE_CHECKING, cast
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.fields import read_bind
 from phantomdb.frontends.postgres.fast_calls import FastCalls
-from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat
+from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat, oid_of_constant
 from phantomdb.frontends.postgres.idling import IdleTimer
 from phantomdb.frontends.postgres.messages import (
     BIND_COMPLETE,
@@ -47,6 +47,7 @@ from phantomdb.plugin.errors import (
     NotInThatState,
     NotLeader,
     PhantomError,
+    QueryError,
     SessionTerminated,
     StatementCancelled,
     SyntaxFailure,
@@ -254,14 +255,36 @@ class Backend:
         self._output.put(PARSE_COMPLETE)
 
     def _prepared(self, key: bytes | None, text: str, declared: Sequence[int]) -> Prepared:
-        """`key`: under which an unnamed statement is kept, since many drivers send it again for each run."""
+        """`key`: under which an unnamed statement is kept, since many drivers send it again for each run. A new one
+        shares the plan of those that differ from it only in constants; one that comes again gets its own."""
         parsed = self.fast.parsed
-        if key is not None and (kept := parsed.get(key)) is not None and kept.is_as_new(self._sql):
+        kept = None if key is None else parsed.get(key)
+        if kept is not None and not kept.constants and kept.is_as_new(self._sql):
             return kept
+        prepared = self._generalized(text, declared) if key is not None and kept is None else None
+        return self._kept(key, prepared or self._new(text, declared))
+
+    def _generalized(self, text: str, declared: Sequence[int]) -> Prepared | None:
+        with suppress(QueryError, ValueError):  # the client's own text gives the error its place
+            general, count, constants = self._sql.generalized(text) or ("", -1, [])
+            if len(declared) > count:
+                return None
+            oids = [*declared, *[0] * (count - len(declared)), *map(oid_of_constant, constants)]
+            key = b"%r%b" % (oids, general.encode())  # no body of Parse is without a zero
+            shared = self.fast.parsed.pop(key, None)
+            if shared is None or not shared.is_as_new(self._sql):
+                shared = self._new(general, oids)
+            return self._kept(key, shared).with_constants(self._sql, constants)
+        return None
+
+    def _new(self, text: str, declared: Sequence[int]) -> Prepared:
         statements = self._sql.split(text)
         if len(statements) > 1:
             raise SyntaxFailure("cannot insert multiple commands into a prepared statement")
-        prepared = Prepared(self._sql, statements[0] if statements else Statement(""), declared)
+        return Prepared(self._sql, statements[0] if statements else Statement(""), declared)
+
+    def _kept(self, key: bytes | None, prepared: Prepared) -> Prepared:
+        parsed = self.fast.parsed
         if key is not None and len(key) <= PARSED_BYTES_MAX:
             if len(parsed) == PARSED_MAX:
                 del parsed[next(iter(parsed))]
@@ -294,7 +317,7 @@ class Backend:
         prepared = self._statement(name)
         reader, description = prepared.reader(formats[0], len(raw), encoding), prepared.described(sql)
         with self._converting(prepared.needs_context):
-            values = reader.read(raw)
+            values = reader.read(raw) + prepared.constants
         form = prepared.row_format(sql, formats[1], encoding)
         if (deeper := prepared.for_values(sql, values)) is not None:
             description, form = deeper, RowFormat(deeper.columns, formats[1], encoding, styles=sql.session.styles)

@@ -66,6 +66,8 @@ class FastCalls(FastQueries):
         """Called when a portal has run."""
         prepared, (formats, result_formats) = portal.prepared, portal.formats
         key, description = formats + b"," + result_formats, portal.description
+        if prepared.constants:  # it gets a plan of its own if it comes again
+            return
         known = prepared.known.get(key)
         if (known is not None and known.source is description and known.epoch == self.epoch) or (
             description.parameters is not prepared.types or self._sql.encoding != "utf-8"
@@ -75,7 +77,7 @@ class FastCalls(FastQueries):
         if shortcut is not None:
             if len(prepared.known) == FORMATS_MAX:
                 prepared.known.clear()
-            known = prepared.known[key] = self._known(shortcut, portal.form, tag)
+            known = prepared.known[key] = self._known(description.statement, shortcut, portal.form, tag)
             known.source, known.reader = description, prepared.flat_reader(formats)
             known.text = description.statement.text
             known.reader_needs_context = prepared.needs_context
@@ -91,19 +93,19 @@ class FastCalls(FastQueries):
         if len(self.texts) + len(self.shapes) >= TEXTS_MAX:
             self.texts.clear()
             self.shapes.clear()
-        known = self._known(shortcut, form, tag)
+        known = self._known(statement, shortcut, form, tag)
         if not shortcut.places:
             self.texts[text] = known
         elif (lifted := sql_text.lift(text)) is not None:
             known.source = lifted[1]
             self.shapes[lifted[0]] = known
 
-    def _known(self, shortcut: Shortcut, form: RowFormat, tag: str) -> Known:
+    def _known(self, statement: Statement, shortcut: Shortcut, form: RowFormat, tag: str) -> Known:
         return Known(
             *shortcut,
             None if form.columns is None else form.writer,
             form.head,
-            b"INSERT 0" if tag == "INSERT" else tag.encode(),
+            b"INSERT 0" if tag == "INSERT" else b"START TRANSACTION" if statement.word == "START" else tag.encode(),
             form.needs_context,
             self.epoch,
         )

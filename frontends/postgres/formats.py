@@ -29,6 +29,7 @@ from phantomdb.frontends.postgres._ext.fields import (
 )
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
 from phantomdb.plugin.errors import InvalidParameterValue
+from phantomdb.plugin.plans import type_of_value
 from phantomdb.plugin.postgres import (
     Columns,
     binary_reader,
@@ -130,6 +131,11 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str, styles: Style
     if oid == _NUMERIC and 0 <= (type_.scale or 0) < FREE_SCALE:
         return NUMERIC, FREE_SCALE if type_.precision is None else type_.scale or 0, text
     return _MOMENTS.get(oid, FORMATTED) if styles is None or styles.date == "ISO" else FORMATTED, 0, text
+
+
+def oid_of_constant(value: object) -> int:
+    """The id of the type that a number has in a text; 0 for a quoted constant, whose type the statement tells."""
+    return 0 if isinstance(value, str) else shown_oid(type_of_value(value))
 
 
 def value_reader(

@@ -7,6 +7,7 @@ Named statements are those of PREPARE, too. A named portal of a query is a curso
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -48,9 +49,24 @@ class Prepared(PreparedStatement):
         self._made_in = sql.session.catalog.version, sql.scope
         self._has_arrays = any(type_.kind is Kind.ARRAY for type_ in self.types)
         self._description = Description(statement, (), None) if self.is_empty else sql.describe(statement, self.types)
-        self._readers: dict[tuple[bytes, str], ValueReader] = {}
+        self._readers: dict[tuple[bytes, int, str], ValueReader] = {}
+        self._constant_reader: ValueReader | None = None
         self._formats: dict[tuple[bytes, str], RowFormat] = {}
         self.known: dict[bytes, Known] = {}  # by the formats of Bind (fast_calls.py)
+        self.constants: list[Any] = []  # the values of the last parameters, which the client has not got
+
+    def with_constants(self, sql: Statements, constants: Sequence[Any]) -> Prepared:
+        """The statement of a client who has written the last parameters as constants. Raises the errors of converting
+        them."""
+        count, written = len(self.types) - len(constants), copy.copy(self)
+        if self._constant_reader is None:
+            self._constant_reader = value_reader(
+                self.types[count:], self.oids[count:], TEXT_FORMAT, "utf-8", keeps_types=True
+            )
+        with sql.context():
+            written.constants = self._constant_reader.read([str(value).encode() for value in constants])
+        written.oids, written.known = self.oids[:count], {}
+        return written
 
     def described(self, sql: Statements) -> Description:
         """The statement as it would run now. ResultTypeChanged: the client has been told other columns."""
@@ -62,7 +78,7 @@ class Prepared(PreparedStatement):
             if now.bound is not None and _shown(now.columns) != _shown(before.columns):
                 raise ResultTypeChanged
             self._description = now
-            self._formats.clear()
+            self._formats = {}  # not those of the statement that it is a copy of
         return self._description
 
     def is_as_new(self, sql: Statements) -> bool:
@@ -80,14 +96,14 @@ class Prepared(PreparedStatement):
         return None if types == self.types else sql.describe(self.statement, types)
 
     def reader(self, formats: bytes, count: int, encoding: str) -> ValueReader:
-        if count != len(self.types):
+        if count != len(self.oids):
             raise ProtocolViolation(
-                f"bind message supplies {count} parameters, but the prepared statement requires {len(self.types)}"
+                f"bind message supplies {count} parameters, but the prepared statement requires {len(self.oids)}"
             )
-        if (reader := self._readers.get((formats, encoding))) is None:
+        if (reader := self._readers.get(key := (formats, count, encoding))) is None:
             if len(self._readers) == FORMATS_MAX:
                 self._readers.clear()
-            reader = self._readers[formats, encoding] = value_reader(self.types, self.oids, formats, encoding)
+            reader = self._readers[key] = value_reader(self.types[:count], self.oids, formats, encoding)
         return reader
 
     def flat_reader(self, formats: bytes) -> ValueReader:

@@ -30,6 +30,7 @@ from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.lifting import (
     LONG_LIST,
+    Liftable,
     LongLists,
     Template,
     liftable,
@@ -170,12 +171,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
     def _generally(self, text: str, shape: str, constants: list[Any], run: Callable[[str, list[Any]], T]) -> T | None:
         """Calls `run` with the text in which parameters replace the constants. None: as above."""
-        templates = self._plans.templates
-        if (template := templates.get(shape)) is None:
-            template = templates.put(shape, Template(list(map(hash, constants))))
-        elif template.may_free(constants):
-            template = templates.put(shape, template.freed(constants, lambda: self._liftable(text)))
-        if not template.free:
+        template = self._template(text, shape, constants)
+        if not template.free or template.parameter_count:
             return None
         parameters = [constants[index] for index in template.free]
         general = template.text(text, constants)
@@ -209,10 +206,29 @@ class SqlSession(KnownTexts, BaseSqlSession):
         long = long_lists(text)
         return long if long is not None and self._plans.statements(long.text)[0].word in _WITH_PARAMETERS else None
 
-    def _liftable(self, text: str) -> frozenset[int]:
+    def generalized(self, text: str) -> tuple[str, int, list[Any]] | None:
+        """For a text that may have parameters: the one in which further parameters replace its constants, the number
+        of its own, and the values of the others. None: no other text has differed from it only in such constants."""
+        shape, constants, rows = _lifted(text) or ("", [], None)
+        if not constants or rows is not None or not self.session.engine.shortcuts.are_on:
+            return None
+        template = self._template(text, shape, constants)
+        values = [constants[index] for index in template.free]
+        return (template.text(text, constants), template.parameter_count, values) if values else None
+
+    def _template(self, text: str, shape: str, constants: list[Any]) -> Template:
+        """That of the shape, once it has seen this text."""
+        templates = self._plans.templates
+        if (template := templates.get(shape)) is None:
+            return templates.put(shape, Template(list(map(hash, constants))))
+        if template.may_free(constants):
+            return templates.put(shape, template.freed(constants, lambda: self._liftable(text)))
+        return template
+
+    def _liftable(self, text: str) -> Liftable:
         statements = self._plans.statements(text)
         if len(statements) != 1 or "current_query" in text:
-            return frozenset()
+            return Liftable()
         names = self.names()
         predicates = [
             index.predicate.bound

@@ -70,7 +70,12 @@ _CONTROLS: dict[str, _Control] = {
     "TRANS_STMT_RELEASE": "savepoint",
     "TRANS_STMT_ROLLBACK_TO": "rollback to",
 }
-_PLAIN_CONTROLS = {"BEGIN": "BEGIN", "COMMIT": "COMMIT", "END": "COMMIT", "ROLLBACK": "ROLLBACK"}
+_PLAIN_CONTROLS = {
+    "TRANS_STMT_BEGIN": "BEGIN",
+    "TRANS_STMT_START": "BEGIN",
+    "TRANS_STMT_COMMIT": "COMMIT",
+    "TRANS_STMT_ROLLBACK": "ROLLBACK",
+}
 _UNKNOWN = 705
 
 
@@ -179,6 +184,11 @@ class Statements:
             for statement in statements:
                 statement.require_syntax()
         return statements
+
+    def generalized(self, text: str) -> tuple[str, int, list[Any]] | None:
+        """The text with further parameters for the constants in which it differs from earlier ones, the number of its
+        own parameters, and those constants. None: it has no such constants."""
+        return self._sql.generalized(text)
 
     def type_of(self, oid: int) -> Type | None:
         """The type that a client names by its id; None for 0 and `unknown`. May raise UndefinedObject or
@@ -381,8 +391,11 @@ class Statements:
         return None if found is None or isinstance(found[0], Control) else self._shortcut(*found)
 
     def control_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
-        """That of BEGIN, COMMIT or ROLLBACK without options, which has run with this tag."""
-        is_plain = _PLAIN_CONTROLS.get(statement.text.upper() if len(statement.text) < 10 else "") == tag
+        """That of BEGIN, COMMIT or ROLLBACK without options, however it is spelled, which has run with this tag."""
+        if tag not in _PLAIN_CONTROLS.values():
+            return None
+        _, node = part(statement.node)
+        is_plain = _PLAIN_CONTROLS.get(node["kind"]) == tag and not {"options", "chain"} & node.keys()
         return self._shortcut(Control(tag, statement.text), ()) if is_plain else None
 
     def _shortcut(self, fast: FastStatement | None, places: Sequence[int | str]) -> Shortcut | None:

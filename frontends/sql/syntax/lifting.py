@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from decimal import Decimal
-from typing import Any
+from typing import Any, NamedTuple
 
 from phantomdb.frontends.sql.parameters import (
     PLAIN,
@@ -42,37 +42,45 @@ _CAST_TYPES = frozenset(
 )
 
 
+class Liftable(NamedTuple):
+    """What the analysis of a shape finds."""
+
+    constants: frozenset[int] = frozenset()  # the numbers of those that may be parameters
+    parameter_count: int = 0  # that the text has already
+
+
 class Template:
     """The statements of one shape. `free`: which of their constants are parameters; the others stay in the text, where
     the planner can use their values. `first`: the hashes of the first statement's constants. `liftable` None: it has
     not been analysed, since all statements have had those."""
 
-    __slots__ = ("_first", "_fixed", "_liftable", "_texts", "_watched", "free")
+    __slots__ = ("_first", "_fixed", "_liftable", "_texts", "_watched", "free", "parameter_count")
 
-    def __init__(
-        self, first: Sequence[int], liftable: frozenset[int] | None = None, free: Collection[int] = frozenset()
-    ) -> None:
+    def __init__(self, first: Sequence[int], liftable: Liftable | None = None, free: Collection[int] = ()) -> None:
         self._first, self._liftable, self.free = first, liftable, tuple(sorted(free))
+        self.parameter_count = 0 if liftable is None else liftable.parameter_count
         self._fixed = tuple(index for index in range(len(first)) if index not in free)
-        self._watched = tuple(index for index in self._fixed if liftable is None or index in liftable)
+        self._watched = tuple(index for index in self._fixed if liftable is None or index in liftable.constants)
         self._texts: Bounded[tuple[Any, ...], str] = Bounded(TEXTS_MAX)
 
     def may_free(self, constants: Sequence[Any]) -> bool:
         """Whether a constant that is not lifted, but might be, has a second value now."""
         return any(hash(constants[index]) != self._first[index] for index in self._watched)
 
-    def freed(self, constants: Sequence[Any], analyse: Callable[[], frozenset[int]]) -> Template:
-        """The template in which such constants are parameters, too. `analyse` gives those that may be."""
-        liftable = analyse() if self._liftable is None else self._liftable
-        changed = {index for index in liftable if hash(constants[index]) != self._first[index]}
+    def freed(self, constants: Sequence[Any], analyse: Callable[[], Liftable]) -> Template:
+        """The template in which such constants are parameters, too."""
+        liftable = self._liftable or analyse()
+        changed = {index for index in liftable.constants if hash(constants[index]) != self._first[index]}
         return Template(self._first, liftable, changed.union(self.free))
 
     def text(self, original: str, constants: Sequence[Any]) -> str:
-        """The text with parameters, which is the same for the same fixed constants."""
+        """The text with parameters, which follow its own. It is the same for the same fixed constants."""
         key = tuple([str(constants[index]) for index in self._fixed])  # 1.0 equals 1.00
         text = self._texts.get(key)
         if text is None:
-            text = self._texts.put(key, _with_parameters(original, self.free))
+            spans = sql_text.constants(original)
+            text = _replaced(original, [spans[index] for index in self.free], self.parameter_count + 1)
+            self._texts.put(key, text)
         return text
 
     def original_position(self, original: str, text: str, position: int) -> int:
@@ -128,14 +136,14 @@ def _has_one_class(items: Sequence[Any]) -> bool:
     return len(classes) == 1 or classes == {int, Decimal}
 
 
-def liftable(statement: Statement, fixed_columns: Collection[str]) -> frozenset[int]:
-    """The numbers of the constants that may be parameters. `fixed_columns`: names of columns in conditions of partial
-    indexes."""
-    if not statement.is_plain:
-        return frozenset()
+def liftable(statement: Statement, fixed_columns: Collection[str]) -> Liftable:
+    """`fixed_columns`: names of columns in conditions of partial indexes."""
+    if not statement.is_plain or set(statement.parameters) != set(range(len(statement.parameters))):
+        return Liftable()
     locations = {location for location, _ in _free(statement.node, fixed_columns)}
     spans = sql_text.constants(statement.text)
-    return frozenset([number for number, (start, _) in enumerate(spans) if start in locations])
+    numbers = frozenset([number for number, (start, _) in enumerate(spans) if start in locations])
+    return Liftable(numbers, len(statement.parameters))
 
 
 def unified(rows: list[tuple[Any, ...]]) -> list[tuple[Any, ...]]:
@@ -147,15 +155,10 @@ def unified(rows: list[tuple[Any, ...]]) -> list[tuple[Any, ...]]:
     return list(zip(*columns, strict=True)) if mixed else rows
 
 
-def _with_parameters(text: str, free: Sequence[int]) -> str:
-    spans = sql_text.constants(text)
-    return _replaced(text, [spans[index] for index in free])
-
-
-def _replaced(text: str, spans: Sequence[tuple[int, int]]) -> str:
+def _replaced(text: str, spans: Sequence[tuple[int, int]], first: int = 1) -> str:
     """The text with $1, $2, ... in place of the spans."""
     data, pieces, copied = text.encode(), list[bytes](), 0
-    for number, (start, stop) in enumerate(spans, 1):
+    for number, (start, stop) in enumerate(spans, first):
         pieces += [data[copied:start], b"$%d" % number]
         copied = stop
     return b"".join([*pieces, data[copied:]]).decode()

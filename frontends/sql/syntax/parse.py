@@ -187,7 +187,7 @@ class Statement(Struct, dict=True):
     @property
     def is_plain(self) -> bool:
         """Whether the parser was given the text as it was written."""
-        return self._parsed.text is self.text
+        return self._parsed.text == self.text
 
     @cached_property
     def asks_system_columns(self) -> bool:

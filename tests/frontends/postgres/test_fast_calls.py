@@ -112,6 +112,72 @@ def test_known_statements_take_no_thread(db: phantomdb.Database, client: Wire, w
     until(lambda: run_all() == {"fast": 11})  # a request may come while the last thread still tidies up
 
 
+def threads_taken(admission: Admission, call: Callable[[], object]) -> int:
+    def count() -> int:
+        return sum(count for (_, route, _, _), count in admission.counters.read()[0].items() if route != "fast")
+
+    before = count()
+    call()
+    return count() - before
+
+
+@each_way
+@pytest.mark.parametrize(
+    ("text", "is_brief"),
+    [
+        ("SELECT a.n + b.id FROM t a JOIN t b ON b.id > a.id WHERE a.id < {} ORDER BY b.n DESC LIMIT 5", True),
+        ("SELECT count(*) FROM t WHERE EXISTS (SELECT FROM t b WHERE b.id = t.id AND b.id < {})", True),
+        ("SELECT length(repeat('x', n)) FROM t WHERE id < {}", False),
+        ("SELECT count(*) FROM t a, t b, t c, t d, t e, t f, t g, t h, t i WHERE a.id < {}", False),
+    ],
+)
+def test_a_query_takes_a_thread_if_it_could_take_long(
+    db: phantomdb.Database, wire: Wire, way: str, admission: Admission, text: str, is_brief: bool
+) -> None:
+    if not db.stats()["shortcuts"]:
+        pytest.skip("fast paths are off")
+    wire.ask(parse(text.format("$1"), text), SYNC)
+    for limit in (1, 2, 3, 2, 3):
+        assert ask(wire, way, text, limit) == [value for (value,) in db.sql(text.format(limit))]
+    if is_brief:
+        until(lambda: threads_taken(admission, lambda: ask(wire, way, text, 3)) == 0)
+    else:
+        assert all(threads_taken(admission, lambda: ask(wire, way, text, 3)) for _ in range(5))
+
+
+@pytest.mark.parametrize(("text", "tag"), [("START TRANSACTION", b"START TRANSACTION\0"), ("begin work;", b"BEGIN\0")])
+def test_a_repeated_beginning_keeps_its_tag(wire: Wire, text: str, tag: bytes) -> None:
+    for _ in range(4):
+        assert [answer.body for answer in wire.ask(query(text))] == [tag, b"T"]
+        assert [answer.body for answer in wire.ask(query("END TRANSACTION"))] == [b"COMMIT\0", b"I"]
+
+
+@each_way
+def test_a_repeated_statement_that_waits_is_listed_and_follows_its_table(
+    db: phantomdb.Database, wire: Wire, way: str
+) -> None:
+    text = READ + " FOR UPDATE"
+    wire.ask(parse(text.format("$1"), text), SYNC)
+    assert [ask(wire, way, text, key) for key in (1, 2, 3, 1)] == [[0], [0], [], [0]]
+    listed = "SELECT query FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+    with ThreadPoolExecutor() as pool, db.transaction(isolation="read committed") as other:
+        other.sql("UPDATE t SET n = 7 WHERE id = 2")
+        waiting = pool.submit(ask, wire, way, text, 2)
+        until(lambda: db.sql(listed).fetchall() == [(text.format(2 if way == "simple" else "$1"),)])
+        other.commit()
+        assert waiting.result(PATIENCE_S) == [7]
+    db.sql("ALTER TABLE t RENAME TO old; CREATE TABLE t AS SELECT id, 9 AS n FROM old")
+    assert ask(wire, way, text, 2) == [9]
+
+
+@each_way
+def test_a_repeated_query_sends_all_of_a_long_answer(wire: Wire, way: str) -> None:
+    text = "SELECT g FROM generate_series(1, 30000) g WHERE g <= {} AND pg_try_advisory_xact_lock(1) ORDER BY g"
+    wire.ask(parse(text.format("$1"), text), SYNC)
+    for count in (1, 2, 3, 500, 1000, 20_001):
+        assert ask(wire, way, text, count) == list(range(1, count + 1))
+
+
 @each_way
 def test_begin_succeeds_when_it_must_read_the_disk(db: phantomdb.Database, client: Wire, way: str) -> None:
     """The loop may not, and leaves that BEGIN to a thread."""
@@ -163,6 +229,26 @@ def test_known_statements_obey_rights_and_policies(db: phantomdb.Database, clien
     assert [answer.body for answer in client.ask(query("COPY t TO STDOUT")) if answer.letter == "d"] == [b"2\t0\n"]
     db.sql("REVOKE SELECT ON t FROM member")
     assert ask(client, way, READ, 2) == ["42501"]
+
+
+def test_texts_with_parameters_that_differ_in_constants_share_a_plan(db: phantomdb.Database, connect: Connect) -> None:
+    client, plans = connect(prepare_threshold=None), db.session().frontend("sql")._plans.bound
+    client.execute("CREATE TABLE seen AS SELECT g AS id, date '2024-01-01' + g AS day FROM generate_series(1, 30) g")
+    text = "SELECT id FROM seen WHERE id > %s AND id IN ({0}, 30) AND day < '2024-01-{1}' AND id < {0}.5"
+
+    def found(number: int, day: object = 31) -> list[tuple[int]]:
+        return client.execute(text.format(number, day), [1]).fetchall()
+
+    assert [found(number, 20 + number) for number in (1, 2, 3)] == [[], [(2,)], [(3,)]]
+    before = len(plans)
+    assert [found(number, number + 2) for number in range(4, 29)] == [[(number,)] for number in range(4, 29)]
+    assert len(plans) == before or not db.stats()["shortcuts"]
+    assert [found(7, 8) + found(7) for _ in range(3)] == [[(7,)]] * 3
+    with pytest.raises(psycopg.DataError) as caught:
+        found(7, "x")
+    with pytest.raises(PhantomError) as direct:
+        db.sql(text.format(7, "x") % 11)
+    assert caught.value.diag.statement_position == str(direct.value.position)
 
 
 def test_a_cached_query_sees_new_fields_and_types_of_a_collection(db: phantomdb.Database, connect: Connect) -> None:

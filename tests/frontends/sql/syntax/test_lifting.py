@@ -12,6 +12,7 @@ import pytest
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.syntax.parse import Statement
 from tests.support.sql.database import sql_database
 
 SETUP = """
@@ -97,6 +98,45 @@ def test_texts_that_differ_in_literals_share_a_plan(sql: SqlSession) -> None:
         sql.run_with("SELECT id FROM item WHERE id = 12345678 AND n / 0 < 9", (), lambda rows: rows.fetchmany(9))
         sql.run_with("SELECT id FROM item WHERE id = 1 AND n < 'x9'", (), lambda rows: rows.fetchmany(9))
     assert caught.value.position is not None
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT id FROM item WHERE at = '2024-01-01T09:{0:02}:00+00:00'::timestamptz ORDER BY 1",
+        "SELECT id FROM item WHERE day = CAST('2024-01-{0:02}' AS date) ORDER BY 1",
+        "SELECT a.id FROM item a JOIN item b ON b.id = a.n + 1 AND a.id = {0}",
+        "SELECT max(id) FROM (SELECT id FROM item WHERE id < {0}) few",
+        "WITH few AS (SELECT id FROM item WHERE id < {0}) SELECT count(*) FROM few",
+        "WITH one AS (UPDATE item SET n = {0} WHERE id = 1 RETURNING n) SELECT n FROM one",
+        "SELECT (SELECT max(id) FROM item WHERE id < {0})",
+        "INSERT INTO item (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET day = '2030-01-{0:02}'::date RETURNING day",
+    ],
+)
+def test_constants_in_casts_joins_and_subqueries_share_a_plan(sql: SqlSession, text: str) -> None:
+    expected = [sql.run(Statement(text.format(value))).fetchall() for value in range(2, 20)]  # run() lifts nothing
+    before = len(sql._plans.bound)
+    assert [sql.execute(text.format(value)).fetchall() for value in range(2, 20)] == expected
+    for value in range(20, 28):
+        sql.execute(text.format(value))
+    assert len(sql._plans.bound) == before + 1
+
+
+@pytest.mark.parametrize(
+    ("text", "values", "shown"),
+    [
+        ("SELECT ({0})::text FROM item WHERE id = {1}", ["1.0", "1.00", "1.000"], ["1.0", "1.00", "1.000"]),
+        ("SELECT id::text FROM item WHERE day = DATE '2024-01-0{0}' AND id = {1}", "234", ["1", "2", "3"]),
+    ],
+)
+def test_a_constant_that_stays_in_the_text_keeps_its_form(sql: SqlSession, text: str, values, shown) -> None:
+    assert [sql.execute(text.format(value, key)).scalar() for key, value in enumerate(values, 1)] == shown
+
+
+def test_a_constant_that_never_changes_is_not_lifted(sql: SqlSession) -> None:
+    for key in range(5):
+        sql.execute(f"SELECT id FROM item WHERE n = 3 AND id > {key}")
+    assert not [key[0] for key in sql._plans.bound if "$2" in key[0] and key[0].startswith("SELECT")]
 
 
 def test_changes_with_literals_write_their_own_values(sql: SqlSession) -> None:
