@@ -83,8 +83,8 @@ cdef class PreparedRun:
 
 
 cdef class BriefRun:
-    """The runs of a prepared query that end soon, or give up. Each time that one gives up, twice as many of the next are
-    not tried."""
+    """The runs of a prepared query that end soon, or give up. Each time that one gives up, twice as many of the next
+    are not tried."""
 
     cdef PreparedRun prepared
     cdef int passed, to_pass
