@@ -24,6 +24,7 @@ from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
     FeatureNotSupported,
     MemoryBudgetExceeded,
+    NumericTooWide,
     NumericValueOutOfRange,
     ProgramLimitExceeded,
     QueryError,
@@ -124,12 +125,14 @@ class QueryExecutor:
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], tag: str
     ) -> list[Row] | Result:
         result = self._by_rows(prepared, rows, parameters, is_stored=tag == TO_STORE)
-        if result is None:
-            try:
-                return self.vector(prepared.query, rows, parameters, tag)
-            except PhantomError as reason:
-                result = self._taken_back(prepared, rows, parameters, reason)
-        return result
+        if result is not None:
+            return result
+        if self.profiles is None and (dividing := prepared.needed_division(parameters)) and self._may_delegate(rows):
+            return self._to_the_end(dividing, rows, parameters)
+        try:
+            return self.vector(prepared.query, rows, parameters, tag)
+        except PhantomError as reason:
+            return self._taken_back(prepared, rows, parameters, reason)
 
     def _taken_back(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], reason: PhantomError
@@ -141,7 +144,11 @@ class QueryExecutor:
         may_run = (
             is_handed_back(reason) or _may_be_needless(reason, prepared.query)
         ) and not self.session.only_executor
-        row_plan = prepared.row_plan(is_forced=True, is_own=self.profiles is not None) if may_run else None
+        row_plan, is_own = None, self.profiles is not None
+        if isinstance(reason, NumericTooWide) and self._may_delegate(rows):
+            row_plan = prepared.dividing_plan(parameters, is_own=is_own)
+        if row_plan is None and may_run:
+            row_plan = prepared.row_plan(is_forced=True, is_own=is_own)
         if row_plan is None:
             raise reason
         if self.profiles is None:
@@ -149,6 +156,11 @@ class QueryExecutor:
         result = self._to_the_end(row_plan, rows, parameters, is_profiled=True)
         self.profiles.append(Profile(prepared.source, len(result), row_plan.summary, None))
         return result
+
+    def _may_delegate(self, rows: RowTransaction) -> bool:
+        """Whether a part of a plan can be a query of its own, which reads the rows of the statement's context."""
+        caller = context.current().caller
+        return not self.session.only_executor and caller is not None and caller[1] is rows.unguarded
 
     def _within_budget(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], reason: MemoryBudgetExceeded

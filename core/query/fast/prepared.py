@@ -52,6 +52,7 @@ class PreparedQuery(PreparedRun):
         self._engine, self.catalog, self.source = engine, catalog, query
         self.query = optimize(query)
         self._forced: RowPlan | None = None
+        self._dividing: tuple[RowPlan | None, list[Any]] = None, []  # dividing_plan(), and its last parameters
         self._needs_rows: dict[bool, bool] = {}  # by whether its rows are stored
         self._is_planned = False
         self._limits = self._deciding = ()
@@ -91,7 +92,7 @@ class PreparedQuery(PreparedRun):
                 ]
             )
             self._steps = {table: figures.row_count + LEAST_STEP for table, figures in known.items()}
-            self._is_planned, self._forced = True, None
+            self._is_planned, self._forced, self._dividing = True, None, (None, [])
             self._passed = self._to_pass = 0
         return self._plan
 
@@ -124,6 +125,22 @@ class PreparedQuery(PreparedRun):
             needs_digits = needs_own_digits(self.query, is_stored=is_stored)
             self._needs_rows[is_stored] = needs_digits or needs_order_of_function(self.query)
         return self.row_plan(is_forced=True, is_own=is_own) if self._needs_rows[is_stored] else None
+
+    def dividing_plan(self, parameters: Sequence[Any], *, is_own: bool = False) -> RowPlan | None:
+        """The plan in which the vector executor only adds the values of averages up. None: there is none."""
+        from phantomdb.core.query.planning.averages import with_divisions
+
+        row_plan = None if is_own else self._dividing[0]
+        if row_plan is None and (query := with_divisions(self.query)) is not None:
+            row_plan = executor.prepare(query, self.catalog, self._engine, is_forced=True, delegates_groups=True)
+        if row_plan is not None and not is_own:
+            self._dividing = row_plan, list(parameters)
+        return row_plan
+
+    def needed_division(self, parameters: Sequence[Any]) -> RowPlan | None:
+        """dividing_plan(), if a run with these parameters was the last to need it."""
+        row_plan, last = self._dividing
+        return row_plan if row_plan is not None and last == list(parameters) else None
 
     def _is_extended(self) -> bool:
         """Keeps a stale plan longer if it reads as few rows as expected, and runs often enough to notice when that

@@ -1,7 +1,8 @@
 """Parts of a plan with effects that run as queries of their own, which may choose the vector executor.
 
 Only the row executor locks rows, changes them, and calls a function exactly as often as the plan says. A large report
-inside such a plan need not be slow for that, if it has no effects and depends on nothing around it.
+inside such a plan need not be slow for that, if it has no effects and depends on nothing around it. The same holds for
+the sums of averages that the row executor divides (planning/averages.py).
 """
 
 from __future__ import annotations

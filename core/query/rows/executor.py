@@ -120,13 +120,15 @@ def prepare(
     core: TransactionCore | None = None,
     *,
     is_forced: bool = False,
+    delegates_groups: bool = False,
     known: dict[int, TableFigures] | None = None,
     deciding: set[int] | None = None,
 ) -> RowPlan | None:
     """A plan for the optimized query, or None. `is_forced`: even if the vector executor is cheaper. Queries for stored
     records or with effects are always forced, since the vector executor cannot run them. `core`: a transaction whose
     own rows count in new estimates. `known` gets the figures on which the choice rests, by table; `deciding` the
-    parameters for whose values there may be better plans."""
+    parameters for whose values there may be better plans. `delegates_groups`: large aggregations run as queries of
+    their own (delegated.py)."""
     if core is not None and core.write_count:
         for part in walk(query.plan):
             if isinstance(part, plan.Scan) and isinstance(table := catalog.get(part.table), Table):
@@ -134,6 +136,7 @@ def prepare(
     asks = facts(query.plan).traits
     is_forced = is_forced or bool(asks & (RECORD | EFFECTS))
     preparer = _Preparer(catalog, engine, query, is_forced=is_forced)
+    preparer.delegates_groups = delegates_groups
     try:
         root = preparer.root()
         if asks & BATCHES and not is_forced and root.cost > UNBATCHED_COST:
@@ -174,7 +177,7 @@ class _Preparer:
         self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
         self.known: dict[int, TableFigures] = {}
         self.deciding: set[int] = set()
-        self.needs_rows = False
+        self.needs_rows = self.delegates_groups = False
         self.is_repeated = self.has_guessed = self.is_optimistic = False
         traits = facts(query.plan).traits
         self.has_changes = bool(traits & MODIFIES)
@@ -292,7 +295,7 @@ class _Preparer:
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode:
         """The cheapest physical node for `node`. NotForRows: this executor cannot run it."""
-        if self._may_delegate:
+        if self._may_delegate or (self.delegates_groups and isinstance(node, plan.Aggregate)):
             return self._own_or_delegated(node, wanted)
         is_passive = self._is_beside_writes and not facts(node).traits & (WRITES | LOCKS | MODIFIES)
         if is_passive and not isinstance(node, plan.Values):

@@ -48,6 +48,29 @@ def test_averages_show_the_digits_of_postgresql(db: phantomdb.Database) -> None:
     assert list(map(str, row)) == ["6000.5000000000000000", "0.33333333333333333333", "42003.500000000000"]
 
 
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT avg(id * 700000000000007) FROM t",
+        "SELECT avg(id * 70000000007), avg(fee), count(*), avg(id::float8) FROM t",
+        """SELECT land, avg(DISTINCT id / 2 * -700000000000007), avg(id) FILTER (WHERE land = 'de') FROM t
+        GROUP BY ROLLUP (land) HAVING avg(id) > 5999 ORDER BY 2, grouping(land) LIMIT 3""",
+        "SELECT land, avg(CASE land WHEN 'de' THEN id * 700000000000007 ELSE id % 7 END) FROM t GROUP BY 1 ORDER BY 1",
+    ],
+)
+def test_averages_of_large_numbers_are_only_divided_by_the_row_executor(db: phantomdb.Database, query: str) -> None:
+    with db.session() as session:
+        session.sql("SET phantomdb.executor = 'row'")
+        expected = repr(session.sql(query).fetchall())
+    assert [repr(db.sql(query).fetchall()) for _ in range(2)] == [expected] * 2
+
+
+def test_the_sums_of_such_averages_are_a_query_of_their_own(db: phantomdb.Database) -> None:
+    query = "SELECT avg(n * ?) FROM generate_series(1, 100000) n"
+    assert "Separate Query" in str(db.sql(f"EXPLAIN ANALYZE {query}", [70000000000001]).fetchall())
+    assert str(db.sql(query, [70000000000001]).fetchone()[0]) == "3500035000000050001"
+
+
 def test_explain_analyze_shows_the_executor_that_has_answered(db: phantomdb.Database) -> None:
     lines = [line for (line,) in db.sql("EXPLAIN ANALYZE SELECT max(until) FROM t")]
     assert any("scan of t" in line for line in lines)
