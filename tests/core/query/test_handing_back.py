@@ -101,3 +101,14 @@ def test_a_constant_interval_beyond_arrows_does_not_wrap(is_parameter: bool) -> 
         span, parameters = ("?::interval", ["3000000 hours"]) if is_parameter else ("interval '3000000 hours'", [])
         query = f"SELECT max(greatest(n * interval '1 s', {span}))::text FROM generate_series(1, 300000) n"
         assert db.sql(query, parameters).scalar() == "3000000:00:00"
+
+
+def test_the_sums_of_large_averages_obey_policies() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("""CREATE ROLE member;
+            CREATE TABLE t AS SELECT n * 70000000000000 AS id, n % 2 AS org FROM generate_series(1, 30000) n;
+            GRANT SELECT ON t TO member; ALTER TABLE t ENABLE ROW LEVEL SECURITY; ANALYZE t;
+            CREATE POLICY ours ON t USING (org = (current_setting('request.jwt.claims')::jsonb ->> 'org')::int)""")
+        for org in (0, 1, 1, 0):
+            with db.session(role="member", claims={"org": org}) as user:
+                assert user.sql("SELECT avg(id) FROM t").fetchall() == [((15001 - org) * 70000000000000,)]
