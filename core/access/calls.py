@@ -13,7 +13,9 @@ from msgspec.structs import astuple
 
 from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.domain_values import domains_inside
 from phantomdb.core.catalog.objects import Function, Owned, StoredExpression, Support, Table
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
 
@@ -57,15 +59,24 @@ def require_calls_of_writes(catalog: Catalog, table: Table) -> None:
             rights.cache[key] = True
 
 
+def require_calls_of_domains(catalog: Catalog, type_: Type, domain: int | None = None) -> None:
+    """The same for the domains that a value of the type is tested against."""
+    for item in map(catalog.get, domains_inside(catalog, type_, domain)):
+        if isinstance(item, Owned):
+            require_calls(catalog, item)
+
+
 def _require(catalog: Catalog, rights: Rights, definition: object, seen: set[int]) -> None:
     """Another function of a role may call more in the defaults of its parameters, in its domains, or as an
     aggregate."""
     if isinstance(definition, Function):
-        domains = [*definition.domains, *(parameter.domain for parameter in definition.parameters)]
-        for domain in map(catalog.get, filter(None, domains)):
-            if isinstance(domain, Owned):
-                require_calls(catalog, domain)
+        for domain in (None, *definition.domains):
+            require_calls_of_domains(catalog, definition.result, domain)
+        for parameter in definition.parameters:
+            require_calls_of_domains(catalog, parameter.type, parameter.domain)
     for call in calls_in(definition):
+        if isinstance(call, plan.Call) and call.operation is Operation.WITHIN_DOMAINS:
+            require_calls_of_domains(catalog, call.type, plan.called_object(call))
         if (function := function_of(catalog, call)) is None:
             continue
         rights.require("execute", function)

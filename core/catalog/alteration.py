@@ -81,10 +81,8 @@ def add_column(
     work: list[RowWork] = [FillColumn(table, column.id)] if fill else []
     if not column.is_nullable and column.missing is None:
         work.append(ValidateNotNull(table, column.id))
-    if column.domain is not None:
-        checked = with_domain_checks(catalog, table, column.id)
-        catalog, work = checked.catalog, [*work, *checked.work]
-    return Change(catalog, tuple(work), column.id)
+    checked = with_domain_checks(catalog, table, column.id)
+    return Change(checked.catalog, (*work, *checked.work), column.id)
 
 
 def rename_column(catalog: Catalog, table: int, name: str, new_name: str) -> Catalog:
@@ -203,8 +201,6 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
             table=of.name,
             column=column.name,
         )
-    if column.generated is not None:
-        raise FeatureNotSupported("changing the type of a generated column", table=of.name, column=column.name)
     if (column.identity or column.sequence is not None) and changed.type.kind is not Kind.INT:
         raise InvalidParameterValue(
             f'column "{column.name}" takes its values from a sequence: its type must be smallint, integer or bigint',

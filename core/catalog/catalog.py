@@ -478,6 +478,7 @@ def used_by(item: CatalogObject | None) -> frozenset[int]:
                 *(item.materialized.depends_on if item.materialized is not None else ()),
                 *(column.sequence for column in item.columns if column.sequence is not None),
                 *(column.domain for column in item.columns if column.domain is not None),
+                *(column.element_domain for column in item.columns if column.element_domain is not None),
             ]
         )
     if isinstance(item, View):

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
+from phantomdb.core.catalog.domains import with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.objects import Column, Function, StoredExpression, Table
 from phantomdb.core.catalog.work import Change
@@ -51,7 +52,8 @@ def columns_with(catalog: Catalog, composite: Composite) -> list[tuple[int, int]
         if isinstance(item, Table) and item.materialized is None:
             columns += [(item.id, column.id) for column in item.columns if _is_of(column, composite.id)]
             others = [replace(column, type=TEXT) if _is_of(column, composite.id) else column for column in item.columns]
-            rest = replace(item, columns=tuple(others))
+            checks = [check for check in item.checks if check.domain is None]  # the others are made anew
+            rest = replace(item, columns=tuple(others), checks=tuple(checks))
         elif isinstance(item, Function):
             rest = tuple([parameter.default for parameter in item.parameters])
         elif isinstance(item, Composite):
@@ -71,13 +73,15 @@ def convert_column(catalog: Catalog, table: int, column: int, composite: Composi
     def changed(type_: Type) -> Type:
         return composed(composite) if type_.element is None else array(changed(type_.element))
 
-    of = catalog.table(table)
-    before = of.column_by_id(column)
+    before = catalog.table(table).column_by_id(column)
+    of = without_domain_checks(catalog.table(table), before)
     after = replace(before, type=changed(before.type))
     conversion = StoredExpression("", plan.Cast(after.type, plan.Column(before.type, before.id, before.name)))
-    return alteration.change_type(
-        catalog,
+    change = alteration.change_type(
+        catalog.with_object(of),
         replace(of, columns=tuple([after if other is before else other for other in of.columns])),
         before,
         conversion,
     )
+    checked = with_domain_checks(change.catalog.with_object(composite), table, column)
+    return Change(checked.catalog, (*change.work, *checked.work))

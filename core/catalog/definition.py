@@ -92,6 +92,7 @@ class ColumnDefinition(PublicStruct, frozen=True):
     comment: str = ""
     domain: int | None = None
     collation: str = ""
+    element_domain: int | None = None
 
 
 class TableDefinition(PublicStruct, frozen=True):
@@ -185,7 +186,7 @@ def create_table(catalog: Catalog, schema: int, definition: TableDefinition) -> 
         if column.sequence is not None:
             catalog = add_sequence(catalog, table.id, number, column.sequence)
     for new in columns:
-        if new.domain is not None:
+        if new.domain or new.element_domain or new.type.innermost.composite:
             from phantomdb.core.catalog.domains import with_domain_checks
 
             catalog = with_domain_checks(catalog, table.id, new.id).catalog
@@ -253,6 +254,7 @@ def new_column(
         definition.identity,
         comment=definition.comment,
         domain=definition.domain,
+        element_domain=definition.element_domain,
         collation=definition.collation,
     )
 
@@ -424,7 +426,7 @@ def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_re
     if old is not None:
         _check_replacement(old, view)
         view = replace(view, comment=old.comment, column_comments=old.column_comments, triggers=old.triggers)
-        view = replace(view, owned_by=old.owned_by)
+        view = replace(view, owned_by=old.owned_by, defaults=old.defaults)
         over = views_over(catalog, old.id)
         if view.id in depends_on or any(item.id in depends_on and catalog.get(item.id) is item for item in over):
             raise InvalidDefinition(f'view "{view.name}" would depend on itself', table=view.name)

@@ -3,7 +3,8 @@
     CREATE DOMAIN year AS int CHECK (VALUE > 1900)      CREATE TABLE film (made year)
 
 A column of a domain has the domain's base type, and the domain's conditions are among the checks of its table. So they
-hold whichever language writes a row. A change of the domain changes these checks.
+hold whichever language writes a row. A change of the domain changes these checks. The domains of elements and
+fields take one more check, which looks their conditions up when it runs (domain_values.py).
 """
 
 from __future__ import annotations
@@ -22,6 +23,8 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import BOOL
 
+_OF_PARTS = "\x01parts"  # as the name of a check, which no user gives
+
 
 def create_domain(catalog: Catalog, domain: Domain) -> Change:
     """`domain` has no id yet. May raise DuplicateObject."""
@@ -30,12 +33,19 @@ def create_domain(catalog: Catalog, domain: Domain) -> Change:
 
 
 def with_domain_checks(catalog: Catalog, table: int, column: int) -> Change:
-    """Gives the domain's conditions to a column that is new or has just become one of the domain."""
+    """Gives a column that is new, or has a new type, the conditions of its domain and of those inside its values."""
+    from phantomdb.core.catalog.domain_values import domains_inside, within_domains  # few databases need it
+
     of = catalog.table(table)
-    number = of.column_by_id(column).domain
-    if number is None:
+    own = of.column_by_id(column)
+    checks = [_for_column(own.domain, check, own) for check in catalog.domain(own.domain).checks] if own.domain else []
+    if inner := next(domains_inside(catalog, own.type, own.element_domain), None):
+        value = plan.Column(own.type, own.id, own.name)
+        tested = plan.Call(BOOL, "is not null", (within_domains(catalog, value, own.element_domain),))
+        condition = plan.Call(BOOL, "or", (plan.Call(BOOL, "is null", (value,)), tested))
+        checks.append(Check(f"{own.id} {_OF_PARTS}", StoredExpression("true", condition), inner))
+    if not checks:
         return Change(catalog)
-    checks = [_for_column(number, check, of.column_by_id(column)) for check in catalog.domain(number).checks]
     return Change(
         catalog.with_object(replace(of, checks=(*of.checks, *checks))),
         tuple([ValidateCheck(table, check.name) for check in checks]),
@@ -91,7 +101,20 @@ def _with_columns_checked(catalog: Catalog, domain: Domain, check: Check) -> Cha
         now = catalog.table(table.id)
         catalog = catalog.with_object(replace(now, checks=(*now.checks, added)))
         work.append(ValidateCheck(table.id, added.name))
-    return Change(catalog, tuple(work))
+    return Change(catalog, (*work, *_tests_of_parts(catalog, domain)))
+
+
+def _tests_of_parts(catalog: Catalog, domain: Domain) -> list[RowWork]:
+    """Tests the columns whose elements or fields are of the domain."""
+    from phantomdb.core.catalog.domain_values import domains_inside
+
+    return [
+        ValidateCheck(item.id, f"{column.id} {_OF_PARTS}")
+        for item in catalog.objects.values()
+        if isinstance(item, Table) and item.checks
+        for column in item.columns
+        if domain.id in domains_inside(catalog, column.type, column.element_domain)
+    ]
 
 
 def drop_check(catalog: Catalog, domain: Domain, name: str) -> Change:
@@ -117,9 +140,8 @@ def validate(catalog: Catalog, domain: Domain, name: str) -> Change:
     """Checks the rows that are older than the condition. May raise UndefinedObject."""
     if not any(check.name == name for check in domain.checks):
         raise UndefinedObject(f'constraint "{name}" of domain "{domain.name}" does not exist')
-    return Change(
-        catalog, tuple([ValidateCheck(table.id, f"{column.id} {name}") for table, column in users(catalog, domain.id)])
-    )
+    work = [ValidateCheck(table.id, f"{column.id} {name}") for table, column in users(catalog, domain.id)]
+    return Change(catalog, (*work, *_tests_of_parts(catalog, domain)))
 
 
 def rename_check(catalog: Catalog, domain: Domain, name: str, new_name: str) -> Change:

@@ -70,10 +70,12 @@ _CLASSES_5 = frozenset(
     "Collation Extension UserRange Aggregate Support Transition Cap PipelineView RoleSetting".split()
 )
 _FIELDS_5 = {
-    **dict.fromkeys(("Database", "Schema", "Sequence", "Domain", "Composite"), frozenset({"owned_by"})),
+    **dict.fromkeys(("Database", "Schema", "Sequence", "Domain"), frozenset({"owned_by"})),
+    "Composite": frozenset({"owned_by", "domains"}),
     "RoleDefinition": frozenset({"password", "valid_until", "creates_databases", "settings"}),
     "DefaultGrant": frozenset({"creator"}),
     "Type": frozenset({"collation", "user_ranges"}),
+    "Column": frozenset({"element_domain"}),
     "Enumeration": frozenset({"positions", "owned_by"}),
     "ForeignKey": frozenset({"is_match_full", "set_on_delete"}),
     "Function": frozenset({"is_generic", "aggregate", "owned_by"}),
@@ -85,7 +87,7 @@ _FIELDS_5 = {
     "Trigger": frozenset(
         "role is_instead old_table new_table is_constraint is_deferrable is_deferred built_in".split()
     ),
-    "View": frozenset({"triggers", "owned_by"}),
+    "View": frozenset({"triggers", "defaults", "owned_by"}),
     "plan.Scan": frozenset({"through"}),
     "plan.Update": frozenset({"old"}),
     "plan.Delete": frozenset({"old"}),

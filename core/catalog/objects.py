@@ -148,6 +148,7 @@ class Column(PublicStruct, frozen=True):
     comment: str = ""
     domain: int | None = None  # id of its domain; `type` is then the domain's base type
     collation: str = ""  # the name of one by code point, as declared; any other is part of the type
+    element_domain: int | None = None  # id of the domain of which it is an array
 
 
 ROW_ID = 0  # column id of the hidden key; a user's columns begin at 1
@@ -445,6 +446,8 @@ class View(PublicStruct, frozen=True):
     partition: Partition | None = None
     triggers: tuple[Trigger, ...] = ()
     owned_by: str = ""
+    # (position from 1, DEFAULT). They become part of the statement that changes the view, so no call is inlined.
+    defaults: tuple[tuple[int, StoredExpression], ...] = ()
 
     def has_trigger_instead(self, event: str) -> bool:
         return any(trigger.is_instead and trigger.is_on(event) for trigger in self.triggers)

@@ -20,7 +20,7 @@ from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.work import Change, CopyCounter, CopyRows, RowWork
 from phantomdb.core.errors.statements import FeatureNotSupported, StatementTooComplex, UndefinedDatabase
 from phantomdb.core.plans import plan
-from phantomdb.core.types import UserRange
+from phantomdb.core.types import Composite, UserRange
 from phantomdb.core.values import OID
 
 T = TypeVar("T")
@@ -32,7 +32,7 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.RoleSetting: ("database",),
     objects.Schema: ("id", "database"),
     objects.Extension: ("id", "database", "schema"),
-    objects.Column: ("sequence", "domain"),
+    objects.Column: ("sequence", "domain", "element_domain"),
     objects.Index: ("id", "partition"),
     objects.Cap: ("log",),
     objects.Check: ("domain", "partition"),
@@ -46,6 +46,7 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.FunctionParameter: ("domain",),
     objects.Support: ("function",),
     objects.Transition: ("domain",),
+    Composite: ("id", "schema", "domains"),
     UserRange: ("id", "schema", "partner"),
     plan.Scan: ("table", "through"),
     plan.ViewScan: ("view",),

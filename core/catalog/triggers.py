@@ -66,9 +66,10 @@ def enable_all_triggers(catalog: Catalog, table: int, is_enabled: bool) -> Chang
 
 
 def table_for(view: View) -> Table:
-    """A view as its triggers see it. The ids of the columns are their positions from 1."""
+    """A view as its triggers and defaults see it. The ids of the columns are their positions from 1."""
     named = zip(view.column_names, view.column_types, strict=True)
-    columns = tuple([Column(number, name, type_) for number, (name, type_) in enumerate(named, 1)])
+    defaults = dict(view.defaults)
+    columns = tuple([Column(at, name, type_, default=defaults.get(at)) for at, (name, type_) in enumerate(named, 1)])
     ids = tuple([column.id for column in columns])
     return Table(
         view.id,

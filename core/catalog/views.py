@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from phantomdb.core.catalog.objects import View
+from msgspec.structs import replace
+
+from phantomdb.core.catalog.objects import StoredExpression, View
 from phantomdb.core.errors.statements import ViewNotUpdatable
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import transform
@@ -92,3 +94,11 @@ def _chain(view: View) -> list[object]:
 
 def _with(expressions: T, meanings: Mapping[int, plan.Expression]) -> T:
     return transform(expressions, lambda part: meanings.get(part.id, part) if isinstance(part, plan.Column) else part)
+
+
+def with_default(view: View, position: int, default: StoredExpression | None) -> View:
+    """The view with another default for the column at a position from 1, or with none."""
+    defaults = {at: stored for at, stored in view.defaults if at != position}
+    if default is not None:
+        defaults[position] = StoredExpression(default.text, default.with_calls or default.bound)
+    return replace(view, defaults=tuple(sorted(defaults.items())))

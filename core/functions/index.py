@@ -597,6 +597,9 @@ NAMES: dict[str, set[str]] = {
         "setval",
         "shobj_description",
     },
+    "query.functions.domains": {
+        "within domains",
+    },
     "query.functions.index_properties": {
         "pg_index_column_has_property",
         "pg_index_has_property",

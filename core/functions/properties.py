@@ -74,6 +74,7 @@ class Operation(StrEnum):
     SETTING = auto()
     ROUTINE = auto()  # a user's function; the first argument is its id
     SEQUENCE_STATE = auto()  # likewise
+    WITHIN_DOMAINS = auto()  # likewise
     NEXT_VALUE = auto()
     CHECK_ROW_ADDRESS = auto()  # refuses a ctid of PostgreSQL's
 

@@ -676,8 +676,11 @@ def called_routine(part: object) -> int | None:
 
 
 def called_object(part: object) -> int | None:
-    """Like called_routine(), but also the id of a sequence that is read as a table."""
-    if isinstance(part, TableFunction) and part.operation is Operation.SEQUENCE_STATE:
+    """Like called_routine(), but also the id of a sequence that is read as a table, or of a domain that is tested."""
+    if isinstance(part, TableFunction | Call) and part.operation in (
+        Operation.SEQUENCE_STATE,
+        Operation.WITHIN_DOMAINS,
+    ):
         number = part.arguments[0]
         return number.value if isinstance(number, Literal) and isinstance(number.value, int) else None
     return called_routine(part)

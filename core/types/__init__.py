@@ -107,6 +107,11 @@ class Composite(IgnoresCommentAndOwner, PublicStruct, frozen=True):
     types: tuple[Type, ...]
     comment: str = ""
     owned_by: str = ""
+    # For each field the id of its domain, or of that of its elements; empty if none has one. Only the catalog's own
+    # object tells them: the copies in types may be older.
+    domains: tuple[int | None, ...] = ()
+
+    _COMPARED = slice(-3)
 
 
 class Collation(IgnoresCommentAndOwner, PublicStruct, frozen=True):

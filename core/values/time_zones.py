@@ -8,7 +8,9 @@ abbreviated("MSK")           three hours ahead, but four from 2011 to 2014
 
 from __future__ import annotations
 
+import io
 import re
+import struct
 from datetime import datetime, timedelta, timezone, tzinfo
 from functools import cache, lru_cache
 
@@ -16,6 +18,9 @@ from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.support.pattern import pattern
 
 _POSIX = pattern(r"(?:[A-Za-z]{3,}|<([^>]+)>)?([+-]?)(\d{1,3})(?::?(\d\d))?(?::?(\d\d))?")
+_NAME, _HOURS = r"(?:[A-Z]{3,16}|<[A-Z0-9+-]{3,16}>)", r"[+-]?(?:[01]?[0-9]|2[0-2])(?::[0-5][0-9]){0,2}"
+_CHANGE = rf",(?:M[0-9]{{1,2}}\.[1-5]\.[0-6]|J?[0-9]{{1,3}})(?:/{_HOURS})?"
+_WITH_SUMMER_TIME = pattern(rf"{_NAME}{_HOURS}{_NAME}(?:{_HOURS})?(?:{_CHANGE}{_CHANGE})?")
 _DAY = timedelta(days=1)
 
 # Minutes ahead of UTC; d marks a summer time. The list is PostgreSQL 15's pg_timezone_abbrevs, and WEST.
@@ -148,7 +153,25 @@ def zone_named(name: str) -> tzinfo:
     except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
         if (known := _names().get(name.lower())) is not None:
             return zoneinfo.ZoneInfo(known)
+        if (ruled := _with_summer_time(name.upper())) is not None:
+            return ruled
         raise InvalidParameterValue(f'time zone "{name}" not recognized') from None
+
+
+def _with_summer_time(name: str) -> tzinfo | None:
+    """The zone of a POSIX name such as CET-1CEST,M3.5.0,M10.5.0/3. Without rules it has those of the United States, as
+    in PostgreSQL. zoneinfo reads such a name only as the last line of a zone's file, so it gets a file with no more."""
+    import zoneinfo
+
+    if not _WITH_SUMMER_TIME.fullmatch(name):
+        return None
+    # TZif version 2 with one type of local time and no transitions: once for old readers, once for new ones
+    block = b"TZif2" + bytes(15) + struct.pack(">6l", 0, 0, 0, 0, 1, 1) + bytes(7)
+    rules = name if "," in name else f"{name},M3.2.0,M11.1.0"
+    try:
+        return zoneinfo.ZoneInfo.from_file(io.BytesIO(2 * block + f"\n{rules}\n".encode()), key=name)
+    except ValueError:
+        return None
 
 
 def canonical_name(name: str) -> str:

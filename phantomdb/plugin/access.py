@@ -9,7 +9,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.access.rights": "Rights, column_ids, denied, memberships, rights_of",
         "phantomdb.core.access.rows": "GuardedRows, hide_values",
         "phantomdb.core.access.privileges": "PRIVILEGES, class_of",
-        "phantomdb.core.access.calls": "require_calls",
+        "phantomdb.core.access.calls": "require_calls, require_calls_of_domains",
         "phantomdb.core.access.guard": "guard_for_views, is_of_roles",
         "phantomdb.core.access.owners": "leader_of, owned_by, with_owner",
         "phantomdb.core.access.passwords": "stored_password",

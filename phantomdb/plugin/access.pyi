@@ -5,7 +5,7 @@ from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, AnyRole, Role
 from phantomdb.core.access.rights import Rights, column_ids, denied, memberships, rights_of
 from phantomdb.core.access.rows import GuardedRows, hide_values
 from phantomdb.core.access.privileges import PRIVILEGES, class_of
-from phantomdb.core.access.calls import require_calls
+from phantomdb.core.access.calls import require_calls, require_calls_of_domains
 from phantomdb.core.access.guard import guard_for_views, is_of_roles
 from phantomdb.core.access.owners import leader_of, owned_by, with_owner
 from phantomdb.core.access.passwords import stored_password
@@ -49,6 +49,7 @@ __all__ = [
     "remove_member",
     "rename_role",
     "require_calls",
+    "require_calls_of_domains",
     "require_role",
     "rights_of",
     "role_definition",

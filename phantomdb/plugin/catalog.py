@@ -6,6 +6,7 @@ __all__, __getattr__ = publish(
     globals(),
     {
         "phantomdb.core.catalog.catalog": "Catalog, Relation, relation_named",
+        "phantomdb.core.catalog.domain_values": "has_domains_inside, require_domains, within_domains",
         "phantomdb.core.catalog.objects": """
         DEFAULT_SCHEMA, FLEXIBLE_FIELDS, FLEXIBLE_KEY, OLD, OPERATION, ROW_ID, TEMPORARY_SCHEMA, VALUE_ID, Action,
         Bound, CatalogObject, Owned, RoleSetting,
@@ -18,7 +19,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.catalog.signatures": "Signature, current_type, instance_of, leading_arguments, signature_of",
         "phantomdb.core.catalog.references": "Relation as Reference, all_relations, is_unique",
         "phantomdb.core.catalog.dependencies": "columns_of, index_columns_of, parts as parts_of, tables_of",
-        "phantomdb.core.catalog.views": "ShownRows, is_updatable, shown_rows, view_below",
+        "phantomdb.core.catalog.views": "ShownRows, is_updatable, shown_rows, view_below, with_default",
         "phantomdb.core.catalog.composites": "columns_with, composite_of, obstacle_to_storing",
         "phantomdb.core.catalog.functions": "calls as calls_function, user_of_temporary",
         "phantomdb.core.catalog.triggers": "table_for, uses_column",

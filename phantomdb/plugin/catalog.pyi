@@ -2,6 +2,7 @@
 """The catalog and its objects, and what can be asked of them. Nothing here changes anything."""
 
 from phantomdb.core.catalog.catalog import Catalog, Relation, relation_named
+from phantomdb.core.catalog.domain_values import has_domains_inside, require_domains, within_domains
 from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA,
     FLEXIBLE_FIELDS,
@@ -53,7 +54,7 @@ from phantomdb.core.catalog.kinds import KINDS, TYPE_CLASSES
 from phantomdb.core.catalog.signatures import Signature, current_type, instance_of, leading_arguments, signature_of
 from phantomdb.core.catalog.references import Relation as Reference, all_relations, is_unique
 from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, parts as parts_of, tables_of
-from phantomdb.core.catalog.views import ShownRows, is_updatable, shown_rows, view_below
+from phantomdb.core.catalog.views import ShownRows, is_updatable, shown_rows, view_below, with_default
 from phantomdb.core.catalog.composites import columns_with, composite_of, obstacle_to_storing
 from phantomdb.core.catalog.functions import calls as calls_function, user_of_temporary
 from phantomdb.core.catalog.triggers import table_for, uses_column
@@ -142,6 +143,7 @@ __all__ = [
     "constraint_names",
     "current_type",
     "descendants",
+    "has_domains_inside",
     "index_column_names",
     "index_columns_of",
     "instance_of",
@@ -155,6 +157,7 @@ __all__ = [
     "partitioning_of",
     "parts_of",
     "relation_named",
+    "require_domains",
     "root_of",
     "shown_rows",
     "signature_of",
@@ -163,4 +166,6 @@ __all__ = [
     "user_of_temporary",
     "uses_column",
     "view_below",
+    "with_default",
+    "within_domains",
 ]

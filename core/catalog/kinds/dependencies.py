@@ -38,6 +38,7 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.policies import describe_policy
 from phantomdb.core.catalog.sequence_users import relation_text
+from phantomdb.core.catalog.triggers import table_for
 from phantomdb.core.plans import plan
 from phantomdb.core.types import UserRange
 from phantomdb.core.values import Composite, Type
@@ -106,22 +107,23 @@ def _parts(item: CatalogObject) -> Iterator[tuple[Part | None, object, Sequence[
         yield from ((trigger, trigger.condition, (trigger.function,)) for trigger in item.triggers)
         yield from ((policy, policy, policy.depends_on) for policy in item.policies)
         for column in item.columns:
-            if column.domain or column.generated or not _uses_nothing(column.type):
-                yield column, (column.type, column.generated), (column.domain,)
+            if column.domain or column.element_domain or column.generated or not _uses_nothing(column.type):
+                yield column, (column.type, column.generated), (column.domain, column.element_domain)
             if column.default or column.sequence:
                 yield Default(column), column.default, (column.sequence,)
         yield from ((check, check, ()) for check in item.own_checks)
         yield from ((key, None, (key.target,)) for key in item.foreign_keys)
         yield from ((index, index, ()) for index in item.indexes)
-    elif isinstance(item, View) and item.triggers:
-        yield None, replace(item, triggers=()), ()
+    elif isinstance(item, View) and (item.triggers or item.defaults):
+        yield None, replace(item, triggers=(), defaults=()), ()
+        yield from ((Default(column), column.default, ()) for column in table_for(item).columns if column.default)
         yield from ((trigger, trigger.condition, (trigger.function,)) for trigger in item.triggers)
     elif isinstance(item, Domain):
         yield None, item.type, ()
         yield Default(), item.default, ()
         yield from ((check, check, ()) for check in item.checks)
     else:
-        yield None, item, item.domains if isinstance(item, Function) else ()
+        yield None, item, item.domains if isinstance(item, Function | Composite) else ()
 
 
 def used_by(catalog: Catalog, database: int, definition: object, search_path: Sequence[str]) -> set[int]:

@@ -44,8 +44,10 @@ from phantomdb.core.catalog.row_types import views_reading
 from phantomdb.core.catalog.spreading import require_unused
 from phantomdb.core.catalog.triggers import drop_trigger
 from phantomdb.core.catalog.triggers import uses_column as trigger_uses
+from phantomdb.core.catalog.views import with_default
 from phantomdb.core.catalog.work import Change, DropRange, RowWork
-from phantomdb.core.errors.statements import DependentObjects
+from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
+from phantomdb.core.types import Composite
 
 _RELATIONS = frozenset(get_args(Relation))
 
@@ -65,6 +67,8 @@ def drop_objects(
     others = [item for number, item in doomed.items() if number not in named and number not in automatic]
     dependents = [*map(describe, others), *map(Dependency.describe, lost_parts)]
     require_cascade(cascade, ", ".join(map(describe, named.values())), list(dict.fromkeys(dependents)))
+    for item in others:
+        _require_no_lost_field(item, doomed)
 
     work: list[RowWork] = []
     for reason in lost_parts:
@@ -142,6 +146,16 @@ def _with_dependents(
     return doomed, reasons
 
 
+def _require_no_lost_field(item: CatalogObject, doomed: Container[int]) -> None:
+    """CASCADE would take the whole type and its columns, where PostgreSQL takes the one field of the domain."""
+    if isinstance(item, Composite) and item.schema not in doomed:
+        for name, domain in zip(item.names, item.domains, strict=False):
+            if domain in doomed:
+                raise FeatureNotSupported(
+                    f"CASCADE does not drop a field; first: ALTER TYPE {item.name} DROP ATTRIBUTE {name}"
+                )
+
+
 def _require_no_identity(catalog: Catalog, reason: Dependency) -> None:
     """Not even CASCADE takes its sequence from an identity column."""
     column = reason.part.column if isinstance(reason.part, Default) else None
@@ -167,6 +181,8 @@ def _drop_part(catalog: Catalog, reason: Dependency) -> Change:
         case Table() as table, Default(column=Column(id=number)):
             columns = [replace(one, default=None, sequence=None) if one.id == number else one for one in table.columns]
             return Change(catalog.with_object(replace(table, columns=tuple(columns))))
+        case View() as view, Default(column=Column(id=number)):
+            return Change(catalog.with_object(with_default(view, number, None)))
         case Table() as table, Check() | ForeignKey() as part if part in (*table.checks, *table.foreign_keys):
             checks = tuple([check for check in table.checks if check != part])
             keys = tuple([key for key in table.foreign_keys if key != part])

@@ -89,6 +89,9 @@ class Member:
             self._add_indexes(item, parent, hashed)
             self.defaults = {hashed(item.id, one.id): (item, one) for one in item.columns if has_default(catalog, one)}
             self.policies = {hashed("policy", item.id, policy.name): policy.name for policy in item.policies}
+        elif isinstance(item, View) and item.defaults:
+            of = table_for(item)
+            self.defaults = {hashed(item.id, one.id): (of, one) for one in of.columns if one.default}
         elif isinstance(item, Enumeration):
             self.labels = {hashed(item.id, label): label for label in item.labels}
         if isinstance(item, Table | View) and item.triggers:

@@ -24,7 +24,7 @@ from phantomdb.frontends.sql.syntax.hints import meant
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, part
 from phantomdb.plugin import access
 from phantomdb.plugin.access import AnyRole
-from phantomdb.plugin.catalog import Column, Index, Table, View, table_for
+from phantomdb.plugin.catalog import Column, Index, StoredExpression, Table, View, table_for
 from phantomdb.plugin.documents import DOCUMENT_COLUMN
 from phantomdb.plugin.errors import (
     DuplicateColumn,
@@ -37,7 +37,7 @@ from phantomdb.plugin.errors import (
     UndefinedObject,
     WrongObjectType,
 )
-from phantomdb.plugin.plans import SUBQUERY, conjuncts, facts, plan, transform
+from phantomdb.plugin.plans import ROUTINE, SUBQUERY, conjuncts, facts, plan, transform
 from phantomdb.plugin.values import BIGINT, BYTES, JSON, Type
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
@@ -72,7 +72,7 @@ class ChangeBinder:
             change = methods[kind](body)
         finally:
             del self.queries.common[depth:]
-        if self._triggered is not None:  # the columns of a view have no defaults
+        if self._triggered is not None:  # no table gives the columns a default that the view lacks
             change = transform(
                 change, lambda part: plan.Literal(part.type, None) if isinstance(part, plan.Default) else part
             )
@@ -130,6 +130,23 @@ class ChangeBinder:
     def _view_checks(self) -> tuple[plan.ViewCheck, ...]:
         return () if self._view is None else self._view.checks()
 
+    def _view_defaults(self) -> dict[int, tuple[View, StoredExpression]]:
+        """By the ids of the columns that the statement assigns to."""
+        if self._triggered is not None:
+            return {position: (self._triggered, stored) for position, stored in self._triggered.defaults}
+        return {} if self._view is None else self._view.defaults()
+
+    def _default(self, column: Column) -> plan.Expression:
+        """What DEFAULT means for a column: the default of a view, or else that of the table."""
+        if (found := self._view_defaults().get(column.id)) is None:
+            return plan.Default(column.type)
+        (view, stored), names = found, self.queries.names
+        self._is_default(column, stored.bound)  # raises if the column is generated
+        if names.checks_calls:
+            access.require_calls(names.catalog, view, stored)
+        self.queries.calls_routines |= bool(facts(stored.bound).traits & ROUTINE)
+        return self.builder.assign(stored.bound, column.type, column.name)
+
     def _stored(self, table: Table, alias: str) -> FromItem:
         """The table with its columns, or with those of the view that the statement names."""
         item = FromBinder(self.queries, None).stored(table, alias)
@@ -174,12 +191,10 @@ class ChangeBinder:
         if named:
             columns = self._named_columns(table, body["cols"])
         else:
-            columns = (
-                list(table.columns)
-                if self._view is None
-                else list(map(self._view.column, self._view.view.column_names))
-            )
+            columns = list(table.columns) if self._view is None else self._view.leading_columns()
         source, values = self._insert_source(body, table, columns, named)
+        if not named and len({column.id for column in columns[: len(values)]}) < len(values):  # a view shows it twice
+            raise SyntaxFailure("multiple assignments to same column", position=position)
         assignments = []
         for column, value in zip(columns, values, strict=False):
             if self._is_default(column, value):
@@ -201,6 +216,8 @@ class ChangeBinder:
             assignments = self._with_parts(
                 table, body["cols"], assignments, ExpressionBinder(self.queries, Scope(), c.VALUES)
             )
+        for number in sorted(self._view_defaults().keys() - {column.id for column in columns[: len(values)]}):
+            assignments.append(plan.Assignment(number, self._default(table.column_by_id(number))))
         conflict = body.get("onConflictClause")
         return plan.Insert(
             table.id,
@@ -312,14 +329,15 @@ class ChangeBinder:
 
     def _inserted(self, table: Table, column: Column, item: Node, binder: ExpressionBinder) -> plan.Expression:
         if "SetToDefault" in item:
-            return plan.Default(column.type)
+            return self._default(column)
         value = binder.bind(item)
         if self._is_default(column, value):  # OVERRIDING USER VALUE
             return plan.Default(column.type)
         return self._assigned(table, column, value, location_of(item))
 
-    @staticmethod
-    def _require_count(count: int, columns: list[Column], named: bool, position: int | None) -> None:
+    def _require_count(self, count: int, columns: list[Column], named: bool, position: int | None) -> None:
+        if self._view is not None and not named and len(columns) < count <= len(self._view.columns):
+            self._view.column(self._view.view.column_names[len(columns)], position)  # raises, since it is computed
         if count > len(columns):
             raise SyntaxFailure("INSERT has more expressions than target columns", position=position)
         if count < len(columns) and named:
@@ -461,7 +479,7 @@ class ChangeBinder:
             if column.id in expressions and not steps:
                 raise SyntaxFailure(f'multiple assignments to same column "{column.name}"', position=position)
             if isinstance(value, dict) and "SetToDefault" in value:
-                expressions[column.id] = plan.Default(column.type)
+                expressions[column.id] = self._default(column)
                 continue
             if column.generated is not None or column.identity == "always":
                 raise GeneratedColumn(

@@ -20,6 +20,7 @@ from phantomdb.plugin.values import RESERVED_TYPES, DataType, Type, data_type_na
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names
+    from phantomdb.plugin.plans import plan
 
 # Other words for types: PostgreSQL's serials, then names from other databases. Their modifiers have no effect.
 _SPELLINGS: dict[str, Type] = {
@@ -74,12 +75,17 @@ def is_serial(type_name: Node) -> bool:
     return name_of_type(type_name) in _SERIALS
 
 
-def type_of(type_name: Node, names: Names | None = None) -> Type:
-    """The type that a TypeName means; `names`: where enumerations are looked up. UndefinedObject: no type has the
-    name."""
+def type_of(type_name: Node, names: Names | None = None, *, tests_elements: bool = False) -> Type:
+    """The type that a TypeName means; `names`: where enumerations are looked up. `tests_elements`: the caller sees to
+    element_domain_of(). UndefinedObject: no type has the name."""
     if type_name.get("setof"):
         raise FeatureNotSupported("SETOF", position=type_name.get("location"))
     type_ = _element(type_name, names)
+    if names is not None and not tests_elements and (domain := element_domain_of(type_name, names)) and domain.checks:
+        raise FeatureNotSupported(
+            f"an array of domain {domain.name} is supported as a column, as a field and in a cast, but not here",
+            position=type_name.get("location"),
+        )
     for _ in type_name.get("arrayBounds", ()):  # lengths of arrays have no effect, as in PostgreSQL
         type_ = v.array(type_)
     return type_
@@ -105,10 +111,6 @@ def _element(type_name: Node, names: Names | None) -> Type:
     if names is not None and (enumeration := names.enumeration(names_of(type_name["names"]), position)) is not None:
         return v.enumerated(enumeration)
     if names is not None and (domain := names.domain(names_of(type_name["names"]), position)) is not None:
-        if "arrayBounds" in type_name and domain.checks:
-            raise FeatureNotSupported(
-                f"arrays of domain {name} are not supported: its conditions would not be tested", position=position
-            )
         return domain.type
     if names is not None and (composite := names.composite(names_of(type_name["names"]), position)) is not None:
         return v.composed(composite)
@@ -142,9 +144,9 @@ def _declared(definition: type[DataType], modifiers: list[int], position: int | 
         raise
 
 
-def stored_type(type_name: Node, names: Names) -> Type:
+def stored_type(type_name: Node, names: Names, *, tests_elements: bool = False) -> Type:
     """type_of() for the columns of tables. FeatureNotSupported: a composite type that they cannot have."""
-    type_ = inner = type_of(type_name, names)
+    type_ = inner = type_of(type_name, names, tests_elements=tests_elements)
     while inner.element is not None:
         inner = inner.element
     if inner.composite is not None:
@@ -167,6 +169,16 @@ def variable_type(type_name: Node, names: Names) -> tuple[Type, int | None]:
     return type_of(type_name, names), None if domain is None else domain.id
 
 
+def within_domains_of(type_name: Node, names: Names, value: plan.Expression) -> plan.Expression:
+    """A value of the type, tested against the domains of its elements and fields."""
+    domain = element_domain_of(type_name, names)
+    if domain is None and value.type.innermost.composite is None:
+        return value
+    from phantomdb.plugin.catalog import within_domains
+
+    return within_domains(names.catalog, value, None if domain is None else domain.id)
+
+
 def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
     """table.column%TYPE, and its domain. May raise UndefinedTable or UndefinedColumn."""
     *table, name = path
@@ -181,7 +193,16 @@ def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
 
 def domain_of(type_name: Node, names: Names) -> Domain | None:
     """The domain that a TypeName means; None: another type, or an array."""
-    if "arrayBounds" in type_name or is_built_in(type_name) or _names_array(type_name):
+    return None if "arrayBounds" in type_name else _domain_named(type_name, names)
+
+
+def element_domain_of(type_name: Node, names: Names) -> Domain | None:
+    """The domain of which a TypeName means an array."""
+    return _domain_named(type_name, names) if "arrayBounds" in type_name else None
+
+
+def _domain_named(type_name: Node, names: Names) -> Domain | None:
+    if is_built_in(type_name) or _names_array(type_name):
         return None
     return names.domain(names_of(type_name["names"]), type_name.get("location"))
 

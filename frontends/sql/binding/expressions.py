@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
+from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of, within_domains_of
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
 from phantomdb.frontends.sql.binding.scope import Relation
@@ -338,7 +338,7 @@ class ExpressionBinder(BaseExpressionBinder):
     def _cast(self, body: Node) -> plan.Expression:
         type_name, argument = body["typeName"], body["arg"]
         position = location_of(argument) if "A_Const" in argument else location_of(body)
-        target = type_of(type_name, self.queries.names)
+        target = type_of(type_name, self.queries.names, tests_elements=True)
         if "A_ArrayExpr" in argument and target.element is not None and _converts_each(argument, target.element):
             elements = argument["A_ArrayExpr"].get("elements", ())
             items = [self.builder.cast(self.bind(node), target.element, position=position) for node in elements]
@@ -349,6 +349,9 @@ class ExpressionBinder(BaseExpressionBinder):
             is_array = "A_ArrayExpr" in argument
             value = self._items(argument["A_ArrayExpr"], has_type=True) if is_array else self.bind(argument)
             value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
+        is_stored_row = isinstance(value, plan.Column) and value.type.composite is not None  # which has been tested
+        if not (is_stored_row or (isinstance(value, plan.Literal) and value.value is None)):
+            value = within_domains_of(type_name, self.queries.names, value)
         if (domain := domain_of(type_name, self.queries.names)) is not None:
             return self._as_domain(value, domain)
         return value

@@ -193,11 +193,9 @@ class FromBinder:
             return self._rename(item, body.get("alias"))
         if kind == "RangeFunction":
             return self._function(body, before)
-        if kind == "RangeTableSample" and "repeatable" not in body:
+        if kind == "RangeTableSample":
             return self._sample(body, before)
-        raise FeatureNotSupported(
-            "TABLESAMPLE" if kind == "RangeTableSample" else f"{kind} in FROM", position=location_of(node)
-        )
+        raise FeatureNotSupported(f"{kind} in FROM", position=location_of(node))
 
     def _table(self, body: Node) -> FromItem:
         """A relation by its name; with AS OF SYSTEM TIME, as defined at that moment."""
@@ -374,6 +372,8 @@ class FromBinder:
         """TABLESAMPLE: each row has the same chance, whatever the method."""
         if (method := names_of(body["method"])[-1]) not in ("system", "bernoulli") or len(body["args"]) != 1:
             raise FeatureNotSupported(f"TABLESAMPLE {method} with these arguments", position=body.get("location"))
+        if "repeatable" in body:
+            raise FeatureNotSupported("TABLESAMPLE with REPEATABLE is not supported", position=body.get("location"))
         item, builder = self._leaf(body["relation"], before), self.builder
         percent = builder.cast(ExpressionBinder(self.queries, Scope(), c.FROM).bind(body["args"][0]), DOUBLE)
         chance = builder.call("*", [builder.call("random", []), plan.Literal(DOUBLE, 100.0)])

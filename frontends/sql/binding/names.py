@@ -36,7 +36,7 @@ from phantomdb.plugin.errors import (
 )
 from phantomdb.plugin.postgres import ALWAYS_THERE, schemas_of_extensions
 from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import Collation, Composite, Enumeration, Type, UserRange
+from phantomdb.plugin.values import Collation, Composite, Enumeration, Type, UserRange, composed
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax.parse import Node
@@ -241,6 +241,8 @@ class Names:
         composite = self._type(self.catalog.find_composite, path, position)
         if composite is not None:
             self.used.add(composite.id)
+            if self.catalog.has_roles and self.checks_calls:
+                access.require_calls_of_domains(self.catalog, composed(composite))
         return composite
 
     def range_type(self, path: list[str], position: int | None = None) -> Type | None:

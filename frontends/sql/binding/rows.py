@@ -38,6 +38,8 @@ class RowBinder:
         row = self.values(left)
         values = row if row is not None else [self.binder.bind(left)]
         bound = self.binder.queries.subquery(query, self.binder)
+        if parts_of(left) is None and len(bound.columns) == 1 and bound.columns[0].type.composite is not None:
+            values = [self.binder.bind(left)]  # the name of a relation, beside whole rows
         if len(bound.columns) != len(values):
             raise SyntaxFailure(
                 f"subquery has too {'many' if len(bound.columns) > len(values) else 'few'} columns",

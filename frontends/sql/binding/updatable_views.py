@@ -6,12 +6,14 @@ UPDATE cheap SET price = 1        ->  UPDATE item SET price = 1 WHERE price < 5
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.scope import NamedColumns
-from phantomdb.plugin.catalog import Catalog, Column, ShownRows, Table, View, shown_rows, view_below
+from phantomdb.plugin.catalog import Catalog, Column, ShownRows, StoredExpression, Table, View, shown_rows, view_below
 from phantomdb.plugin.errors import FeatureNotSupported, UndefinedColumn
 from phantomdb.plugin.plans import plan, renumbered, transform
 from phantomdb.plugin.values import BOOL
@@ -41,6 +43,22 @@ class UpdatableView(Struct, frozen=True):
                 f'column "{name}" of view "{self.view.name}" is computed: it takes no value', position=position
             )
         return self.table.column_by_id(source)
+
+    def leading_columns(self) -> list[Column]:
+        """The table's columns behind those of the view, up to the first one that is computed."""
+        columns = []
+        with suppress(FeatureNotSupported):
+            for name in self.view.column_names:
+                columns.append(self.column(name))
+        return columns
+
+    def defaults(self) -> dict[int, tuple[View, StoredExpression]]:
+        """By the id of a column of the table: the default of the first view that has one, from this one down. Raises
+        FeatureNotSupported if a computed column has one."""
+        below = view_below(self._catalog, self.view) if len(self.view.depends_on) > 1 else None
+        found = {} if below is None else updatable(self._catalog, below).defaults()
+        names = self.view.column_names
+        return found | {self.column(names[at - 1]).id: (self.view, stored) for at, stored in self.view.defaults}
 
     def checks(self) -> tuple[plan.ViewCheck, ...]:
         """The conditions on a new row by WITH CHECK OPTION of the view, and of the views below it."""

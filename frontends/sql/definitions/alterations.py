@@ -34,7 +34,11 @@ from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, alter
 from phantomdb.frontends.sql.definitions.spreading import spread_action
 from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Restart, Work
 from phantomdb.frontends.sql.definitions.tables import read_validator
-from phantomdb.frontends.sql.definitions.views import alter_view_options, without_views_grouped_by_key
+from phantomdb.frontends.sql.definitions.views import (
+    alter_view_defaults,
+    alter_view_options,
+    without_views_grouped_by_key,
+)
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command
 from phantomdb.frontends.sql.syntax.parse import Node
 from phantomdb.plugin import ddl
@@ -98,6 +102,9 @@ def _bind_commands(work: Work, node: Node, name: QualifiedName, commands: list[N
         return
     if isinstance(relation, View) and all(command["subtype"].endswith("etRelOptions") for command in commands):
         alter_view_options(work, relation, commands)
+        return
+    if isinstance(relation, View) and all(command["subtype"] == "AT_ColumnDefault" for command in commands):
+        alter_view_defaults(work, relation, commands)
         return
     if node["objtype"] != "OBJECT_TABLE":
         raise _unsupported(commands[0], node["objtype"])

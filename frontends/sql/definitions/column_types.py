@@ -9,7 +9,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
-from phantomdb.frontends.sql.binding.datatypes import domain_of, is_serial, name_of_type, stored_type
+from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, is_serial, name_of_type, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import plain_collation
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
@@ -28,7 +28,7 @@ from phantomdb.plugin.catalog import (
     uses_column,
 )
 from phantomdb.plugin.ddl import Change, require_free_column, with_domain_checks, without_domain_checks
-from phantomdb.plugin.errors import DatatypeMismatch, DependentObjects, QueryError, UndefinedObject
+from phantomdb.plugin.errors import DatatypeMismatch, DependentObjects, InvalidDefinition, QueryError, UndefinedObject
 from phantomdb.plugin.values import Type
 
 
@@ -41,22 +41,26 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
             f'type "{name_of_type(node["typeName"])}" does not exist', position=node["typeName"].get("location")
         )
     of, queries = catalog.table(table), work.queries
-    type_ = work.names.collated(stored_type(node["typeName"], work.names), node)
+    type_ = work.names.collated(stored_type(node["typeName"], work.names, tests_elements=True), node)
     collation = plain_collation(type_, node)
-    domain, column = domain_of(node["typeName"], work.names), column_of(of, name)
+    column = column_of(of, name)
+    declared = domain_of(node["typeName"], work.names), element_domain_of(node["typeName"], work.names)
+    domain, of_elements = (None if item is None else item.id for item in declared)
     require_free_column(catalog, table, name, "alter")
     if trigger := next((trigger for trigger in of.triggers if uses_column(trigger, column.id)), None):
         raise DependentObjects(
             f"cannot alter type of a column used in a trigger definition: {trigger.name}; drop it "
             "first, and create it again"
         )
-    is_moved = column.domain != (None if domain is None else domain.id)
+    is_moved = (column.domain, column.element_domain) != (domain, of_elements) or (
+        domain is None and column.type != type_
+    )
     if is_moved:  # the new domain's conditions replace the old one's
         of = replace(
             without_domain_checks(of, column),
             columns=tuple(
                 [
-                    replace(other, domain=None if domain is None else domain.id) if other is column else other
+                    replace(other, domain=domain, element_domain=of_elements) if other is column else other
                     for other in of.columns
                 ]
             ),
@@ -72,6 +76,12 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
         ),
     )
     columns = x.Columns.of(after)
+    if column.generated is not None:
+        if "raw_default" in node:
+            raise InvalidDefinition("cannot specify USING when altering type of generated column", column=name)
+        generated = x.generated(queries, Written.stored(column.generated), type_, name, columns)
+        retyped = [replace(other, generated=generated) if other.id == column.id else other for other in after.columns]
+        after = replace(after, columns=tuple(retyped))
 
     def names_it(expression: StoredExpression | None) -> bool:
         return column.id in columns_of(expression)

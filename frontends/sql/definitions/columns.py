@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from phantomdb.frontends.sql.binding.datatypes import domain_of, is_serial, stored_type
+from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, is_serial, stored_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, options, pass_over
@@ -65,7 +65,7 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
     name, position = node["colname"], node.get("location")
     collation = node.get("collClause", {})
     constraints = [item["Constraint"] for item in node.get("constraints", ())]
-    type_ = work.names.collated(stored_type(node["typeName"], work.names), node)
+    type_ = work.names.collated(stored_type(node["typeName"], work.names, tests_elements=True), node)
     nullable: set[bool] = set()
     values: dict[str, Any] = {"sequence": SequenceDefinition()} if is_serial(node["typeName"]) else {}
     for item in constraints:
@@ -96,6 +96,8 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
         raise SyntaxFailure(
             f'conflicting NULL/NOT NULL declarations for column "{name}"', position=position, column=name
         )
+    if (domain := element_domain_of(node["typeName"], work.names)) is not None:
+        values["element_domain"] = domain.id
     if (domain := domain_of(node["typeName"], work.names)) is not None:
         values["domain"] = domain.id
         nullable |= set() if domain.is_nullable else {False}

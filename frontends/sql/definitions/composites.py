@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from functools import partial
+from itertools import repeat
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
+from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, type_of
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node
@@ -22,6 +24,11 @@ from phantomdb.plugin.errors import (
 from phantomdb.plugin.values import Composite, Type
 
 
+class _Field(NamedTuple):
+    type: Type
+    domain: int | None
+
+
 def find_composite(work: Work, path: list[str]) -> Composite | None:
     """A type of CREATE TYPE, not that of a table's rows."""
     composite = work.names.composite(path)
@@ -35,18 +42,21 @@ def _existing(work: Work, relation: Node) -> Composite:
     return composite
 
 
-def _type_of(work: Work, column: Node) -> Type:
+def _field(work: Work, column: Node) -> _Field:
     only(work, column, "colname", "typeName", "collClause", "is_local")
-    domain = domain_of(column["typeName"], work.names)
-    if domain is not None and (domain.checks or not domain.is_nullable):
-        raise FeatureNotSupported(
-            f"fields of domain {domain.name} are not supported: its conditions would not be tested",
-            position=column.get("location"),
-        )
-    return work.names.collated(type_of(column["typeName"], work.names), column)
+    written = column["typeName"]
+    domain = domain_of(written, work.names) or element_domain_of(written, work.names)
+    type_ = work.names.collated(type_of(written, work.names, tests_elements=True), column)
+    return _Field(type_, None if domain is None else domain.id)
 
 
-def _new_name(name: str, fields: dict[str, Type] | tuple[str, ...]) -> str:
+def _with_fields(composite: Composite, fields: dict[str, _Field]) -> Composite:
+    domains = tuple([field.domain for field in fields.values()])
+    types = tuple([field.type for field in fields.values()])
+    return replace(composite, names=tuple(fields), types=types, domains=domains if any(domains) else ())
+
+
+def _new_name(name: str, fields: dict[str, _Field] | tuple[str, ...]) -> str:
     if name in fields:
         raise DuplicateColumn(f'column "{name}" specified more than once', column=name)
     return name
@@ -58,14 +68,14 @@ def _missing(name: str, composite: Composite) -> UndefinedColumn:
 
 def bind_create_composite(work: Work, node: Node) -> None:
     """CompositeTypeStmt."""
-    name, fields = QualifiedName.of(work.names, node["typevar"]), dict[str, Type]()
+    name, fields = QualifiedName.of(work.names, node["typevar"]), dict[str, _Field]()
     for column in (item["ColumnDef"] for item in node.get("coldeflist", ())):
-        fields[_new_name(column["colname"], fields)] = _type_of(work, column)
+        fields[_new_name(column["colname"], fields)] = _field(work, column)
     schema = work.names.creation_schema(name.schema).id
     work.add(
         lambda catalog: Change(
             catalog.with_object(
-                Composite(catalog.new_id(), schema, checked_name(name.name), tuple(fields), tuple(fields.values()))
+                _with_fields(Composite(catalog.new_id(), schema, checked_name(name.name), (), ()), fields)
             )
         )
     )
@@ -76,10 +86,11 @@ def alter_attributes(work: Work, node: Node) -> None:
     composite = _existing(work, node["relation"])
     columns = columns_with(work.names.catalog, composite)
     for command in (item["AlterTableCmd"] for item in node["cmds"]):
-        fields = dict(zip(composite.names, composite.types, strict=True))
+        declared = map(_Field, composite.types, composite.domains or repeat(None))
+        fields = dict(zip(composite.names, declared, strict=True))
         if command["subtype"] == "AT_AddColumn":
             column = command["def"]["ColumnDef"]
-            fields[_new_name(column["colname"], fields)] = _type_of(work, column)
+            fields[_new_name(column["colname"], fields)] = _field(work, column)
         elif command["name"] not in fields:
             if "missing_ok" not in command:
                 raise _missing(command["name"], composite)
@@ -88,8 +99,8 @@ def alter_attributes(work: Work, node: Node) -> None:
         elif command["subtype"] == "AT_DropColumn":
             del fields[command["name"]]
         else:
-            fields[command["name"]] = _type_of(work, command["def"]["ColumnDef"])
-        composite = replace(composite, names=tuple(fields), types=tuple(fields.values()))
+            fields[command["name"]] = _field(work, command["def"]["ColumnDef"])
+        composite = _with_fields(composite, fields)
         if any(isinstance(part, Composite) and part.id == composite.id for part in parts_of(composite.types)):
             raise InvalidDefinition(f"composite type {composite.name} cannot be made a member of itself")
         if columns and (reason := obstacle_to_storing(work.names.catalog, composite)) is not None:

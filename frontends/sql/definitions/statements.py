@@ -129,6 +129,11 @@ def run(
     variables: Callable[[Builder], Variables] | None = None,
 ) -> Result:
     """Binds a definition, and runs all its steps in one transaction. `variables`: of the routine that it is part of."""
+    if "ExecuteStmt" in (creation := statement.node.get("CreateTableAsStmt", {})).get("query", ()):
+        from phantomdb.frontends.sql.utility.prepared import prepared_call
+
+        query, parameters = prepared_call(sql, statement, creation["query"]["ExecuteStmt"], parameters)
+        statement = query.inner({"CreateTableAsStmt": creation | {"query": query.node}})
     mismatches: Counter[tuple[str, ...]] = Counter()
     work = partial(_perform, sql, statement, parameters, variables, mismatches, sql.session.search_path)
     sql.session.defines_concurrently = _is_concurrent(statement)

@@ -52,10 +52,11 @@ from phantomdb.plugin.ddl import (
 from phantomdb.plugin.documents import compile_validator, validator_document
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
-    InvalidColumnReference,
     InvalidDefinition,
     InvalidParameterValue,
     PhantomError,
+    SyntaxFailure,
+    WrongObjectType,
 )
 from phantomdb.plugin.plans import Builder, plan, transform, walk
 from phantomdb.plugin.sessions import context
@@ -246,7 +247,9 @@ def _numbered(names: Names, elements: list[tuple[str, Node]]) -> list[plan.Colum
         if kind == "TableLikeClause":
             columns += [(column.type, column.name) for column in _source(names, element).columns]
         elif kind == "ColumnDef":
-            columns.append((names.collated(type_of(element["typeName"], names), element), element["colname"]))
+            columns.append(
+                (names.collated(type_of(element["typeName"], names, tests_elements=True), element), element["colname"])
+            )
     return [plan.Column(type_, number, name) for number, (type_, name) in enumerate(columns, 1)]
 
 
@@ -330,6 +333,7 @@ def _copied_column(
         column.comment if "COMMENTS" in options else "",
         column.domain,
         column.collation,
+        column.element_domain,
     )
 
 
@@ -362,7 +366,7 @@ def bind_create_as(work: Work, node: Node) -> None:
     only(work, into, "rel", "colNames", "skipData", "options", "onCommit")
     pass_over(work, options(into.get("options", ())).values())
     if node["objtype"] != "OBJECT_TABLE" or kind_of(query_node) != "SelectStmt":
-        raise FeatureNotSupported("CREATE TABLE AS EXECUTE is not supported")
+        raise WrongObjectType("prepared statement is not a SELECT")
     if (target := free_name(work, into["rel"], node)) is None:
         return
     schema, name = target
@@ -370,7 +374,7 @@ def bind_create_as(work: Work, node: Node) -> None:
     query = work.queries.resolve_types(work.queries.bind(query_node))
     names = names_of(into.get("colNames", []))
     if len(names) > len(query.names):
-        raise InvalidColumnReference("too many column names were specified", position=location_of(query_node))
+        raise SyntaxFailure("too many column names were specified", position=location_of(query_node))
     columns = tuple(
         ddl.ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
         for shown, column in zip([*names, *query.names[len(names) :]], query.columns, strict=True)

@@ -13,12 +13,30 @@ from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.from_clause import read_as_of, read_through
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text, options
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.nodes import (
+    QualifiedName,
+    Written,
+    column_of,
+    only,
+    option_flag,
+    option_text,
+    options,
+)
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.tables import free_name
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
 from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Table, View, is_updatable, tables_of
+from phantomdb.plugin.catalog import (
+    TEMPORARY_SCHEMA,
+    Catalog,
+    Table,
+    View,
+    is_updatable,
+    table_for,
+    tables_of,
+    with_default,
+)
 from phantomdb.plugin.ddl import Change, RebindView, RowWork
 from phantomdb.plugin.errors import (
     DependentObjects,
@@ -123,6 +141,18 @@ def alter_view_options(work: Work, view: View, commands: list[Node]) -> None:
         )
 
     work.add(apply)
+
+
+def alter_view_defaults(work: Work, view: View, commands: list[Node]) -> None:
+    """ALTER VIEW ... SET DEFAULT and DROP DEFAULT."""
+    table = table_for(view)
+    for command in commands:
+        column, default = column_of(table, command["name"]), None
+        if "def" in command:
+            written = Written.behind_word(work.statement, command["def"])
+            default = x.default(work.queries, written, column.type, column.name, x.Columns.of(table))
+        view = with_default(view, column.id, default)
+    work.add(lambda catalog: Change(catalog.with_object(view)))
 
 
 def view_definition(

@@ -39,8 +39,7 @@ def declaring(
 
     def declare(frame: Frame) -> None:
         frame.values[slot], (frame.types[slot], domain) = None, find_type(frame)
-        if domain is not None:
-            frame.domains[slot] = domain
+        frame.guard(slot, domain)
         if default is not None:
             frame.assign(target, *default.value(frame))
         elif domain is not None:

@@ -10,19 +10,16 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.plugin.catalog import VALUE_ID, Domain, Function
+from phantomdb.plugin.catalog import Domain, Function, has_domains_inside, require_domains
 from phantomdb.plugin.errors import (
-    CheckViolation,
     DatatypeMismatch,
     FeatureNotSupported,
     NotInThatState,
-    NotNullViolation,
     NullValueNotAllowed,
     QueryError,
     UndefinedColumn,
 )
 from phantomdb.plugin.fast import Attempt, NeedsSession
-from phantomdb.plugin.plans import EvaluationContext, Evaluator, compile_expression
 from phantomdb.plugin.rows import RowTransaction
 from phantomdb.plugin.values import (
     BOOL,
@@ -35,6 +32,7 @@ from phantomdb.plugin.values import (
     array,
     can_cast,
     caster,
+    composed,
     fields_of,
     output_text,
     record_of,
@@ -169,6 +167,8 @@ class Frame:
             row, position = self.field(variable, field)
             values = list(self.values[slot] or (None,) * len(row.types))
             values[position] = None if value is None else field_converter(source, row.types[position])(value)
+            if slot in self.domains:
+                self.require_domains(tuple(values), composed(row), self.domains[slot])
             self.values[slot] = tuple(values)
             return
         type_ = self.types[slot]
@@ -189,8 +189,8 @@ class Frame:
             raise DatatypeMismatch("cannot assign non-composite value to a record variable")
         if value is None and variable.is_required:
             raise NullValueNotAllowed(f'null value cannot be assigned to variable "{variable.name}" declared NOT NULL')
-        if self.domains:
-            self.require_domain(value, self.domains.get(slot))
+        if slot in self.domains and type_ is not None:
+            self.require_domains(value, type_, self.domains[slot])
         self.values[slot] = value
 
     def assign_row(self, targets: Sequence[Target], row: Sequence[Any] | None, type_: Type) -> None:
@@ -211,26 +211,17 @@ class Frame:
             source = types[position] if position < len(types) else TEXT
             self.assign(target, held_value(values[position], source) if position < len(types) else None, source)
 
-    def require_domain(self, value: Any, number: int | None) -> None:
-        """Raises NotNullViolation or CheckViolation if the domain does not allow the value."""
+    def guard(self, slot: int, domain: int | None) -> None:
+        """Has assignments to a variable tested against its domain, and against those of its fields."""
+        type_ = self.types[slot]
+        if domain is not None or (type_ is not None and has_domains_inside(self.rows.catalog, type_)):
+            self.domains[slot] = domain
+
+    def require_domains(self, value: Any, type_: Type, number: int | None) -> None:
+        """Raises NotNullViolation or CheckViolation if a domain does not allow a held value, or a part of it."""
         domain = None if number is None else self.rows.catalog.get(number)
-        if not isinstance(domain, Domain):
-            return
-        if value is None and not domain.is_nullable:
-            raise NotNullViolation(f"domain {domain.name} does not allow null values")
-        for name, holds in _conditions(domain):
-            if holds((sql_value(value, domain.type),)) is False:
-                raise CheckViolation(
-                    f'value for domain {domain.name} violates check constraint "{name}"', constraint=name
-                )
-
-
-@lru_cache(maxsize=256)
-def _conditions(domain: Domain) -> list[tuple[str, Evaluator]]:
-    return [
-        (check.name, compile_expression(check.condition.bound, {VALUE_ID: 0}, EvaluationContext()))
-        for check in domain.checks
-    ]
+        type_ = domain.type if isinstance(domain, Domain) else type_  # a variable's type grows with its dimensions
+        require_domains(self.rows.catalog, sql_value(value, type_), type_, number)
 
 
 # -------------------------------------------------------------------- conversions

@@ -181,6 +181,8 @@ def _body(
     if function.is_generic:
         function = instance_of(function, [argument.type for argument in call.arguments[2:]])
     language, text = body_of(function)
+    from phantomdb.plugin.catalog import has_domains_inside  # a statement without users' functions does not load it
+
     arguments, signature = call.arguments[3:], signature_of(function, queries.names.catalog)
     if function.is_definer or function.settings or (function.owned_by and (len(around) > 1 or function.is_set)):
         return None
@@ -189,6 +191,7 @@ def _body(
         or signature.result in (VOID, RECORD)
         or signature.result_domain
         or any(parameter.domain for parameter in signature.parameters)
+        or any(has_domains_inside(queries.names.catalog, type_) for type_ in (signature.result, *signature.arguments))
         or any(facts(argument).traits & (VOLATILE | SUBQUERY) for argument in arguments)
     ):
         return None

@@ -27,7 +27,16 @@ from phantomdb.frontends.sql.settings import overridden
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, split
 from phantomdb.plugin import values as v
 from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import Catalog, Function, Relation, Signature, Table, Trigger, signature_of
+from phantomdb.plugin.catalog import (
+    Catalog,
+    Function,
+    Relation,
+    Signature,
+    Table,
+    Trigger,
+    has_domains_inside,
+    signature_of,
+)
 from phantomdb.plugin.errors import (
     DatatypeMismatch,
     InvalidFunctionDefinition,
@@ -255,18 +264,18 @@ def _results(
     if function.is_generic:
         frame.types[1 + len(parameters)] = signature.result
     for slot, parameter in enumerate(parameters, 1):
-        if parameter.domain is not None:
-            frame.domains[slot] = parameter.domain
-            if parameter.passed is not None:
-                frame.require_domain(frame.values[slot], parameter.domain)
+        if parameter.domain is not None or parameter.type.innermost.composite is not None:
+            frame.guard(slot, parameter.domain)
+            if slot in frame.domains and parameter.passed is not None:
+                frame.require_domains(frame.values[slot], parameter.type, parameter.domain)
     _run(function, program, frame)
     if not function.is_set and not frame.returned:
         if not program.outputs and signature.result != VOID:
             raise NoReturn
         frame.returned.append(outputs_of(frame, program.outputs) if program.outputs else "")
-    if signature.result_domain is not None:
+    if signature.result_domain is not None or has_domains_inside(frame.rows.catalog, signature.result):
         for value in frame.returned:
-            frame.require_domain(value, signature.result_domain)
+            frame.require_domains(value, signature.result, signature.result_domain)
     return frame.returned
 
 

@@ -13,6 +13,7 @@ from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, referring, table
 from phantomdb.core.catalog.system.types import TYPES, UserType, type_oid
+from phantomdb.core.catalog.triggers import table_for
 from phantomdb.core.catalog.views import is_updatable
 from phantomdb.core.types import Collation
 from phantomdb.core.values import Composite, Kind, Type
@@ -154,12 +155,8 @@ def _columns(context: VirtualContext) -> Iterator[Row]:
         relation = named(context, "table", item) | {
             "is_updatable": yes(isinstance(item, Table) or is_updatable(item.query))
         }
-        columns = (
-            context.columns(item)
-            if isinstance(item, Table)
-            else list(map(Column, range(1, len(item.column_names) + 1), item.column_names, item.column_types))
-        )
-        for column in columns:
+        of = item if isinstance(item, Table) else table_for(item)
+        for column in context.columns(of):
             if not any(rights.may(name, stored, column.id) for name in PRIVILEGES["column"]):
                 continue
             row = (
@@ -172,7 +169,7 @@ def _columns(context: VirtualContext) -> Iterator[Row]:
                     "is_nullable": yes(column.is_nullable),
                 }
             )
-            yield row | _properties(context, item, column) if isinstance(item, Table) else row
+            yield row | _properties(context, of, column) if of is item or column.default else row
 
 
 def _properties(context: VirtualContext, of: Table, column: Column) -> dict[str, object]:
@@ -184,6 +181,8 @@ def _properties(context: VirtualContext, of: Table, column: Column) -> dict[str,
     )
     if column.type.innermost.collation or column.collation:
         row |= _collation(context, column.type.innermost.collation or Collation(0, 0, column.collation, ""))
+    if column.element_domain is not None:
+        row |= type_names(context, oids.oid(column.element_domain, oids.ARRAY))
     if column.domain is not None:
         row |= named(context, "domain", context.catalog.domain(column.domain))
     if column.identity and column.sequence is not None:

@@ -129,6 +129,8 @@ def _of_relation(directory: Directory, item: Table | View) -> Iterator[Dependenc
         for column in item.columns:
             used = used_by(directory, column.type if column.domain is None else ())
             declared = declared_oid(column.type, column.domain)
+            if column.element_domain is not None:
+                declared = oid(column.element_domain, oids.ARRAY)
             if declared >= oids.FIRST:
                 used = {address("type", declared)}
             yield from ((_relation(item.id, column.id), other, "n") for other in used)

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import lru_cache, partial
+from itertools import repeat
 
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.domain_values import is_of_elements
 from phantomdb.core.catalog.names import index_columns
 from phantomdb.core.catalog.objects import (
     TEMPORARY_SCHEMA,
@@ -172,11 +174,21 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
                 yield from _fields(entry.oid, _index_fields(context.catalog, item, entry.index))
         elif isinstance(item, View):
             for number, row in enumerate(_fields(oid(item.id), zip(item.column_names, item.column_types, strict=True))):
+                row["atthasdef"] = number + 1 in dict(item.defaults)
                 yield row | {"attacl": partial(acl_of, context.catalog, item, number + 1)}
         elif isinstance(item, Composite):
-            yield from _fields(oid(item.id), zip(item.names, item.types, strict=True))
+            yield from _fields_of_type(context.catalog, item)
         elif isinstance(item, Sequence):
             yield from (row | {"attnotnull": True} for row in _fields(oid(item.id), iter(_OF_SEQUENCES)))
+
+
+def _fields_of_type(catalog: Catalog, item: Composite) -> Iterator[dict[str, object]]:
+    rows = _fields(oid(item.id), zip(item.names, item.types, strict=True))
+    for row, type_, domain in zip(rows, item.types, item.domains or repeat(None), strict=False):
+        if domain is not None:
+            part = oids.ARRAY if is_of_elements(catalog.domain(domain), type_) else TYPE
+            row |= {"atttypid": oid(domain, part), "atttypmod": -1}
+        yield row
 
 
 def _fields(relation: int, fields: Iterator[tuple[str, Type]]) -> Iterator[dict[str, object]]:
@@ -218,6 +230,8 @@ def _column(context: VirtualContext, number: int, column: Column | None) -> dict
     }
     if column.collation and row["attcollation"]:
         row["attcollation"] = oids.COLLATIONS[column.collation]
+    if column.element_domain is not None:
+        row |= {"atttypid": oid(column.element_domain, oids.ARRAY), "atttypmod": -1}
     if column.domain is not None:
         row |= {
             "atttypid": oid(column.domain, TYPE),

@@ -9,13 +9,17 @@ In place of NULL may stand a row, whose fields are kept where the document has n
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
+from itertools import repeat
 from typing import TYPE_CHECKING
 
 from phantomdb.frontends.sql.binding.datatypes import name_of_type, type_of
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
+from phantomdb.frontends.sql.binding.subscripts import rectangular
 from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.catalog import Catalog
 from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedFunction
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Type, array
@@ -76,7 +80,19 @@ def populated(
         raise DatatypeMismatch("function return row and query-specified return row do not match", position=position)
     fields = list(zip(row.names, row.types, strict=True))
     rows, columns = _members(builder, _document(builder, function, source, position), fields, are_several, base)
+    tested = _within_domains(binder.queries.names.catalog, [item.expression for item in rows.items], row)
+    rows = plan.Project(rows.input, tuple(map(plan.Item, [item.column for item in rows.items], tested)))
     return rows, [(name, column) for (name, _), (_, column) in zip(defined or fields, columns, strict=True)]
+
+
+def _within_domains(catalog: Catalog, fields: list[plan.Expression], row: Composite) -> list[plan.Expression]:
+    """Has each field tested against its domain."""
+    from phantomdb.plugin.catalog import within_domains  # a first statement does not load it
+
+    current = catalog.get(row.id)
+    if not isinstance(current, Composite):
+        return fields
+    return list(map(partial(within_domains, catalog), fields, current.domains or repeat(None)))
 
 
 def _is_any_record(node: Node) -> bool:
@@ -98,11 +114,8 @@ def populated_value(
     if function in POPULATING_SEVERAL:
         document = bind_set_call(binder, _function("array_elements", document), [document], position)
     is_null = plan.Call(BOOL, "and", (builder.parts(base).is_null, plan.Call(BOOL, "is null", (document,))))
-    return builder.row(
-        base.type,
-        [_field(builder, document, name, type_, base) for name, type_ in zip(row.names, row.types, strict=True)],
-        is_null,
-    )
+    fields = [_field(builder, document, name, type_, base) for name, type_ in zip(row.names, row.types, strict=True)]
+    return builder.row(base.type, _within_domains(binder.queries.names.catalog, fields, row), is_null)
 
 
 def _document(builder: Builder, function: str, source: plan.Expression, position: int | None) -> plan.Expression:
@@ -124,11 +137,13 @@ def _row_type(function: str, base: plan.Expression, position: int | None) -> Com
 def _field(
     builder: Builder, document: plan.Expression, name: str, type_: Type, base: plan.Expression | None
 ) -> plan.Expression:
-    member = _member(builder, document, plan.Literal(TEXT, name), type_)
+    key = plan.Literal(TEXT, name)
+    part, text = builder.call("->", [document, key]), builder.call("->>", [document, key])
     if base is None or base == plan.Literal(base.type, None):
-        return member
-    is_there = builder.call("is not null", [builder.call("->", [document, plan.Literal(TEXT, name)])])
-    return plan.Case(type_, ((is_there, member),), builder.cast(builder.field(base, name), type_))
+        return _typed(builder, part, text, type_)
+    before = builder.cast(builder.field(base, name), type_)
+    is_there = builder.call("is not null", [part])
+    return plan.Case(type_, ((is_there, _typed(builder, part, text, type_, before)),), before)
 
 
 def _members(
@@ -150,22 +165,23 @@ def _members(
     return plan.Project(rows, tuple(items)), [(item.column.name, item.column) for item in items]
 
 
-def _member(builder: Builder, document: plan.Expression, key: plan.Literal, type_: Type) -> plan.Expression:
-    return _typed(builder, builder.call("->", [document, key]), builder.call("->>", [document, key]), type_)
-
-
-def _typed(builder: Builder, part: plan.Expression, text: plan.Expression, type_: Type) -> plan.Expression:
-    """A part of a document as a value of the type. `text`: the part as ->> gives it."""
+def _typed(
+    builder: Builder, part: plan.Expression, text: plan.Expression, type_: Type, base: plan.Expression | None = None
+) -> plan.Expression:
+    """A part of a document as a value of the type. `text`: the part as ->> gives it. `base`: a row whose fields fill in
+    for missing members."""
     is_null = plan.Call(BOOL, "is null", (text,))
     if type_.is_json:
         return plan.Case(type_, ((is_null, plan.Literal(type_, None)),), builder.cast(part, type_))
     if type_.composite is None and type_.element is None:
-        return builder.cast(text, type_)
+        # unlike a cast, it does not cut a text that is too long
+        return builder.assign(text, type_, "") if type_.is_text else builder.cast(text, type_)
     kind = builder.call(_function("typeof", part), [part])
     if type_.composite is not None:
         fields = zip(type_.composite.names, type_.composite.types, strict=True)
-        values = [_member(builder, part, plan.Literal(TEXT, name), field) for name, field in fields]
-        return builder.row(type_, values, is_null)
+        value = builder.row(type_, [_field(builder, part, name, field, base) for name, field in fields])
+        is_object = builder.compare("=", kind, plan.Literal(TEXT, "object"))
+        return plan.Case(type_, ((is_object, value),), builder.cast(text, type_))  # a string is the text of a row
     assert type_.element is not None
     is_array = builder.compare("=", kind, plan.Literal(TEXT, "array"))
     there = builder.case([(is_array, part)], None)  # the subquery may be computed for all rows
@@ -173,7 +189,7 @@ def _typed(builder: Builder, part: plan.Expression, text: plan.Expression, type_
     as_text = builder.call("#>>", [element, plan.Literal(array(TEXT), [])])
     item = plan.Item(builder.column(type_.element, "value"), _typed(builder, element, as_text, type_.element))
     elements = plan.Project(plan.TableFunction(_function("array_elements", part), (there,), (element,)), (item,))
-    items = plan.Subquery(type_, plan.SubqueryKind.ARRAY, elements, (item.column,))
+    items = rectangular(builder, plan.Subquery(type_, plan.SubqueryKind.ARRAY, elements, (item.column,)))
     return builder.case(
         [(is_array, items)], builder.cast(builder.case([(is_array, builder.literal(None))], text), type_)
     )

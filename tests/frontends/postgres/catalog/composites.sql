@@ -5,3 +5,9 @@ CREATE TABLE t (id integer PRIMARY KEY, c z DEFAULT '(1,)' CHECK ((c).a > 0), m 
 INSERT INTO t VALUES (1, (2, 'a "b"'), ARRAY[ROW((3, '')::z)::y, NULL]), (2, DEFAULT, NULL);
 CREATE INDEX i ON t (((c).a));
 CREATE VIEW v AS SELECT id, (c).b, m FROM t;
+CREATE DOMAIN amount AS integer CHECK (VALUE > 0);
+CREATE TYPE measured AS (size amount, sizes amount[]);
+CREATE TABLE measure (id integer PRIMARY KEY, amounts amount[], whole measured);
+INSERT INTO measure VALUES (1, '{1,2}', '(3,{4})');
+CREATE VIEW measures AS SELECT id FROM measure;
+ALTER VIEW measures ALTER id SET DEFAULT 7;

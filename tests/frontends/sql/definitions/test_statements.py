@@ -210,7 +210,6 @@ def test_wrong_columns_have_their_sqlstates(column: str, state: str) -> None:
         "create schema x authorization writer",
         "create database x encoding 'latin1'",
         "alter database main rename to x",
-        "create table t as execute x",
     ],
 )
 def test_unsupported_ddl_is_refused_and_leaves_the_catalog_unchanged(sql: Sql, text: str) -> None:

@@ -1,0 +1,40 @@
+"""The function by which plans and checks test the domains of a value's elements and fields."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from phantomdb.core import context
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.domain_values import require_domains
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.registry import Like, Volatility, scalar
+from phantomdb.core.values import INT, Type
+
+
+def _tester(types: Sequence[Type]) -> Callable[[int, Any], Any]:
+    def tested(domain: int, value: Any) -> Any:
+        now = context.current()
+        catalog = now.caller[1].catalog if now.caller else now.catalog  # ALTER tests rows against its new definitions
+        assert isinstance(catalog, Catalog)
+        require_domains(catalog, value, types[1], domain or None)
+        return value
+
+    return tested
+
+
+scalar(
+    "within domains",
+    (INT, Like.ELEMENT),
+    Like.ELEMENT,
+    _tester,
+    None,
+    "the value, or an error if a domain does not allow it or one of its parts",
+    volatility=Volatility.STABLE,
+    operation=Operation.WITHIN_DOMAINS,
+    is_strict=False,
+    is_made_for_types=True,
+    is_internal=True,
+    shown_as="{1}",
+)
