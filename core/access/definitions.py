@@ -132,6 +132,7 @@ class DefinitionCheck:
             self._require_room(self._rights, new)
         if isinstance(old, Database) and isinstance(new, Database):
             self._require_own_defaults(old, new)
+            _require_settings({*new.settings} - {*old.settings})
         if isinstance(old, Table) and isinstance(new, Table) and old.skips_foreign_keys != new.skips_foreign_keys:
             raise InsufficientPrivilege(
                 f"permission denied: only the admin switches the foreign keys of table {old.name} off and on; name "

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import column_named
-from phantomdb.core.catalog.constraints import are_comparable, require_strict
+from phantomdb.core.catalog.constraints import are_comparable, primary_key_of, require_strict
 from phantomdb.core.catalog.definition import (
     MAX_TABLE_COLUMNS,
     ColumnDefinition,
@@ -175,7 +175,7 @@ def drop_not_null(catalog: Catalog, table: int, name: str) -> Catalog:
     column."""
     of = catalog.table(table)
     column = column_named(of, name)
-    if column.id in of.primary_key:
+    if column.id in primary_key_of(of):
         raise InvalidDefinition(f'column "{name}" is in a primary key', table=of.name, column=name)
     if column.identity:
         raise SyntaxFailure(

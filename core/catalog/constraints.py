@@ -38,6 +38,7 @@ from phantomdb.core.catalog.work import (
     RewriteRows,
     ValidateCheck,
     ValidateForeignKey,
+    ValidateNotNull,
 )
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
@@ -47,6 +48,7 @@ from phantomdb.core.errors.statements import (
     InvalidColumnReference,
     InvalidDefinition,
     InvalidForeignKey,
+    NotInThatState,
     ProgramLimitExceeded,
     UndefinedColumn,
     UndefinedObject,
@@ -146,17 +148,41 @@ def add_constraint(catalog: Catalog, table: int, definition: ConstraintDefinitio
 
 
 def _add_primary_key(catalog: Catalog, table: Table, definition: KeyDefinition) -> Change:
+    if definition.is_deferrable or definition.is_deferred:
+        return _add_deferrable_primary_key(catalog, table, definition)
     after = with_primary_key(catalog, table, definition)
     require_in_key(after)
     return Change(catalog.with_object(after), (RewriteRows(table, after),))
 
 
-def with_primary_key(catalog: Catalog, table: Table, definition: KeyDefinition) -> Table:
-    """The table with the key; the catalog need not have the table yet. All errors of add_constraint."""
+def _add_deferrable_primary_key(catalog: Catalog, table: Table, definition: KeyDefinition) -> Change:
+    """Rows cannot be stored by values that two of them may share for a while. So they keep their hidden key, and the
+    primary key is a unique index over columns that are NOT NULL."""
+    _require_no_primary_key(table)
+    key = [column.id for column in columns_named(table, definition.columns, "primary key constraint")]
+    columns = [replace(column, is_nullable=False) if column.id in key else column for column in table.columns]
+    name = definition.name or names.for_relation(catalog, table, (), "pkey")
+    change = _add_unique(catalog, replace(table, columns=tuple(columns)), replace(definition, name=name))
+    return change._replace(work=(*[ValidateNotNull(table.id, number) for number in key], *change.work))
+
+
+def primary_key_of(table: Table) -> tuple[int, ...]:
+    """The ids of the columns of the declared primary key, deferrable or not; none without one."""
     if not table.has_hidden_key:
+        return table.primary_key
+    own = [index for index in table.indexes if index.is_primary and index.partition in (None, table.id)]
+    return tuple([part.column or 0 for index in own for part in index.columns])
+
+
+def _require_no_primary_key(table: Table) -> None:
+    if primary_key_of(table):
         raise InvalidDefinition(f'multiple primary keys for table "{table.name}" are not allowed', table=table.name)
-    if definition.is_deferrable or definition.is_deferred:
-        raise InvalidDefinition("a primary key cannot be deferrable: rows are stored by it", table=table.name)
+
+
+def with_primary_key(catalog: Catalog, table: Table, definition: KeyDefinition) -> Table:
+    """The table with a key that is not deferrable; the catalog need not have the table yet. All errors of
+    add_constraint."""
+    _require_no_primary_key(table)
     key = tuple(column.id for column in columns_named(table, definition.columns, "primary key constraint"))
     name = names.checked(definition.name) if definition.name else names.for_relation(catalog, table, (), "pkey")
     return replace(
@@ -180,6 +206,7 @@ def _add_unique(catalog: Catalog, table: Table, definition: KeyDefinition) -> Ch
         tuple(IndexColumn(column.id) for column in columns),
         is_unique=True,
         is_constraint=True,
+        is_primary=definition.is_primary,
         is_deferrable=definition.is_deferrable,
         is_deferred=definition.is_deferred,
         nulls_distinct=definition.nulls_distinct,
@@ -247,6 +274,8 @@ def _add_foreign_key(catalog: Catalog, table: Table, definition: ForeignKeyDefin
     if definition.target_columns:
         target_columns = columns_named(target, definition.target_columns, "foreign key constraint")
     elif target.has_hidden_key:
+        if primary_key_of(target):
+            raise NotInThatState(f'cannot use a deferrable primary key for referenced table "{target.name}"')
         raise UndefinedObject(f'there is no primary key for referenced table "{target.name}"', table=table.name)
     else:
         target_columns = [target.column_by_id(number) for number in target.primary_key]

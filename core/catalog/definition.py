@@ -178,7 +178,8 @@ def create_table(catalog: Catalog, schema: int, definition: TableDefinition) -> 
     for new in columns:
         check_expressions(table, new)
     constraints = _in_order(definition.constraints)
-    if constraints and isinstance(key := constraints[0], KeyDefinition) and key.is_primary:
+    key = next(iter(constraints), None)
+    if isinstance(key, KeyDefinition) and key.is_primary and not (key.is_deferrable or key.is_deferred):
         table = with_primary_key(catalog, table, key)
         del constraints[0]
     catalog = catalog.with_object(table)

@@ -70,7 +70,8 @@ _CLASSES_5 = frozenset(
     "Collation Extension UserRange Aggregate Support Transition Cap PipelineView RoleSetting".split()
 )
 _FIELDS_5 = {
-    **dict.fromkeys(("Database", "Schema", "Sequence", "Domain"), frozenset({"owned_by"})),
+    **dict.fromkeys(("Schema", "Sequence", "Domain"), frozenset({"owned_by"})),
+    "Database": frozenset({"owned_by", "settings"}),
     "Composite": frozenset({"owned_by", "domains"}),
     "RoleDefinition": frozenset({"password", "valid_until", "creates_databases", "settings"}),
     "DefaultGrant": frozenset({"creator"}),

@@ -113,6 +113,7 @@ class Database(PublicStruct, frozen=True):
     extensions: tuple[str, ...] = ()  # those that need no Extension: extensions.py
     comment: str = ""
     owned_by: str = ""
+    settings: tuple[tuple[str, str], ...] = ()  # ALTER DATABASE ... SET: (name, value) with which connections begin
 
 
 class Schema(PublicStruct, frozen=True):

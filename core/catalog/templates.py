@@ -62,8 +62,9 @@ def copy_database(catalog: Catalog, name: str, template: str) -> Change:
     original = catalog.database(template)
     if original is None:
         raise UndefinedDatabase(f'template database "{template}" does not exist')
-    # As in PostgreSQL, the owner, rights and comment of the database itself are not copied.
-    items: list[CatalogObject] = [replace(original, name=names.checked(name), grants=None, comment="", owned_by="")]
+    # As in PostgreSQL, the owner, rights, settings and comment of the database itself are not copied.
+    database = replace(original, name=names.checked(name), grants=None, comment="", owned_by="", settings=())
+    items: list[CatalogObject] = [database]
     schemas = [schema for schema in catalog.schemas(original.id) if schema.name != TEMPORARY_SCHEMA]
     schema_ids = {schema.id for schema in schemas}
     items += [*schemas, *catalog.extensions(original.id).values()]

@@ -117,16 +117,16 @@ class Statements:
 
     def start_with(self, defaults: Mapping[str, str], chosen: Mapping[str, str] | None = None) -> None:
         """Sets the values that RESET returns to, for a client that converts text to its `encoding`: the `defaults` of
-        its protocol, then those of ALTER ROLE ... SET, then those that it has `chosen`. A role's setting that fails
-        gives a warning, since nobody could log in to mend it."""
+        its protocol, then those of ALTER DATABASE and ALTER ROLE, then those that it has `chosen`. A stored one that
+        fails gives a warning, since nobody could log in to mend it."""
         self._sql.configuration.converts_text = True
         for name, value in defaults.items():
             self._start_with(name, value)
-        for name, value in self._settings_of_role().items():
+        for name, value in self._stored_settings().items():
             try:
                 self._start_with(name, value)
             except QueryError as error:
-                self.session.notices.append(warning(f'the setting "{name}" of the role is left out: {error}'))
+                self.session.notices.append(warning(f'the stored setting "{name}" is left out: {error}'))
         for name, value in (chosen or {}).items():
             self._start_with(name, value)
 
@@ -134,15 +134,15 @@ class Statements:
         settings.set_value(self.session, name.lower(), value)
         self._sql.configuration.defaults[name.lower()] = settings.value_of(self.session, name.lower())
 
-    def _settings_of_role(self) -> dict[str, str]:
-        """Those for this database come before those for all."""
-        if self.session.role is Role.ADMIN:
-            return {}
+    def _stored_settings(self) -> dict[str, str]:
+        """The role's for this database win over its own for all, and these over the database's."""
         catalog = self.session.catalog
-        role, database = catalog.role(str(self.session.role)), catalog.database(self.session.name)
-        if role is None or database is None:
+        if (database := catalog.database(self.session.name)) is None:
             return {}
-        return {one.name: one.value for where in (0, database.id) for one in role.settings if one.database == where}
+        role = None if self.session.role is Role.ADMIN else catalog.role(str(self.session.role))
+        own = () if role is None else role.settings
+        of_role = {one.name: one.value for where in (0, database.id) for one in own if one.database == where}
+        return dict(database.settings) | of_role
 
     def setting(self, name: str) -> str:
         return settings.value_of(self.session, name.lower())

@@ -397,17 +397,17 @@ def detach(catalog: Catalog, number: int) -> Change:
     root, parent, below = tree.root_of(catalog, number), _parent_of(catalog, number), tree.descendants(catalog, number)
     table, condition = shown.as_table(catalog, catalog.view(number)), bounds.condition_of(catalog, number)
     assert isinstance(table, Table)
-    for index in table.indexes:
-        if index.is_primary:
-            table = replace(
-                table, primary_key=tuple([part.column or 0 for part in index.columns]), primary_key_name=index.name
-            )
+    keys = [index for index in table.indexes if index.is_primary and not index.is_deferrable]  # which store the rows
+    for index in keys:
+        table = replace(
+            table, primary_key=tuple([part.column or 0 for part in index.columns]), primary_key_name=index.name
+        )
     table = _with_new_indexes(
         catalog,
         replace(
             table,
             record_columns=tuple([column.id for column in table.columns if column.id not in table.primary_key]),
-            indexes=tuple([replace(index, partition=None) for index in table.indexes if not index.is_primary]),
+            indexes=tuple([replace(index, partition=None) for index in table.indexes if index not in keys]),
             checks=tuple([replace(check, partition=None) for check in table.checks]),
             foreign_keys=tuple([replace(key, partition=None) for key in table.foreign_keys]),
             triggers=tuple([replace(item, partition=None) for item in table.triggers if item.partition == number]),

@@ -93,7 +93,10 @@ def _configuration(role: RoleDefinition, database: int) -> list[str]:
 @table("pg_catalog.pg_db_role_setting", "setdatabase oid, setrole oid, setconfig text[]")
 def _role_settings(context: VirtualContext) -> Iterator[Row]:
     numbers = role_oids(context.catalog)
-    return (
+    for database in context.catalog.databases():
+        if database.settings:
+            yield {"setdatabase": oid(database.id), "setrole": 0, "setconfig": list(map("=".join, database.settings))}
+    yield from (
         {"setdatabase": where and oid(where), "setrole": numbers[role.name], "setconfig": _configuration(role, where)}
         for role in context.catalog.roles()
         for where in sorted({one.database for one in role.settings})

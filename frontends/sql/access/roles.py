@@ -222,6 +222,18 @@ def bind_role_setting(work: Work, node: Node) -> None:
     add(work, change)
 
 
+def bind_database_setting(work: Work, node: Node) -> None:
+    """AlterDatabaseSetStmt: a setting for all roles in one database."""
+    work.definition.tag = "ALTER DATABASE"
+    if (database := work.names.catalog.database(node["dbname"])) is None:
+        raise UndefinedDatabase(f'database "{node["dbname"]}" does not exist')
+    work.require_owner(database)
+    setting, value = stored_setting(node["setstmt"], work.queries.configuration)
+    kept = () if node["setstmt"]["kind"] == "VAR_RESET_ALL" else database.settings
+    settings = tuple([(name, now) for name, now in {**dict(kept), setting: value}.items() if now is not None])
+    add(work, lambda catalog: catalog.with_object(replace(database, settings=settings)))
+
+
 def _require_own(work: Work, name: str) -> None:
     if work.rights is not None and name != work.rights.role:
         raise InsufficientPrivilege(f'permission denied to alter role "{name}"')

@@ -105,6 +105,7 @@ _LATER_BINDERS = {
     "ReindexStmt": "definitions.reindexing.bind_reindex",
     "CreateRoleStmt": "access.roles.bind_create_role",
     "AlterRoleStmt": "access.roles.bind_alter_role",
+    "AlterDatabaseSetStmt": "access.roles.bind_database_setting",
     "AlterRoleSetStmt": "access.roles.bind_role_setting",
     "DropRoleStmt": "access.roles.bind_drop_role",
     "RenameStmt OBJECT_ROLE": "access.roles.bind_rename_role",

@@ -278,7 +278,7 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
                 KeyDefinition(
                     tuple(source.column_by_id(part.column or 0).name for part in index.columns),
                     "",
-                    False,
+                    index.is_primary and index.is_deferrable,
                     index.is_deferrable,
                     index.is_deferred,
                     index.nulls_distinct,

@@ -143,7 +143,6 @@ def test_made_names_are_not_too_long() -> None:
         (TableDefinition("t", columns(a=NULL)), errors.InvalidDefinition),
         (TableDefinition("t", columns(a=ANY)), errors.InvalidDefinition),
         (TableDefinition("t", columns("a"), (PRIMARY, PRIMARY)), errors.InvalidDefinition),
-        (TableDefinition("t", columns("a"), (replace(PRIMARY, is_deferrable=True),)), errors.InvalidDefinition),
         (TableDefinition("t", columns("a"), (KeyDefinition(("z",)),)), errors.UndefinedColumn),
         (TableDefinition("t", columns("a"), (KeyDefinition(("a", "a")),)), errors.DuplicateColumn),
         (TableDefinition("t", columns("a"), (KeyDefinition(()),)), errors.InvalidDefinition),

@@ -97,6 +97,32 @@ def test_the_settings_of_a_role(db: phantomdb.Database, connect: Connect) -> Non
     assert client.execute("SELECT setconfig FROM pg_db_role_setting").fetchall() == [(["my.b=main"],)]
 
 
+def test_the_settings_of_a_database(db: phantomdb.Database, connect: Connect) -> None:
+    def shown(*names: str, **login: str) -> list[str]:
+        client = connect(**login)
+        return [client.execute("SELECT current_setting(%s, true)", [name]).fetchall()[0][0] for name in names]
+
+    db.sql("""
+        CREATE USER app PASSWORD 'x'; ALTER ROLE app SET my.a = 'role'; ALTER DATABASE main SET my.a = 'database';
+        ALTER DATABASE main SET my.b = 'first'; ALTER DATABASE main SET my.b TO 'second';
+        ALTER DATABASE main SET timezone = 'Asia/Tokyo'""")
+    assert shown("my.a", "my.b", "timezone") == ["database", "second", "Asia/Tokyo"]
+    assert shown("my.a", "my.b", user="app", password="x") == ["role", "second"]
+    client = connect(user="app", password="x")
+    with pytest.raises(psycopg.errors.InsufficientPrivilege):
+        client.execute("ALTER DATABASE main RESET ALL")
+    db.sql("ALTER DATABASE main OWNER TO app")
+    with pytest.raises(psycopg.errors.InsufficientPrivilege):
+        client.execute("ALTER DATABASE main SET session_replication_role = replica")
+    with pytest.raises(psycopg.errors.InvalidParameterValue):
+        client.execute("ALTER DATABASE main SET timezone = 'nowhere'")
+    client.execute("ALTER DATABASE main RESET timezone")
+    stored = client.execute("SELECT setconfig FROM pg_db_role_setting WHERE setrole = 0").fetchall()
+    assert stored == [(["my.a=database", "my.b=second"],)]
+    client.execute("ALTER DATABASE main RESET ALL")
+    assert shown("my.b", "timezone") == [None, "UTC"]
+
+
 def test_a_dump_keeps_its_owners(db: phantomdb.Database, port: int, programs: Path, tmp_path: Path) -> None:
     db.sql(TUTORIAL)
     db.session("shop", role="app").sql(EVERYTHING)

@@ -11,3 +11,4 @@ CREATE TABLE measure (id integer PRIMARY KEY, amounts amount[], whole measured);
 INSERT INTO measure VALUES (1, '{1,2}', '(3,{4})');
 CREATE VIEW measures AS SELECT id FROM measure;
 ALTER VIEW measures ALTER id SET DEFAULT 7;
+CREATE TABLE ranking (place integer PRIMARY KEY DEFERRABLE INITIALLY DEFERRED);

@@ -186,7 +186,6 @@ def test_generated_identity_and_serial_columns_are_defined() -> None:
         ("a int unique not deferrable initially deferred", "42601"),
         ("a int, unique (a) include (nix)", "42703"),
         ("a int, primary key (nix)", "42703"),
-        ("a int, primary key (a) deferrable", "42P16"),
         ("a int, unique (a, a)", "42701"),
         ("a int check (a > 0) not enforced", "0A000"),
         ("a int, constraint c unique (a) not enforced", "0A000"),
@@ -316,7 +315,7 @@ def test_create_table_as_takes_the_columns_of_its_query(sql: Sql) -> None:
     assert sql.others == [] and sql.table("e").columns[0].type == INT
     assert sql.run("create table if not exists e as select 2 as b").steps == []
     assert sql.run("create table w as with q as (select 1 as a) select * from q with data").tag == "SELECT"
-    assert state_of(sql, "create table f (a, b) as select 1") == "42P10"
+    assert state_of(sql, "create table f (a, b) as select 1") == "42601"
     assert state_of(sql, "create table f as select 1 as a, 2 as a") == "42701"
     assert state_of(sql, "create table f as select $1 as a") == "42P02"
 
