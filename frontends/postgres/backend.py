@@ -58,11 +58,13 @@ from phantomdb.plugin.errors import (
 from phantomdb.plugin.postgres import Statement, Statements
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.postgres._ext.fast_queries import Request
     from phantomdb.frontends.postgres.output import Output
     from phantomdb.plugin.frontend import Host
     from phantomdb.plugin.sessions import Result, Row, Session
 
 PORTION_ROWS = 500  # converted at a time
+STEPS_MAX = 100  # of a batch that count as one request
 PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000  # unnamed statements that a session keeps, and of each
 _QUERY, _FUNCTION_CALL, _SYNC, _FLUSH, _COPY_DATA, _COPY_DONE, _COPY_FAIL = b"QFSHdcf"
 _READY = {status: message(b"Z", status) for status in (b"I", b"T", b"E")}
@@ -138,6 +140,40 @@ class Backend:
             self._fail(error)
         self.ready()
         return True
+
+    def handle_steps(self, received: bytearray) -> None:
+        """Answers the known statements of a batch with which `received` begins, and takes them out of it. They pass the
+        admission together."""
+        first = self._step(received)
+        if first is None or (received[first.size] == _SYNC and not self._session.in_transaction):
+            return  # a statement on its own is run again after a conflict
+        self._is_simple = self._is_idle = False
+        try:
+            self._host.run("query", partial(self._run_steps, first, received))
+        except Exception as error:  # noqa: BLE001 - as above
+            self._fail(error)
+            self._is_skipping = True
+
+    def _step(self, received: bytearray) -> Request | None:
+        if self._is_skipping or self._incoming or self._portals.keys() - {""} or self._session.is_failed:
+            return None
+        return self.fast.step(received) if self._output.encoding == "utf-8" and self._scope == self._sql.scope else None
+
+    def _run_steps(self, first: Request, received: bytearray) -> None:
+        self._sql.begin()
+        step: Request | None = first
+        for _ in range(STEPS_MAX):
+            if step is None:
+                return
+            try:
+                if not self._sql.run_known(step.text, self.fast.run_waiting, step):
+                    return
+            except Exception:
+                self._output.put(step.out)
+                raise
+            self._send_part(step.out)
+            del received[: step.size]
+            step = self._step(received)
 
     def _send_part(self, out: bytearray) -> None:
         """Takes the beginning of a long answer to a known statement."""
@@ -278,7 +314,7 @@ class Backend:
         return None
 
     def _new(self, text: str, declared: Sequence[int]) -> Prepared:
-        statements = self._sql.split(text)
+        statements = self._sql.split(text, is_kept=True)
         if len(statements) > 1:
             raise SyntaxFailure("cannot insert multiple commands into a prepared statement")
         return Prepared(self._sql, statements[0] if statements else Statement(""), declared)

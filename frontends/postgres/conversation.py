@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 # PostgreSQL's own limits: of the messages that carry a statement or values, and of all others.
 LARGE_BYTES_MAX, SMALL_BYTES_MAX = (1 << 30) - 1, 10_000
 _LARGE, _SMALL = b"QPBdF", b"CDEHSXcfp"
+_OF_STEPS = b"PB"  # the messages with which a step of a batch may begin
 _EXECUTE, _SYNC, _TERMINATE = b"ESX"
 
 
@@ -60,6 +61,10 @@ class PostgresConversation:
     def _next(self) -> bool:
         """Handles the first message, if it is complete. An error ends the connection."""
         received, backend = self._received, self._backend
+        if backend is not None and (size := len(received)) and received[0] in _OF_STEPS:
+            backend.handle_steps(received)
+            if len(received) < size:
+                return True
         at = int(self._login.has_begun)  # the first message has no letter
         if len(received) < at + 4:
             return False

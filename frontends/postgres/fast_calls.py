@@ -111,10 +111,10 @@ class FastCalls(FastQueries):
         )
 
     def _control(self, statement: Statement, tag: str) -> Shortcut | None:
-        """That of BEGIN, COMMIT or ROLLBACK without options. The host counts the transactions of the loop."""
+        """That of a statement about the transaction. The host counts the transactions of the loop."""
         shortcut = self._sql.control_shortcut(statement, tag)
-        if shortcut is None:
-            return None
+        if shortcut is None or tag in ("SAVEPOINT", "RELEASE"):
+            return shortcut
         run = {"BEGIN": self._begin, "COMMIT": self._commit, "ROLLBACK": self._rollback}[tag]
         counter = RunCounter("sql", statement.text, is_sampled=False)
 

@@ -27,7 +27,7 @@ REPORTED = (
     "standard_conforming_strings",
     "TimeZone",
 )
-
+_KEYS = [name.lower() for name in REPORTED]
 NOTIFIED_BYTES = 1 << 20  # at a time, so that the rest waits for a client that does not read
 
 
@@ -52,9 +52,10 @@ class Reports:
     def settings(self) -> None:
         """Sends ParameterStatus for each value that has changed."""
         session, output = self._session, self._output
-        if self._seen == (session.settings, session.user, session.role):
+        seen = (*map(session.settings.get, _KEYS), session.user, session.session_user, session.role)
+        if seen == self._seen:
             return
-        self._seen = dict(session.settings), session.user, session.role
+        self._seen = seen
         output.encoding = self._sql.encoding
         for name in REPORTED:
             if (value := self._sql.setting(name)) != self._reported.get(name):

@@ -186,10 +186,6 @@ class SqlSession(KnownTexts, BaseSqlSession):
         finally:
             self.sent = before
 
-    def split(self, text: str) -> list[parse.Statement]:
-        """The statements of a text. Several are parsed once: a pool sends the same ones to reset each connection."""
-        return list(self._plans.statements(text)) if ";" in text.rstrip("; \n") else parse.split(text)
-
     def _statements(self, text: str, parameters: Parameters) -> Sequence[parse.Statement]:
         try:
             statements = self._plans.statements(text, parameters)

@@ -19,6 +19,7 @@ from phantomdb.plugin.plans import plan
 if TYPE_CHECKING:
     from phantomdb.plugin.fast import Reason
     from phantomdb.plugin.sessions import Session
+    from phantomdb.plugin.values import Type
 
 CACHED_TEXTS = 1000
 CACHED_PATHS = 100
@@ -57,6 +58,8 @@ class PlanCache:
         # By the identity of their `names`, which their results have, too, whichever way they have run.
         self.queries: Bounded[int, plan.Query] = Bounded(2 * CACHED_TEXTS)
         self.templates: Bounded[str, Template] = Bounded(self._room)  # by shape
+        # Those that a protocol's Parse has found, by the text, the declared types, the catalog and the scope.
+        self.parameter_types: Bounded[Any, tuple[Type, ...]] = Bounded(self._room)
         self.orders: Bounded[str, ParameterOrder] = Bounded(self._room)  # by text
 
     def order(self, text: str, keys: tuple[int | str, ...]) -> ParameterOrder:

@@ -22,9 +22,10 @@ from phantomdb.frontends.sql import descriptions, settings
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
+from phantomdb.frontends.sql.plan_cache import PlanCache
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.settings.checks import milliseconds
-from phantomdb.frontends.sql.syntax.parse import Statement, part
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part, split
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
@@ -37,7 +38,7 @@ from phantomdb.plugin.errors import (
     SyntaxFailure,
     UndefinedObject,
 )
-from phantomdb.plugin.fast import Control, FastChange, FastQuery, FastRead, FastStatement, RangeQuery
+from phantomdb.plugin.fast import Control, FastChange, FastQuery, FastRead, FastStatement, RangeQuery, RunCounter
 from phantomdb.plugin.postgres import ARRAY, TYPE, TYPES, VOID_OID, id_of
 from phantomdb.plugin.sessions import Result, context, warning
 from phantomdb.plugin.values import (
@@ -110,6 +111,7 @@ class Statements:
         self.session = session
         self._sql: SqlSession = session.frontend("sql")
         self.prepared: dict[str, PreparedStatement] = self._sql.prepared  # those of PREPARE, too
+        self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
         self.is_implicit = False
         self._scope: tuple[object, object] = None, None
 
@@ -177,9 +179,10 @@ class Statements:
     def is_query(statement: Statement) -> bool:
         return statement.kind == "SelectStmt" and not statement.is_select_into
 
-    def split(self, text: str) -> list[Statement]:
-        """The statements of a text. If there are several, their syntax is checked."""
-        statements = self._sql.split(text)
+    def split(self, text: str, *, is_kept: bool = False) -> list[Statement]:
+        """The statements of a text. If there are several, their syntax is checked. `is_kept`: other sessions are likely
+        to send the same text, which is then parsed once. So are several statements, such as the reset of a pool."""
+        statements = list(self._plans.statements(text)) if is_kept or ";" in text.rstrip("; \n") else split(text)
         if len(statements) > 1:
             for statement in statements:
                 statement.require_syntax()
@@ -222,7 +225,20 @@ class Statements:
         """The statement to describe, and the types of $1, $2, ...: as declared, or as it asks for them."""
         self._require_usable(statement)
         statement, declared = without_voids(statement, declared)
-        return statement, descriptions.parameters_of(self._sql, statement, declared)
+        catalog, session = self.session.catalog, self.session
+        key = statement.text, tuple(declared), catalog.version, session.name, session.scope
+        if (types := self._plans.parameter_types.get(key)) is None:
+            types = descriptions.parameters_of(self._sql, statement, declared)
+            if self._has_lasting_types(statement, types):
+                self._plans.parameter_types.put(key, types)
+        return statement, types
+
+    def _has_lasting_types(self, statement: Statement, types: tuple[Type, ...]) -> bool:
+        """Whether only the catalog has told the types of its parameters, and neither a collection nor a file."""
+        if not types or not (statement.kind == "SelectStmt" or statement.kind in CHANGES):
+            return False
+        bound = descriptions.describe(self._sql, statement, types).bound
+        return bound is not None and not (bound.fields or bound.frames)
 
     def describe(self, statement: Statement, parameters: tuple[Type, ...]) -> Description:
         """The statement as it would run now. A repeated call costs little."""
@@ -391,12 +407,31 @@ class Statements:
         return None if found is None or isinstance(found[0], Control) else self._shortcut(*found)
 
     def control_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
-        """That of BEGIN, COMMIT or ROLLBACK without options, however it is spelled, which has run with this tag."""
+        """That of BEGIN, COMMIT or ROLLBACK without options, however it is spelled, or of SAVEPOINT or RELEASE, which
+        has run with this tag."""
+        if tag in ("SAVEPOINT", "RELEASE"):
+            return self._savepoint_shortcut(statement, tag)
         if tag not in _PLAIN_CONTROLS.values():
             return None
         _, node = part(statement.node)
         is_plain = _PLAIN_CONTROLS.get(node["kind"]) == tag and not {"options", "chain"} & node.keys()
         return self._shortcut(Control(tag, statement.text), ()) if is_plain else None
+
+    def _savepoint_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
+        if not self.session.engine.shortcuts.are_on:
+            return None
+        name, result = part(statement.node)[1]["savepoint_name"], Result(tag=tag)
+        counter = RunCounter("sql", statement.text, is_sampled=False)
+
+        def run(session: Session, _values: Sequence[Any]) -> Result | None:
+            if not session.in_transaction or session.is_failed:
+                return None
+            began_s = counter.start_clock()
+            (session.savepoint if tag == "SAVEPOINT" else session.release)(name)
+            counter.note(session, began_s, 0)
+            return result
+
+        return Shortcut(run, run, False, ())
 
     def _shortcut(self, fast: FastStatement | None, places: Sequence[int | str]) -> Shortcut | None:
         session = self.session

@@ -43,6 +43,9 @@ class Request:
     @property
     def text(self) -> str:
         """The statement as the client has sent it."""
+    @property
+    def size(self) -> int:
+        """The bytes of its messages, if it is a step."""
 
 class FastQueries:
     """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `convert` calls a
@@ -75,6 +78,8 @@ class FastQueries:
         """The answer to these bytes. None: they need a thread, and nothing has happened."""
     def request(self, data: bytes) -> Request | None:
         """None: these bytes are not exactly one known request."""
+    def step(self, received: bytearray) -> Request | None:
+        """The known query or change with which these bytes begin, if another message follows its Execute."""
     def run_waiting(self, request: Request) -> bool:
         """Completes its answer, but for ReadyForQuery. False: it needs the general path, and nothing has happened.
         Raises the errors of the statement."""

@@ -3,10 +3,12 @@
     Query "SELECT a FROM t WHERE id = 7"          ->  its shape and constants  ->  a fast statement  ->  DataRow, ...
     [Parse] Bind [Describe] Execute Sync          ->  its formats and values   ---^
 
-It takes only bytes that are exactly one such request. answer() neither fails nor waits; run_waiting() may do both.
-Everything else is left to backend.py, and nothing has happened then.
+It takes only bytes that are exactly one such request, or the steps of a batch, between which there is no Sync. answer()
+neither fails nor waits; run_waiting() may do both. Everything else is left to backend.py, and nothing has happened
+then.
 """
 cimport cython
+from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcmp, memcpy
@@ -29,7 +31,7 @@ cdef bytes DESCRIBE_PORTAL = b"D\0\0\0\6P\0", EXECUTE = b"E\0\0\0\x09\0", SYNC =
 @cython.final
 cdef class Known:
     cdef object run, run_at_once
-    cdef bint is_change, is_ending, needs_context
+    cdef bint is_change, is_control, is_ending, needs_context
     cdef tuple places
     cdef RowWriter writer
     cdef bytes head, tag
@@ -44,6 +46,7 @@ cdef class Known:
         self.run, self.run_at_once, self.is_change, self.places = run, run_at_once, is_change, places
         self.writer, self.head, self.tag, self.needs_context, self.epoch = writer, head, tag, needs_context, epoch
         self.is_ending = tag in (b"COMMIT", b"ROLLBACK")
+        self.is_control = tag not in (b"SELECT", b"INSERT 0", b"UPDATE", b"DELETE", b"MERGE")
 
 
 @cython.final
@@ -56,6 +59,7 @@ cdef class Request:
     cdef object unnamed              # the unnamed statement afterwards
     cdef readonly bytearray out
     cdef readonly str text
+    cdef readonly Py_ssize_t size
 
 
 cdef inline Request request_for(Known known, str text, list given, bint is_simple):
@@ -164,34 +168,50 @@ cdef class FastQueries:
                 return None
         return request_for(known, text, constants, True)
 
+    def step(self, bytearray received not None):
+        cdef const char *begin = PyByteArray_AS_STRING(received)
+        cdef const char *at = begin
+        cdef const char *end = begin + PyByteArray_GET_SIZE(received)
+        cdef Request request
+        try:
+            request = self.executed(&at, end)
+        except UnicodeDecodeError:                           # as above
+            return None
+        if request is None or at == end or request.limit > 0 or request.known.is_control:
+            return None
+        request.size = at - begin
+        return request
+
     cdef Request extended(self, const char *at, const char *end):
-        cdef const char *stop = end_of(at, end, c'P')
+        cdef Request request = self.executed(&at, end)
+        return request if request is not None and skip(&at, end, SYNC) and at == end else None
+
+    cdef Request executed(self, const char **at, const char *end):
+        """Reads [Parse] Bind [Describe] Execute, and moves past them."""
+        cdef const char *stop = end_of(at[0], end, c'P')
         cdef bint is_parsed = stop != NULL, is_described
         cdef object unnamed = self.unnamed
-        cdef long long limit
         cdef tuple fields
         cdef Known known
         cdef Request request
         if is_parsed:
-            unnamed = self.parsed.get(PyBytes_FromStringAndSize(at + <int> HEAD_BYTES, stop - at - HEAD_BYTES))
-            at = stop
-        stop = end_of(at, end, c'B')
-        if stop == NULL or (fields := bind_fields(at + <int> HEAD_BYTES, stop)) is None or fields[0] or (
+            unnamed = self.parsed.get(PyBytes_FromStringAndSize(at[0] + <int> HEAD_BYTES, stop - at[0] - HEAD_BYTES))
+            at[0] = stop
+        stop = end_of(at[0], end, c'B')
+        if stop == NULL or (fields := bind_fields(at[0] + <int> HEAD_BYTES, stop)) is None or fields[0] or (
                 is_parsed and fields[1]):
             return None
         is_described = skip(&stop, end, DESCRIBE_PORTAL)
-        if not skip(&stop, end, EXECUTE) or end - stop != 4 + HEAD_BYTES:
+        if not skip(&stop, end, EXECUTE) or end - stop < 4:
             return None
-        limit = load(stop, 4)
-        stop += 4
         prepared = self.named.get((<bytes> fields[1]).decode()) if fields[1] else unnamed
-        if not skip(&stop, end, SYNC) or type(prepared) is not self.prepared_class:
+        if type(prepared) is not self.prepared_class:
             return None
         known = (<dict> prepared.known).get(<bytes> fields[2] + b"," + <bytes> fields[4])
         if known is None or known.epoch != self.epoch:
             return None
         request = request_for(known, known.text, fields[3], False)
-        request.limit, request.unnamed = limit, unnamed
+        request.limit, request.unnamed, at[0] = load(stop, 4), unnamed, stop + 4
         if is_parsed:
             append(request.out, PARSE_COMPLETE)
         append(request.out, BIND_COMPLETE)

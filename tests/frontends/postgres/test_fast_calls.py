@@ -251,6 +251,58 @@ def test_texts_with_parameters_that_differ_in_constants_share_a_plan(db: phantom
     assert caught.value.diag.statement_position == str(direct.value.position)
 
 
+def batch(way: str, *steps: tuple[Any, ...]) -> bytes:
+    return b"".join([request(way, *step).removesuffix(SYNC) for step in steps]) + SYNC
+
+
+@pytest.mark.parametrize("way", ["unnamed", "prepared"])
+def test_a_batch_of_known_statements_is_one_transaction(
+    db: phantomdb.Database, client: Wire, way: str, admission: Admission
+) -> None:
+    def answered(*steps: tuple[Any, ...]) -> str:
+        return letters(client.ask(batch(way, *steps))).replace("1", "")
+
+    assert answered((ADD, 1, 1), (READ, 1), (ADD, 1, 2)) == "2nC2TDC2nCZ"
+    assert answered((ADD, 1, 1), (ADD, 5000, 2), (ADD, 1, 1), (READ, 1)) == "2nC2nEZ"
+    assert answered((ADD, 1, 1), ("COMMIT",), (ADD, 1, 1), (ADD, 5000, 2)).endswith("C2nC2nEZ")
+    assert db.sql("SELECT n FROM t ORDER BY id").fetchall() == [(2,), (1,)]
+    taken = threads_taken(admission, lambda: answered(*[(ADD, 1, 1)] * 250))
+    assert db.sql(READ.format(1)).scalar() == 252 and (taken < 20 or not db.stats()["shortcuts"])
+
+
+@pytest.mark.parametrize("way", ["unnamed", "prepared"])
+def test_a_batch_follows_a_change_of_the_role_or_the_table(db: phantomdb.Database, client: Wire, way: str) -> None:
+    db.sql("CREATE ROLE member")
+    for text in ("SET LOCAL ROLE member", "ALTER TABLE t ADD CHECK (n < 2)"):
+        step = parse(text, "other") + bind(name="other") + execute() + message(b"C", b"Sother\0")
+        answers = client.ask(batch(way, (ADD, 1, 1)).removesuffix(SYNC), step, batch(way, (ADD, 1, 1), (ADD, 0, 2)))
+        assert [answer.fields["C"] for answer in answers if answer.letter == "E"] in (["42501"], ["23514"])
+    assert db.sql(READ.format(1)).scalar() == 0
+
+
+@each_way
+def test_known_savepoints_work_as_new_ones(db: phantomdb.Database, client: Wire, way: str) -> None:
+    for text in ("SAVEPOINT s", "RELEASE s", "ROLLBACK TO s"):
+        client.ask(parse(text, text), SYNC)
+    steps = [("BEGIN",), ("SAVEPOINT s",), (ADD, 1, 1), ("SAVEPOINT s",), (ADD, 1, 1), ("RELEASE s",)]
+    steps += [("ROLLBACK TO s",), (ADD, 1, 2), ("RELEASE s",), ("COMMIT",)]
+    assert not any(ask(client, way, *step) for step in steps * 4)
+    assert db.sql("SELECT n FROM t ORDER BY id").fetchall() == [(0,), (4,)]
+    wrong = ["SAVEPOINT s", "BEGIN", "RELEASE s", "SAVEPOINT s"]
+    assert [ask(client, way, text) for text in wrong] == [["25P01"], [], ["3B001"], ["25P02"]]
+
+
+def test_a_new_connection_learns_the_present_types_of_parameters(db: phantomdb.Database, port: int) -> None:
+    def described() -> bytes:
+        with closing(Wire(port)) as client:
+            client.start()
+            return client.ask(parse("SELECT id FROM t WHERE n = $1"), describe("S"), SYNC)[1].body
+
+    assert described() == described() == b"\0\1" + (23).to_bytes(4, "big")
+    db.sql("ALTER TABLE t ALTER n TYPE bigint")
+    assert described() == b"\0\1" + (20).to_bytes(4, "big")
+
+
 def test_a_cached_query_sees_new_fields_and_types_of_a_collection(db: phantomdb.Database, connect: Connect) -> None:
     client = connect(prepare_threshold=None)
     db.collection("people").insert_one({"_id": 1, "age": 30})
