@@ -264,6 +264,10 @@ class _Compiler:
             compiled = LocalTime(running, function, argument)
         if is_immutable_cast(cast.argument.type, cast.type):
             return self.computed_once(compiled, [argument])
+        if self.only_reads and (cast.type.names_object or cast.argument.type.names_object):  # it searches the catalog
+            from phantomdb.core.plans.repeated_calls import once_for_each
+
+            return FunctionValue(once_for_each(function, [0], self.context), [argument], True)
         return self.once_per_run(compiled, [argument]) if cast.type.kind in _MOMENTS else compiled
 
     # ---- expressions that evaluate only the arguments they need

@@ -3,7 +3,8 @@
     WHERE is_member(org)        20,000 rows of 1,000 tenants: 1,000 calls
 
 A call interprets a body and runs its queries, which costs a hundred times as much as looking its result up. The results
-belong to one place in one run of a statement, so they never pass to another user, snapshot or statement.
+belong to one place in one run of a statement, so they never pass to another user, snapshot or statement. Casts
+to and from regclass and its kin, which search the catalog, are treated in the same way.
 
 PostgreSQL makes each call, so programs get away with declaring a function STABLE that draws random numbers or raises
 notices. The result of a call that has done such a thing is not kept.
