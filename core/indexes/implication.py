@@ -8,7 +8,8 @@ Both are compared in stored form (terms.py).
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Sequence
+from functools import cached_property
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
@@ -25,22 +26,42 @@ from phantomdb.core.values import Kind, Type
 _TOLD_BY_EQUALITY = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.UUID, Kind.DATE})
 
 
-def implied(
-    index: Index, conditions: Sequence[plan.Expression], sources: Sources, granted: Set[int] = frozenset()
-) -> list[plan.Expression] | None:
-    """The conditions that the predicate of a partial index already guarantees; None: the conditions do not imply the
-    predicate, so the index may lack matching rows. What it says about `granted` columns alone is taken as true."""
-    if index.predicate is None:
-        return []
-    stored = [(condition, stored_form(condition, sources)) for condition in conditions if is_stored(condition, sources)]
-    same: list[plan.Expression] = []
-    for part in predicate_parts(index.predicate.bound):
-        equal = next((condition for condition, form in stored if form == part), None)
-        if equal is not None:
-            same.append(equal)
-        elif not (granted and facts(part).columns <= granted) and not any(_implies(form, part) for _, form in stored):
-            return None
-    return same
+class Premises:
+    """The conditions of one scan. Its indexes often share parts of their predicates, which are decided once."""
+
+    def __init__(self, conditions: Sequence[plan.Expression], sources: Sources) -> None:
+        self._conditions, self._sources = conditions, sources
+        self._decided: dict[plan.Expression, plan.Expression | bool] = {}
+
+    def covered(self, index: Index) -> list[plan.Expression] | None:
+        """The conditions that the predicate of a partial index already guarantees; None: the conditions do not imply
+        the predicate, so the index may lack matching rows."""
+        same: list[plan.Expression] = []
+        for part in () if index.predicate is None else predicate_parts(index.predicate.bound):
+            if (decision := self._decision(part)) is False:
+                return None
+            if decision is not True:
+                same.append(decision)
+        return same
+
+    def open_columns(self, index: Index) -> set[int]:
+        """The stored columns in those parts of an index's predicate that are not implied."""
+        parts = () if index.predicate is None else predicate_parts(index.predicate.bound)
+        return {number for part in parts if self._decision(part) is False for number in facts(part).columns}
+
+    @cached_property
+    def _forms(self) -> list[tuple[plan.Expression, plan.Expression]]:
+        sources = self._sources
+        return [(one, stored_form(one, sources)) for one in self._conditions if is_stored(one, sources)]
+
+    def _decision(self, part: plan.Expression) -> plan.Expression | bool:
+        """The condition that is the same as the part; else whether one implies it."""
+        if (decision := self._decided.get(part)) is None:
+            columns = facts(part).columns
+            related = [(one, form) for one, form in self._forms if not columns.isdisjoint(facts(form).columns)]
+            same = next((one for one, form in related if form == part), None)
+            decision = self._decided[part] = any(_implies(form, part) for _, form in related) if same is None else same
+        return decision
 
 
 def predicate_parts(predicate: plan.Expression) -> list[plan.Expression]:

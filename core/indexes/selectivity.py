@@ -15,6 +15,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core.catalog.objects import ColumnStatistics
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.terms import Choice, Term
 from phantomdb.core.plans import plan
 from phantomdb.core.values.ordering import sort_key
@@ -42,13 +43,15 @@ def fraction_of(term: Term, columns: ColumnFigures) -> float:
     if term.operator != "=":
         return _below(term, known)
     if isinstance(term.value, Choice):
-        if term.value.is_array:
-            items = term.value.items[0]
+        choices = term.value.items
+        if term.value.is_array and isinstance(choices[0], plan.Call) and choices[0].operation is Operation.ARRAY:
+            choices = choices[0].arguments
+        elif term.value.is_array:
+            items = choices[0]
             count = (
                 len(items.value) if isinstance(items, plan.Literal) and isinstance(items.value, list) else ARRAY_ITEMS
             )
             return min(1.0, count * _equal(None, known))
-        choices = term.value.items
         some = choices[:ARRAY_ITEMS]  # the first items stand for a long list
         return min(1.0, sum([_equal(item, known) for item in some]) * len(choices) / max(1, len(some)))
     return _equal(term.value, known)

@@ -164,13 +164,16 @@ def _like(
     *escape: plan.Expression,
     sources: Sources,
 ) -> Iterator[Term]:
-    """The range of texts that begin like the pattern. A LIKE with ESCAPE gives no term."""
-    if escape or not is_fixed(pattern, sources) or side.type.has_key or side.type.is_padded:
+    """The range of texts that begin like the pattern."""
+    escapes = [item.value for item in escape if isinstance(item, plan.Literal) and isinstance(item.value, str)]
+    if len(escapes) < len(escape) or any(len(letter) > 1 or letter in ("%", "_") for letter in escapes):
+        return
+    if not is_fixed(pattern, sources) or side.type.has_key or side.type.is_padded:
         return
     for operator, name in ((">=", "like start"), ("<", "like end")):
-        bound: plan.Expression = plan.Call(TEXT, name, (pattern,))
+        bound: plan.Expression = plan.Call(TEXT, name, (pattern, *escape))
         if isinstance(pattern, plan.Literal) and pattern.value is not None:
-            if (limit := resolve(name, [TEXT]).overload.python(pattern.value)) is ...:
+            if (limit := resolve(name, [TEXT]).overload.python(pattern.value, *escapes)) is ...:
                 continue
             bound = plan.Literal(TEXT, limit)
         for term in _comparison(condition, side, operator, bound, sources):

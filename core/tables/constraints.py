@@ -21,7 +21,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
-from msgspec.structs import astuple
+from msgspec.structs import astuple, replace
 
 from phantomdb.core._ext.rows.parents import refer_to
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
@@ -72,6 +72,8 @@ class Reference(ReferenceRule):
         )
         if key.condition is not None:  # the writer decodes these columns, and watches them
             children = sorted({*children, *(child.positions[number] for number in columns_of(key.condition))})
+        # The key of a partition finds children as if it held for the whole table, which needs no Python for each row.
+        self._for_all_rows = None if key.condition is None else Reference(child, replace(key, condition=None), parent)
         is_on_bytes = self._convert is None and key.condition is None
 
         self._parent_index = (
@@ -210,6 +212,13 @@ class Reference(ReferenceRule):
         """(departure, row key) of all children of the departed parents. The commit validates that there are no
         others."""
         space, index = TransactionKeySpace(core, ROWS_PREFIX), self._child_index
+        if self._for_all_rows is not None and self._condition is not None:
+            return [
+                (departure, row_key)
+                for departure, row_key in self._for_all_rows.children(core, rows, gone)
+                if (record := space.get(key := self.child.key_of(row_key))) is not None
+                and self._condition(self.child.decode(key, record))
+            ]
         children: list[tuple[Departure, bytes]] = []
         if self._in_child_order is None:
             by_parent_key = {departure.parent_key: departure for departure in gone}

@@ -12,18 +12,32 @@ from phantomdb.core.catalog.objects import Action
 from phantomdb.core.catalog.work import RefuseRows, TransferRows
 from phantomdb.core.errors.statements import CheckViolation
 from phantomdb.core.indexes.keys import Row
+from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.statement import RowStatement
+
+PAGE_ROWS = 4096
 
 
 def _matching(rows: RowTransaction, item: TransferRows | RefuseRows) -> Iterator[tuple[bytes, Row]]:
     layout = TableLayout(item.before)
     if item.condition is None:
         return rows.scan(layout)
-    holds = compile_expression(item.condition, layout.positions, EvaluationContext())
-    return ((key, row) for key, row in rows.scan(layout) if holds(row))
+    keys = _row_keys(rows, layout, item.condition)
+    return ((key, row) for key in keys if (row := rows.get(layout, key)) is not None)
+
+
+def _row_keys(rows: RowTransaction, layout: TableLayout, condition: plan.Expression) -> Iterator[bytes]:
+    """Of the rows that meet the condition. Only its columns are decoded, since most rows belong to other partitions."""
+    core, columns = rows.transaction.core, sorted(facts(condition).columns)
+    holds = compile_expression(condition, {number: at for at, number in enumerate(columns)}, EvaluationContext())
+    reader, (start, stop) = layout.reader(core.engine, [*columns, plan.ROW_KEY]), layout.range()
+    while page := reader.range(core, start, stop, PAGE_ROWS):
+        yield from [row[-1] for row in filter(holds, page)]
+        start = layout.key_of(page[-1][-1]) + b"\0"
 
 
 def refuse_rows(rows: RowTransaction, item: RefuseRows) -> None:

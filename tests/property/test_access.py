@@ -102,6 +102,11 @@ of_b = st.one_of(
     st.sampled_from(["b IS NOT NULL", "b IS NULL"]),
     built("b IN ({}, {})", word, word),
     built("b LIKE {}", pattern),
+    built(
+        "b LIKE {} ESCAPE {}",
+        st.sampled_from(["'ab%'", "'[[5%'", "lower('aab')"]),
+        st.sampled_from(["'a'", "'['", "''"]),
+    ),
 )
 of_c = st.one_of(
     built("c {} {}", comparison, number),

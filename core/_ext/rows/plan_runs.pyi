@@ -38,7 +38,7 @@ class PreparedRun:
     _plan: RowPlan | None
     _changed: Mapping[int, int]  # rows, by table
     _limits: tuple[tuple[int, float, float], ...]  # (table, changes, changes if no run has overrun)
-    _deciding: tuple[int, ...]  # the parameters whose values choose a variant
+    _deciding: tuple[tuple[int, bool], ...]  # the parameters that choose a variant
     _passed: int
     _to_pass: int
     def _is_stale(self) -> bool:

@@ -39,19 +39,19 @@ _LITERAL = pattern(r"'(?:[^']|'')*'")
 _NO_ESCAPE = "instr({1}, '\\') = 0"
 
 
-def like_start(pattern: str) -> str:
+def like_start(pattern: str, escape: str = "\\") -> str:
     """The text with which every match of a LIKE pattern begins."""
     prefix, letters = "", iter(pattern)
     for letter in letters:
         if letter in "%_":
             break
-        prefix += next(letters, "") if letter == "\\" else letter
+        prefix += next(letters, "") if letter == escape else letter
     return prefix
 
 
-def like_end(pattern: str) -> Any:
+def like_end(pattern: str, escape: str = "\\") -> Any:
     """The first text after all that begin with like_start(); ... if no text comes after them."""
-    start = like_start(pattern).rstrip("\U0010ffff")
+    start = like_start(pattern, escape).rstrip("\U0010ffff")
     if not start:
         return ...
     last = ord(start[-1]) + 1
@@ -115,21 +115,23 @@ for _names, _python, _form, _summary in (
 
 scalar(
     "like start",
-    (TEXT,),
+    (TEXT, TEXT),
     TEXT,
     like_start,
     None,
     "the start of all texts that match a LIKE pattern; for indexes",
+    optional=1,
     is_internal=True,
     shown_as="prefix({0})",
 )
 scalar(
     "like end",
-    (TEXT,),
+    (TEXT, TEXT),
     TEXT,
     like_end,
     None,
     "the first text after all that match a LIKE pattern; for indexes",
+    optional=1,
     is_internal=True,
     shown_as="after_prefix({0})",
 )

@@ -33,8 +33,10 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.planning.figures import TableFigures
+    from phantomdb.core.query.planning.variants import Deciding
 
 Row = tuple[Any, ...]
+Values = tuple[tuple[int, Any], ...]  # of some parameters, by their indexes
 T = TypeVar("T")
 U = TypeVar("U")
 PREPARED_QUERIES = 1000  # in the cache
@@ -46,9 +48,9 @@ MOST_PASSED = 64  # runs that skip the row executor after one that gave up, at m
 
 
 class PreparedQuery(PreparedRun):
-    """A query prepared for one catalog. Any thread may run it. `is_variant`: it has no variants itself."""
+    """A query prepared for one catalog. Any thread may run it."""
 
-    def __init__(self, engine: QueryEngine, query: plan.Query, catalog: Catalog, *, is_variant: bool = False) -> None:
+    def __init__(self, engine: QueryEngine, query: plan.Query, catalog: Catalog) -> None:
         self._engine, self.catalog, self.source = engine, catalog, query
         self.query = optimize(query)
         self._forced: RowPlan | None = None
@@ -56,8 +58,8 @@ class PreparedQuery(PreparedRun):
         self._needs_rows: dict[bool, bool] = {}  # by whether its rows are stored
         self._is_planned = False
         self._limits = self._deciding = ()
-        self._is_variant = is_variant
-        self._variants: dict[tuple[tuple[int, Any], ...], PreparedQuery] = {}  # by the parameters and their values
+        self._values: Values = ()  # for which this is a variant
+        self._variants: dict[Values, PreparedQuery] = {}  # a variant may have variants, and keeps them here, too
         self._steps: dict[int, float] = {}  # by which the limit of a table may be extended
 
     @property
@@ -79,9 +81,9 @@ class PreparedQuery(PreparedRun):
             return self._forced
         if not self._is_planned or (self._is_stale() and not self._is_extended()):
             known: dict[int, TableFigures] = {}
-            deciding: set[int] = set()
+            deciding: set[Deciding] = set()
             self._plan = executor.prepare(self.query, self.catalog, self._engine, core, known=known, deciding=deciding)
-            self._deciding = () if self._is_variant else tuple(sorted(deciding))
+            self._deciding = tuple(sorted(deciding))
             # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
             # table could have changed.
             self._changed = self._engine.figures.changed if known else {}
@@ -99,19 +101,25 @@ class PreparedQuery(PreparedRun):
     def variant(self, parameters: Sequence[Any], core: TransactionCore | None = None) -> PreparedQuery:
         """The prepared query that runs for these parameters, which may be this one."""
         self.row_plan(core)
-        return self._variant(parameters) if self._deciding else self
+        variant = self._variant(parameters) if self._deciding else self
+        return self if variant is self else variant.variant(parameters, core)
 
     def _variant(self, parameters: Sequence[Any]) -> PreparedQuery:
-        values = tuple([(index, parameters[index]) for index in self._deciding])
+        own = [
+            (index, parameters[index] if by_value or parameters[index] is None else ...)
+            for index, by_value in self._deciding
+        ]
+        values = (*self._values, *own)
         if (variant := self._variants.get(values)) is not None:
             return variant
-        is_long = any(isinstance(value, str) and len(value) > LONGEST_VALUE for _, value in values)
-        if is_long or len(self._variants) >= MOST_VARIANTS:
+        is_long = any(isinstance(value, str) and len(value) > LONGEST_VALUE for _, value in own)
+        if is_long or not own or len(self._variants) >= MOST_VARIANTS:
             return self
         from phantomdb.core.query.planning.variants import with_values
 
-        query = with_values(self.source, dict(values))
-        variant = self._variants[values] = PreparedQuery(self._engine, query, self.catalog, is_variant=True)
+        variant = PreparedQuery(self._engine, with_values(self.source, dict(own)), self.catalog)
+        variant._values, variant._variants = values, self._variants
+        self._variants[values] = variant
         return variant
 
     def exact_plan(self, *, is_stored: bool = False, is_own: bool = False) -> RowPlan | None:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.indexes.access import Access, Figures, KeyColumn, KeyOrder, NoFigures, Request
-from phantomdb.core.indexes.implication import implied
+from phantomdb.core.indexes.implication import Premises
 from phantomdb.core.indexes.key_ranges import range_access, skip_access
 from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.indexes.terms import Term, terms
@@ -41,7 +41,7 @@ def candidates(
     request = Request(
         table, conditions, key_terms, sources, figures or NoFigures(), is_ordered, may_skip, is_optimistic
     )
-    return _accesses(request, lambda index: implied(index, conditions, sources))
+    return _accesses(request, Premises(conditions, sources).covered)
 
 
 def candidates_for_terms(

@@ -2,8 +2,10 @@
 
     WHERE status = $1       an index WHERE status = 'pending' serves only some values, as does the index of a partition
     WHERE status = $1       an index on status pays for 'failed', but not for 'done', which nearly all rows have
+    $1 IS NULL OR id = $1   an index serves if the parameter has a value, whichever that is
 
-In a variant these parameters are constants, so it is planned like a statement that has them in its text.
+In a variant these parameters are constants, so it is planned like a statement that has them in its text. For the last
+form only the test is replaced.
 """
 
 from __future__ import annotations
@@ -13,22 +15,48 @@ from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import Constant, EvaluationContext
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.access import Figures
-from phantomdb.core.indexes.implication import implied, is_told_by_equality
+from phantomdb.core.indexes.implication import Premises, is_told_by_equality
 from phantomdb.core.indexes.terms import Choice, terms
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import branches
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import facts
+from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.plans.rewrite import transform
+from phantomdb.core.values import Kind
 
+Deciding = tuple[int, bool]  # the index of a parameter; whether its value matters, or only whether it is NULL
 FEW_VALUES = 20  # of a column; with more, each is assumed to be rare
 EVEN_FACTOR = 1.5  # up to which the most common value may exceed its equal share, for one estimate to suit all values
 
 
 def deciding_parameters(
     table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Figures
-) -> set[int]:
-    """The indexes of the parameters whose values decide how the table is best read."""
+) -> set[Deciding]:
+    """The parameters that decide how the table is best read."""
+    optional = {index for condition in conditions for index in _tested_for_null(condition)}
+    return {(index, False) for index in optional} | {
+        (index, True) for index in _by_value(table, scan, conditions, figures)
+    }
+
+
+def _tested_for_null(condition: plan.Expression) -> list[int]:
+    either = branches(condition)
+    return [index for branch in either if len(either) > 1 and (index := _null_test_of(branch)) is not None]
+
+
+def _null_test_of(part: plan.Expression) -> int | None:
+    """The index of the parameter in `$1 IS NULL`."""
+    if not isinstance(part, plan.Call) or part.operation is not Operation.IS_NULL:
+        return None
+    value = part.arguments[0]
+    while isinstance(value, plan.Cast) and value.argument.type.kind not in (Kind.JSON, Kind.ANY):  # it may hold null
+        value = value.argument
+    return value.index if isinstance(value, plan.Parameter) else None
+
+
+def _by_value(table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Figures) -> set[int]:
     sources = {item.column.id: item.source for item in scan.columns}
     given: dict[int, set[int]] = {}
     for term in terms(conditions, sources):
@@ -36,20 +64,15 @@ def deciding_parameters(
         if is_column and term.operator == "=" and is_told_by_equality(term.side.type):
             assert isinstance(term.side, plan.Column)
             given.setdefault(term.side.id, set()).update(_parameters(term.value))
-    deciding: set[int] = set()
-    for column, parameters in given.items():
-        if not parameters:
-            continue
-        is_in_predicate = any(
-            index.predicate is not None
-            and column in facts(index.predicate.bound).columns
-            and implied(index, conditions, sources) is None
-            and implied(index, conditions, sources, given.keys()) is not None
-            for index in table.indexes
-        )
-        if is_in_predicate or (_is_indexed(table, column) and _is_uneven(figures, column)):
-            deciding |= parameters
-    return deciding
+    if not any(given.values()):
+        return set()
+    deciding = {
+        column for column in given if given[column] and _is_indexed(table, column) and _is_uneven(figures, column)
+    }
+    for columns in map(Premises(conditions, sources).open_columns, table.indexes):
+        if columns <= given.keys():
+            deciding |= columns
+    return {index for column in deciding for index in given[column]}
 
 
 def _parameters(value: plan.Expression) -> list[int]:
@@ -75,11 +98,14 @@ def _is_uneven(figures: Figures, column: int) -> bool:
 
 
 def with_values(query: plan.Query, values: Mapping[int, Any]) -> plan.Query:
-    """The query with constants for the parameters of these indexes, and for their conversions."""
+    """The query with constants for the parameters of these indexes, and for their conversions. The value `...`
+    stands for any that is not NULL."""
     constants: list[plan.Literal] = []
 
     def fixed(part: Any) -> Any:
-        if isinstance(part, plan.Parameter) and part.index in values:
+        if isinstance(part, plan.Call):
+            return _decided(part, values)
+        if isinstance(part, plan.Parameter) and values.get(part.index, ...) is not ...:
             value = values[part.index]
         elif isinstance(part, plan.Cast) and any(part.argument is constant for constant in constants):
             if not isinstance(converted := compile_expression(part, {}, EvaluationContext()), Constant):
@@ -91,3 +117,15 @@ def with_values(query: plan.Query, values: Mapping[int, Any]) -> plan.Query:
         return constants[-1]
 
     return transform(query, fixed)
+
+
+def _decided(call: plan.Call, values: Mapping[int, Any]) -> plan.Expression:
+    """The call without the tests for NULL whose results are known."""
+    if call.operation is Operation.OR and (known := [one for one in call.arguments if one in (plan.TRUE, plan.FALSE)]):
+        left = tuple([argument for argument in call.arguments if argument != plan.FALSE])
+        if not left or (plan.TRUE in known and not facts(call).traits & VOLATILE):
+            return plan.TRUE if left else plan.FALSE
+        return left[0] if len(left) == 1 else plan.Call(call.type, call.name, left)
+    if call.operation is Operation.IS_NULL and isinstance(tested := call.arguments[0], plan.Literal):
+        return plan.TRUE if tested.value is None else plan.FALSE
+    return plan.FALSE if _null_test_of(call) in values else call

@@ -63,6 +63,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.figures import TableFigures
+    from phantomdb.core.query.planning.variants import Deciding
 
 Row = tuple[Any, ...]
 # A statement with a higher estimated cost runs in the vector executor. The limit grows by a share of its tables' rows,
@@ -122,7 +123,7 @@ def prepare(
     is_forced: bool = False,
     delegates_groups: bool = False,
     known: dict[int, TableFigures] | None = None,
-    deciding: set[int] | None = None,
+    deciding: set[Deciding] | None = None,
 ) -> RowPlan | None:
     """A plan for the optimized query, or None. `is_forced`: even if the vector executor is cheaper. Queries for stored
     records or with effects are always forced, since the vector executor cannot run them. `core`: a transaction whose
@@ -176,7 +177,7 @@ class _Preparer:
         self.catalog, self.engine, self.query, self.is_forced = catalog, engine, query, is_forced
         self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
         self.known: dict[int, TableFigures] = {}
-        self.deciding: set[int] = set()
+        self.deciding: set[Deciding] = set()
         self.needs_rows = self.delegates_groups = False
         self.is_repeated = self.has_guessed = self.is_optimistic = False
         traits = facts(query.plan).traits

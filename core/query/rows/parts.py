@@ -25,6 +25,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.values.ordering import equated_by
 
 if TYPE_CHECKING:
@@ -32,11 +33,13 @@ if TYPE_CHECKING:
     from phantomdb.core.query.changes.together import Changes
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.figures import TableFigures
+    from phantomdb.core.query.planning.variants import Deciding
 
 # The unit of cost is one row of a table read in key order.
 SORT_COST = 0.5  # for each row that is stored and sorted
 ROW_COST = 0.2  # for each row that is computed, tested or joined
 SKIP_COST = 0.05  # for each row of a scan that OFFSET skips
+REMEMBERED_COST = 6.0  # of a correlated subquery, from which its results are kept: memos.py
 GOOD_COST = 200.0  # up to which a second way to run a node would save less than it takes to plan it
 
 Detail = str | Sequence[plan.Expression | plan.SortKey]
@@ -160,7 +163,7 @@ class Preparer(Protocol):
     has_changes: bool
     has_guessed: bool
     is_optimistic: bool
-    deciding: set[int]
+    deciding: set[Deciding]
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode: ...
     def nested(self, query: plan.Query, *, is_repeated: bool) -> PhysicalNode: ...
@@ -250,7 +253,13 @@ class Assembly:
         self.subqueries.append(SubqueryRows(operator, self.slots_of(columns), limit, is_correlated))
         return self.subqueries[-1]
 
-    def _subquery(self, subquery: plan.Subquery, columns: Mapping[int, int]) -> SubqueryRows:
+    def _subquery(self, subquery: plan.Subquery, columns: Mapping[int, int]) -> Callable[[Any], list[Any]]:
         """Creates the rows of a subquery in an expression; all `columns` are in the frame."""
         physical, is_correlated = self._subplan(subquery)
-        return self.subquery_rows(self.operator(physical), subquery.outputs, subquery.kind, is_correlated)
+        rows = self.subquery_rows(self.operator(physical), subquery.outputs, subquery.kind, is_correlated)
+        if is_correlated and self._only_reads and physical.cost >= REMEMBERED_COST:
+            from phantomdb.core.query.rows.memos import may_remember, remembered
+
+            if may_remember(subquery):
+                return remembered(rows, [columns[number] for number in facts(subquery.plan).columns], self.context)
+        return rows

@@ -269,12 +269,11 @@ class _Scan:
         whole = access.cost
         if not self.wanted and self.row_count is None:
             return whole
-        share = access.estimated_rows / max(access.read_rows, 1e-9)
         if self._direction(access) is None:
             return whole + SORT_COST * access.estimated_rows
         if self.row_count is None:
             return whole
-        return min(whole, whole * self.row_count / max(share, 1e-3) / max(access.read_rows, 1.0) + 2.0)
+        return min(whole, whole * self.row_count / max(access.estimated_rows, 1.0) + 2.0)
 
     # ---------------------------------------------------------------- physical nodes
 

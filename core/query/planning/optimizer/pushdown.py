@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import Conditions, conjunction, conjuncts, filtered, rejects_nulls
-from phantomdb.core.plans.facts import ROWS, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import LOCKS, ROUTINE, ROWS, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import substitute, with_parts
 from phantomdb.core.query.planning.optimizer.walks import with_plan
 
@@ -128,7 +128,7 @@ def _project_set(node: plan.ProjectSet, parts: Conditions, down: Down) -> plan.N
 
 def _join(node: plan.Join, parts: Conditions, down: Down) -> plan.Node:
     """A condition about one side moves to that side, if the kind of join allows it."""
-    if node.is_lateral:
+    if node.is_lateral and not _is_plain_join(node, parts):
         return _lateral(node, parts, down)
     left, right = facts(node.left).created, facts(node.right).created
     kind = node.kind
@@ -169,6 +169,16 @@ def _join(node: plan.Join, parts: Conditions, down: Down) -> plan.Node:
     if condition is None and not inner:
         condition = plan.TRUE
     return filtered(plan.Join(kind, down(node.left, to_left), down(node.right, to_right), condition), above)
+
+
+def _is_plain_join(node: plan.Join, parts: Conditions) -> bool:
+    """Whether the right side of a lateral join does not use the left one, as in `FROM t, unnest($1) n WHERE id = n`.
+    Since a condition links the sides, it may then pay to begin with the right one."""
+    left, right = facts(node.left).created, facts(node.right)
+    if right.traits & (VOLATILE | LOCKS | ROUTINE) or not left.isdisjoint(right.columns):
+        return False
+    read = [facts(part).columns for part in (*parts, *conjuncts(node.condition))]
+    return any(not left.isdisjoint(columns) and not right.created.isdisjoint(columns) for columns in read)
 
 
 def _lateral(node: plan.Join, parts: Conditions, down: Down) -> plan.Node:

@@ -135,3 +135,41 @@ def test_an_index_of_local_times_serves_a_comparison_with_a_moment(type_, zone, 
             for value in (*values, "infinity", "-infinity", "0001-01-02", "9999-12-30", None):
                 query = f"SELECT id FROM t WHERE {{}} {operator} ?::timestamptz ORDER BY -id"
                 assert ids(db, query.format("at"), [value]) == ids(db, query.format("same"), [value])
+
+
+def test_an_index_serves_a_condition_that_a_null_switches_off(db):
+    db.sql("CREATE INDEX i ON job (due) WHERE state = 'retry'")
+    query = """SELECT count(note) FROM job
+        WHERE ($1::int IS NULL OR id = $1) AND ($2::state IS NULL OR state = $2 OR false)"""
+    assert access(db, query, [7, None]) == "index job_pkey of job: 1 equal"
+    assert access(db, query, [None, "retry"]) == "index i of job: all"
+    counts = {(7, None): 1, (8, "new"): 0, (2, "new"): 1, (None, "retry"): 2, (None, "new"): 3, (None, None): 20000}
+    assert {values: ids(db, query, values)[0] for values in counts} == counts
+
+
+def test_an_index_serves_like_with_an_escape(db):
+    db.sql("CREATE INDEX i ON job (note)")
+    query = "SELECT id FROM job WHERE note = ? OR note LIKE ? ESCAPE '!' ORDER BY due"
+    assert access(db, query, ["job 7", "j!ob 2000%"]) == "index i of job: 1 equal"
+    assert ids(db, query, ["job 7", "j!ob 2000%"]) == [7, 2000, 20000]
+
+
+def test_a_first_row_that_may_not_exist_is_looked_for_in_a_partial_index(db):
+    db.sql("CREATE INDEX i ON job (due) WHERE state = ANY (ARRAY['new'::state, 'active'::state])")
+    query = "SELECT note FROM job WHERE state = 'active' AND priority = 1 LIMIT 1"
+    assert access(db, query) == "index i of job: all"
+
+
+def test_an_update_from_an_array_reads_by_its_elements(db):
+    query = "UPDATE job SET note = note FROM unnest(?::int[]) n WHERE id = n"
+    assert access(db, query, [[3, 5]], "EXPLAIN") == "index job_pkey of job: 1 equal"
+    assert db.sql(query, [[3, 5, 5, None, -1]]).row_count == 2
+
+
+def test_a_correlated_subquery_runs_once_for_each_outer_value(db):
+    query = """SELECT (SELECT sum(id) FROM job o WHERE id <= coalesce(j.priority, 3) + ? AND id > 0) FROM job j
+        WHERE id <= 6 ORDER BY id"""
+    with db.session() as session:
+        session.sql("SET phantomdb.executor = 'row'")
+        assert [ids(session, query, [more]) for more in (0, 1)] == [[1, 3, 6] * 2, [3, 6, 10] * 2]
+        assert re.search(r"SubPlan.*loops=3 ", "\n".join(ids(session, f"EXPLAIN ANALYZE {query}", [0])))

@@ -157,6 +157,20 @@ def test_statements_on_partitioned_tables_give_postgresqls_answers(both: Both, c
     both.compare(both.database(script("partitions")), CASES[case] + WHERE)
 
 
+def test_a_partition_of_a_large_table_is_checked_and_dropped_alone(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path / "db", durability="none") as db:
+        db.sql("""CREATE TABLE queue (id int PRIMARY KEY); INSERT INTO queue VALUES (0), (1), (2);
+            CREATE TABLE job (id int, kind int, queue int, PRIMARY KEY (id, kind)) PARTITION BY LIST (kind);
+            CREATE TABLE even PARTITION OF job FOR VALUES IN (0); CREATE TABLE odd PARTITION OF job FOR VALUES IN (1);
+            ALTER TABLE odd ADD FOREIGN KEY (queue) REFERENCES queue;
+            INSERT INTO job SELECT n, n % 2, n % 2 FROM generate_series(1, 9000) n""")
+        assert db.sql("DELETE FROM queue WHERE id = 0").row_count == 1
+        with pytest.raises(phantomdb.PhantomError, match="violates foreign key"):
+            db.sql("DELETE FROM queue WHERE id = 1")
+        db.sql("DROP TABLE odd")
+        assert db.sql("SELECT kind, count(*) FROM job GROUP BY 1").fetchall() == [(0, 4500)]
+
+
 def test_copy_and_graphql_refuse_rows_that_fit_no_partition(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path, durability="none") as db:
         db.sql(script("partitions"))
