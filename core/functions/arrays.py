@@ -131,6 +131,17 @@ def _rectangular(types: Sequence[Type], items: list[Any]) -> list[Any]:
 
 
 scalar(
+    "without empty dimensions",
+    (Like.ARRAY,),
+    Like.ARRAY,
+    lambda types, items: items if _item_count(types, items) else [],
+    None,
+    "the array, or one without dimensions if it has no elements",
+    takes_types=True,
+    is_internal=True,
+    shown_as="{0}",
+)
+scalar(
     "rectangular",
     (Like.ARRAY,),
     Like.ARRAY,

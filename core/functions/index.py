@@ -82,6 +82,7 @@ NAMES: dict[str, set[str]] = {
         "trim_array",
         "under quantifier",
         "with spread array",
+        "without empty dimensions",
         "||",
         "~ all",
         "~ any",

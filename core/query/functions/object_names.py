@@ -122,7 +122,7 @@ def _operator_oid(text: str) -> int:
         return number
     if _operators(text):
         raise AmbiguousFunction(f"more than one operator named {text}")
-    lookup.require_schema(text.partition("(")[0].rpartition(".")[0])
+    lookup.require_schema("" if "(" in text else text.rpartition(".")[0])
     raise UndefinedFunction(f"operator does not exist: {text}")
 
 

@@ -270,7 +270,7 @@ class QueryBinder(BaseQueryBinder):
 
     def _select(self, body: Node, outer: Scope | None) -> plan.Query:
         if "intoClause" in body:
-            raise SyntaxFailure("SELECT ... INTO is not allowed here", position=location_of(body["intoClause"]))
+            raise FeatureNotSupported("SELECT ... INTO is not supported here", position=location_of(body["intoClause"]))
         from_binder = FromBinder(self, outer, body)
         source = from_binder.bind(body.get("fromClause", ()))
         windows = named_windows(body.get("windowClause", []))

@@ -54,5 +54,5 @@ alter table counted alter a add generated always as identity;
 alter table counted alter b add generated always as identity;
 alter table counted alter c add generated always as identity;
 alter table counted alter a type text;
-select * from (select 1 into f) s;
+create view v as select 1 into f;
 drop database not_there;

@@ -24,3 +24,4 @@ select place::text, others::text from jsonb_populate_record(null::visit, '{"plac
 select place::text from json_populate_record(row(row('a', 1), null, null)::visit, '{"place": {"floor": 2}}');
 select place::text from jsonb_populate_record(row(row('a', 1), null, null)::visit, '{"place": null}');
 select * from jsonb_populate_record(null::place, '{"name": "too long"}');
+select grid::text from jsonb_populate_recordset(null::visit, '[{"grid": [[], []]}, {"grid": [[1], [null]]}]');

@@ -190,6 +190,8 @@ def _typed(
     item = plan.Item(builder.column(type_.element, "value"), _typed(builder, element, as_text, type_.element))
     elements = plan.Project(plan.TableFunction(_function("array_elements", part), (there,), (element,)), (item,))
     items = rectangular(builder, plan.Subquery(type_, plan.SubqueryKind.ARRAY, elements, (item.column,)))
+    if type_.element.element is not None:
+        items = builder.call("without empty dimensions", [items])
     return builder.case(
         [(is_array, items)], builder.cast(builder.case([(is_array, builder.literal(None))], text), type_)
     )
