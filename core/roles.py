@@ -40,6 +40,15 @@ AnyRole = Role | str  # a text is the name of a role in the catalog
 BUILT_IN = {str(role): role for role in Role}
 OWNER = "phantomdb"  # the user who has the role ADMIN, and owns the objects that no other role owns
 PUBLIC = "public"  # in grants and policies: every role
+# PostgreSQL's predefined roles, each with those that it is a member of. They can only be granted to other roles.
+PREDEFINED: dict[str, tuple[str, ...]] = {
+    "pg_read_all_data": (),
+    "pg_write_all_data": (),
+    "pg_read_all_settings": (),
+    "pg_read_all_stats": (),
+    "pg_monitor": ("pg_read_all_settings", "pg_read_all_stats"),
+    "pg_signal_backend": (),
+}
 CLAIMS = "request.jwt.claims"  # the setting that has the claims of a session's user, as JSON
 
 

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.access.calls import Call, calls_in, function_of
 from phantomdb.core.access.owners import leader_of
-from phantomdb.core.access.rights import Rights, denied, memberships, not_owner, rights_of
+from phantomdb.core.access.rights import Rights, denied, kind_of, memberships, not_owner, rights_of
 from phantomdb.core.catalog import objects
 from phantomdb.core.catalog.catalog import Catalog, container_of, scope_of
 from phantomdb.core.catalog.kinds.dependencies import dependencies
@@ -84,7 +84,8 @@ class DefinitionCheck:
         """A role may change its own password and settings."""
         if not (isinstance(old, RoleDefinition) and isinstance(new, RoleDefinition)):
             raise InsufficientPrivilege(f"permission denied to {'create' if old is None else 'drop'} role")
-        if old.name != self._rights.role or replace(new, password=old.password, settings=old.settings) != old:
+        rest = replace(new, password=old.password, had_password=old.had_password, settings=old.settings)
+        if old.name != self._rights.role or rest != old:
             raise InsufficientPrivilege(f'permission denied to alter role "{old.name}"')
         _require_settings([(one.name, one.value) for one in new.settings if one not in old.settings])
 
@@ -94,7 +95,7 @@ class DefinitionCheck:
             raise not_owner(old)
         self._require_own_defaults(old, new)
         if new.extensions != old.extensions:
-            self._require_granted("create", old)
+            _require_granted(self._rights, "create", old)
 
     def _require_own_defaults(self, old: Database, new: Database) -> None:
         if any(item.creator not in self._rights.names for item in {*old.default_grants} ^ {*new.default_grants}):
@@ -111,7 +112,7 @@ class DefinitionCheck:
         elif not isinstance(database, Database):  # it comes with a new database, whose own check decides
             return
         elif isinstance(item, Schema) and item.name == TEMPORARY_SCHEMA:
-            self._require_granted("temporary", database)
+            _require_granted(self._rights, "temporary", database)
         else:
             if isinstance(leader := self._before.get(leader_of(item) or 0), Owned):
                 self._rights.require_owner(leader)
@@ -147,13 +148,10 @@ class DefinitionCheck:
         scope = self._after.objects[scope_of(item)]
         assert isinstance(database, Database) and isinstance(scope, Schema | Database)
         rights.require("connect", database)
-        is_temporary = isinstance(scope, Schema) and scope.name == TEMPORARY_SCHEMA
-        if not (rights.is_granted("temporary", database) if is_temporary else rights.is_granted("create", scope)):
-            raise denied(database if is_temporary else scope)
-
-    def _require_granted(self, privilege: str, database: Database) -> None:
-        if not self._rights.is_granted(privilege, database):
-            raise denied(database)
+        if isinstance(scope, Schema) and scope.name == TEMPORARY_SCHEMA:
+            _require_granted(rights, "temporary", database)
+        else:
+            _require_granted(rights, "create", scope)
 
     def _require_member(self, owner: str) -> None:
         if owner not in memberships(self._before, str(self._rights.role), only_inherited=False):
@@ -270,6 +268,12 @@ class DefinitionCheck:
             return False
         source = self._before.get(database)
         return source is None or (isinstance(source, Database) and self._rights.owns(source))
+
+
+def _require_granted(rights: Rights, privilege: str, scope: Schema | Database) -> None:
+    if not rights.is_granted(privilege, scope):
+        grant = f'GRANT {privilege.upper()} ON {kind_of(scope).upper()} "{scope.name}" TO "{rights.role}"'
+        raise denied(scope, f"Its owner can allow this by {grant}.")
 
 
 def _require_settings(added: Collection[tuple[str, str]]) -> None:

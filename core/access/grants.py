@@ -32,13 +32,19 @@ def with_grants(catalog: Catalog, number: int, grants: Collection[Grant], *, are
     return catalog if tuple(after) == before else catalog.with_object(replace(item, grants=tuple(after)))
 
 
+def default_grants_of(catalog: Catalog, database: Database) -> list[DefaultGrant]:
+    """Those that hold. DROP SCHEMA leaves the ones for its schema in the database, whose owner may be another."""
+    return [one for one in database.default_grants if not one.schema or catalog.get(one.schema) is not None]
+
+
 def with_default_grants(
     catalog: Catalog, database: int, defaults: Collection[DefaultGrant], *, are_granted: bool
 ) -> Catalog:
     item = catalog.objects[database]
     assert isinstance(item, Database)
+    added = [one for one in defaults if one.schema or one.grant.role != one.creator]  # a creator has all anyway
     after = (
-        dict.fromkeys((*item.default_grants, *defaults))
+        dict.fromkeys((*item.default_grants, *added))
         if are_granted
         else [default for default in item.default_grants if default not in defaults]
     )

@@ -13,7 +13,15 @@ from msgspec import Struct
 
 from phantomdb.core.access.guard import Guard
 from phantomdb.core.access.privileges import PRIVILEGES, class_of
-from phantomdb.core.access.rights import Rights, column_ids, grants_of, kind_of, memberships, rights_of
+from phantomdb.core.access.rights import (
+    Rights,
+    column_ids,
+    grants_of,
+    kind_of,
+    memberships,
+    predefined_holders,
+    rights_of,
+)
 from phantomdb.core.catalog.objects import Database, Function, Policy, Schema, Securable, Sequence, Table, View
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
@@ -115,7 +123,8 @@ def _privileges(rights: Rights, item: Securable) -> list[Privilege]:
             columns = [text for number, text in _columns(item) if rights.may(name, item, number)]
             if not columns:
                 continue
-        grantees = {grant.role for grant in grants_of(item) if grant.privilege == name} & rights.names
+        granted = {grant.role for grant in grants_of(item) if grant.privilege == name}
+        grantees = granted.union(predefined_holders(name, item)) & rights.names
         found.append(Privilege(name, columns, sorted(grantees or rights.names.intersection(BUILT_IN))))
     return found
 

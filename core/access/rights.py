@@ -30,19 +30,28 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.errors.statements import InsufficientPrivilege
-from phantomdb.core.roles import BUILT_IN, PUBLIC, AnyRole, Role
+from phantomdb.core.roles import BUILT_IN, PREDEFINED, PUBLIC, AnyRole, Role
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
 
 _OF_READERS = frozenset({"select", "usage", "execute", "connect", "temporary"})
 _NOT_OF_WRITERS = frozenset({"create", "references", "trigger"})
+# By the class of an object and a privilege: the predefined roles that have it on all such objects.
+_OF_PREDEFINED: dict[tuple[type, str], tuple[str, ...]] = {
+    (Schema, "usage"): ("pg_read_all_data", "pg_write_all_data"),
+    **{(kind, "select"): ("pg_read_all_data",) for kind in (Table, View, Sequence)},
+    **{(kind, name): ("pg_write_all_data",) for kind in (Table, View) for name in ("insert", "update", "delete")},
+    (Sequence, "update"): ("pg_write_all_data",),
+}
 
 
 def rights_of(catalog: Catalog, role: AnyRole) -> Rights:
     """The rights of a role, cached with the catalog. InsufficientPrivilege: there is no such role."""
     rights: Rights | None = catalog.rights.get(role)
     if rights is None:
+        if role in PREDEFINED:
+            raise InsufficientPrivilege(f'role "{role}" has no sessions; grant it to a role of CREATE ROLE')
         rights = catalog.rights[role] = Rights(catalog, role)
     return rights
 
@@ -56,6 +65,11 @@ def grants_of(item: Securable) -> tuple[Grant, ...]:
         return *own, Grant(PUBLIC, "connect")
     is_open = isinstance(item, Schema) and item.name in (DEFAULT_SCHEMA, TEMPORARY_SCHEMA)
     return (*own, Grant(PUBLIC, "usage")) if is_open else own
+
+
+def predefined_holders(privilege: str, item: Securable) -> tuple[str, ...]:
+    """The predefined roles that have the privilege without a grant."""
+    return _OF_PREDEFINED.get((type(item), privilege), ())
 
 
 def kind_of(item: Owned) -> str:
@@ -81,6 +95,7 @@ def memberships(catalog: Catalog, name: str, *, only_inherited: bool) -> dict[st
             definition = found[name] = catalog.role(name)
             if definition is not None and (definition.inherits or not only_inherited):
                 waiting += definition.member_of
+            waiting += PREDEFINED.get(name, ())
     return found
 
 
@@ -91,7 +106,7 @@ class Rights:
     def __init__(self, catalog: Catalog, role: AnyRole) -> None:
         inherited = memberships(catalog, str(role), only_inherited=True)
         own = inherited[str(role)]
-        if own is None and isinstance(role, str) and role != PUBLIC:
+        if own is None and isinstance(role, str) and role != PUBLIC and role not in PREDEFINED:
             raise InsufficientPrivilege(f'role "{role}" does not exist')
         self.role, self._objects = role, catalog.objects
         self.names = frozenset((*inherited, PUBLIC))
@@ -148,7 +163,7 @@ class Rights:
 
     def is_granted(self, privilege: str, item: Securable, column: int | None = None) -> bool:
         """The same without what reader, writer and admin may do anyway."""
-        return any(
+        return not self.names.isdisjoint(predefined_holders(privilege, item)) or any(
             grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
             for grant in grants_of(item)
         )
@@ -179,6 +194,8 @@ class Rights:
         are none, on some column."""
         if self.may(privilege, item):
             return
+        if isinstance(item, Function):
+            raise denied(item, "PUBLIC may not execute a new function here; its owner can GRANT EXECUTE on it.")
         if columns is not None and isinstance(item, Table | View):
             named = list(columns)
             if all(self.may(privilege, item, column) for column in named) if named else self.may_any(privilege, item):
@@ -276,10 +293,11 @@ class Rights:
             )
 
 
-def denied(item: Securable) -> InsufficientPrivilege:
+def denied(item: Securable, detail: str | None = None) -> InsufficientPrivilege:
     return InsufficientPrivilege(
         f"permission denied for {kind_of(item)} {item.name}",
         table=item.name if isinstance(item, Table | View) else None,
+        detail=detail,
     )
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.grants import default_grants_of
 from phantomdb.core.access.rights import kind_of, memberships
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
@@ -19,7 +20,7 @@ from phantomdb.core.errors.statements import (
     ReservedName,
     UndefinedObject,
 )
-from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role
+from phantomdb.core.roles import BUILT_IN, OWNER, PREDEFINED, PUBLIC, Role
 
 ADMINS = (OWNER, str(Role.ADMIN))  # they may do everything, so that a grant to them has no effect
 
@@ -29,8 +30,17 @@ def exists(catalog: Catalog, name: str) -> bool:
 
 
 def require_role(catalog: Catalog, name: str) -> None:
+    """Raises UndefinedObject, and FeatureNotSupported for a predefined role."""
+    if name in PREDEFINED:
+        raise FeatureNotSupported(f'role "{name}" is predefined, and can only be granted to other roles')
     if not exists(catalog, name):
         raise UndefinedObject(f'role "{name}" does not exist')
+
+
+def require_grantable(catalog: Catalog, name: str) -> None:
+    """Raises UndefinedObject unless the role exists or is predefined."""
+    if name not in PREDEFINED:
+        require_role(catalog, name)
 
 
 def definition_of(catalog: Catalog, name: str) -> RoleDefinition:
@@ -38,7 +48,7 @@ def definition_of(catalog: Catalog, name: str) -> RoleDefinition:
     FeatureNotSupported."""
     require_role(catalog, name)
     if name in ADMINS:
-        raise FeatureNotSupported(f'role "{name}" may do everything, and cannot be altered')
+        raise FeatureNotSupported(f'role "{name}" may do everything, and cannot be altered; it logs in by a key')
     return catalog.role(name) or RoleDefinition(catalog.new_id(), name, can_log_in=True)
 
 
@@ -60,7 +70,7 @@ def create_role(catalog: Catalog, name: str) -> Catalog:
 def add_member(catalog: Catalog, role: str, member: str) -> Catalog:
     """Raises UndefinedObject if either role is missing, and InvalidGrantOperation or FeatureNotSupported if the
     membership is not possible."""
-    require_role(catalog, role)
+    require_grantable(catalog, role)
     if role in ADMINS:
         raise FeatureNotSupported(f'role "{role}" cannot be granted; give its user a key with the role admin')
     if member in ADMINS:
@@ -73,7 +83,7 @@ def add_member(catalog: Catalog, role: str, member: str) -> Catalog:
 
 def remove_member(catalog: Catalog, role: str, member: str) -> Catalog:
     """Raises UndefinedObject if a role is missing."""
-    require_role(catalog, role)
+    require_grantable(catalog, role)
     require_role(catalog, member)
     definition = catalog.role(member)
     return catalog if definition is None else _leaving(catalog, definition, role)
@@ -136,7 +146,8 @@ def _users(catalog: Catalog, name: str) -> Iterator[str]:
             yield f"owner of {kind_of(item)} {item.name}"
         elif isinstance(item, Securable) and any(grant.role == name for grant in item.grants or ()):
             yield f"privileges for {kind_of(item)} {item.name}"
-        if isinstance(item, Database) and any(name in (one.grant.role, one.creator) for one in item.default_grants):
+        defaults = default_grants_of(catalog, item) if isinstance(item, Database) else ()
+        if any(name in (one.grant.role, one.creator) for one in defaults):
             yield f"default privileges in database {item.name}"
         for policy in item.policies if isinstance(item, Table) else ():
             if name in policy.roles:

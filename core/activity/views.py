@@ -71,6 +71,13 @@ class Viewer:
             and (login.role in self._roles or (login.user, login.role) == (session.user, str(session.role)))
         )
 
+    def _sees(self, login: Login) -> bool:
+        return self._owns(login) or ("pg_read_all_stats" in self._roles and not login.is_user)
+
+    def _may_signal(self, login: Login) -> bool:
+        is_protected = login.is_user or login.role == str(Role.ADMIN)
+        return self._owns(login) or ("pg_signal_backend" in self._roles and not is_protected)
+
     def _database(self, name: str) -> int | None:
         database = self._catalog.database(name)
         return None if database is None else oid(database.id)
@@ -106,7 +113,7 @@ class Viewer:
                 "usesysid": self._role(one.login),
                 "node": one.node or None,
             }
-            if self._owns(one.login):
+            if self._sees(one.login):
                 wait = (
                     ("Lock", waits[one.pid])
                     if one.pid in waits
@@ -156,7 +163,7 @@ class Viewer:
 
     def statements(self) -> Iterator[Row]:
         for one in self._ask(of_statements=True).statements:
-            mean_s, is_own = one.total_s / (one.calls or 1), self._owns(one.login)
+            mean_s, is_own = one.total_s / (one.calls or 1), self._sees(one.login)
             yield {
                 "dbid": self._database(one.database),
                 "usename": one.login.user,
@@ -205,7 +212,7 @@ class Viewer:
         if found is None:
             session.notices.append(warning(f"PID {pid} is not a backend of this server"))
             return False
-        if pid != session.backend.number and not self._owns(found.login):
+        if pid != session.backend.number and not self._may_signal(found.login):
             raise InsufficientPrivilege("permission denied: only an admin may end the statements of another role")
         is_sent = reports.signal(session.engine, pid, ends=ends) or (
             self._nodes is not None and self._nodes.signal(found.node, pid, ends=ends)

@@ -184,6 +184,10 @@ class Catalog:
         item = self.objects.get(self._names.get((0, name), 0))
         return item if isinstance(item, Database) else None
 
+    def database_meant(self, name: str) -> Database | None:
+        """As at a login, "postgres" is "main" unless a database has that name."""
+        return self.database(name) or (self.database("main") if name == "postgres" else None)
+
     def schema(self, database: int, name: str) -> Schema | None:
         item = self.objects.get(self._names.get((database, name), 0))
         return item if isinstance(item, Schema) else None

@@ -11,6 +11,7 @@ from typing import Any, TypeVar, cast
 from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
 
+from phantomdb.core.roles import PREDEFINED
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
 from phantomdb.core.types import Kind, Type
 from phantomdb.core.types.index import RESERVED
@@ -73,7 +74,7 @@ _FIELDS_5 = {
     **dict.fromkeys(("Schema", "Sequence", "Domain"), frozenset({"owned_by"})),
     "Database": frozenset({"owned_by", "settings"}),
     "Composite": frozenset({"owned_by", "domains"}),
-    "RoleDefinition": frozenset({"password", "valid_until", "creates_databases", "settings"}),
+    "RoleDefinition": frozenset("password had_password valid_until creates_databases settings comment".split()),
     "DefaultGrant": frozenset({"creator"}),
     "Type": frozenset({"collation", "user_ranges"}),
     "Column": frozenset({"element_domain"}),
@@ -154,6 +155,8 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
                 return FORMAT_OF_TYPES, part
             if item[0] == "Trigger" and _is_before_statement(item[1]):
                 return FORMAT_OF_TYPES, "a trigger BEFORE a statement"
+            if item[0] == "RoleDefinition" and not PREDEFINED.keys().isdisjoint(item[1].get("member_of", ())):
+                return FORMAT_OF_TYPES, "a member of a predefined role"
             has_newer_field = item[0] in _NEWER_FIELDS and not _NEWER_FIELDS[item[0]].isdisjoint(item[1])
             if not has_newer_field and item[0] not in _NEWER_CLASSES:
                 continue

@@ -73,6 +73,8 @@ class RoleDefinition(PublicStruct, frozen=True):
     valid_until: datetime.datetime | None = None  # of the password
     creates_databases: bool = False  # CREATEDB
     settings: tuple[RoleSetting, ...] = ()
+    had_password: bool = False  # it was removed, which must not make the role's clients the admin
+    comment: str = ""
 
 
 class Grant(PublicStruct, frozen=True):

@@ -16,7 +16,9 @@ from typing import TYPE_CHECKING
 
 from phantomdb.frontends.postgres.backend import Backend
 from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, ProtocolViolation, message
+from phantomdb.plugin.access import BUILT_IN
 from phantomdb.plugin.errors import FeatureNotSupported, QueryError, SyntaxFailure
+from phantomdb.plugin.sessions import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.output import Output
@@ -117,6 +119,10 @@ class Login:
         if options.pop("replication", "off").lower() not in ("off", "false", "no", "0"):
             raise FeatureNotSupported("PostgreSQL's replication; phantomdb backup copies a database")
         session.reports_conflicts_early = True
+        if key is None and user not in BUILT_IN and session.catalog.role(user) is not None:
+            session.notices.append(
+                warning(f'role "{user}" has no password and the server has no keys, so this session is the admin\'s')
+            )
         backend = Backend(self._host, self._output, session, settings_in(options.pop("options", "")) | options)
         self._number, secret = INT32.pack(session.backend.number), secrets.token_bytes(4)
         _cancellable[self._number] = secret, self._host.interrupt

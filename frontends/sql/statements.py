@@ -29,7 +29,6 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part, split
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
-from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Domain
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
@@ -125,14 +124,17 @@ class Statements:
         for name, value in defaults.items():
             self._start_with(name, value)
         for name, value in self._stored_settings().items():
+            before = dict(self._sql.configuration.defaults)
+            self._sql.configuration.defaults[name] = value  # whoever has stored it had the right to
             try:
-                self._start_with(name, value)
+                self._start_with(name, None)
             except QueryError as error:
+                self._sql.configuration.defaults = before
                 self.session.notices.append(warning(f'the stored setting "{name}" is left out: {error}'))
         for name, value in (chosen or {}).items():
             self._start_with(name, value)
 
-    def _start_with(self, name: str, value: str) -> None:
+    def _start_with(self, name: str, value: str | None) -> None:
         settings.set_value(self.session, name.lower(), value)
         self._sql.configuration.defaults[name.lower()] = settings.value_of(self.session, name.lower())
 
@@ -141,7 +143,7 @@ class Statements:
         catalog = self.session.catalog
         if (database := catalog.database(self.session.name)) is None:
             return {}
-        role = None if self.session.role is Role.ADMIN else catalog.role(str(self.session.role))
+        role = catalog.role(str(self.session.role))
         own = () if role is None else role.settings
         of_role = {one.name: one.value for where in (0, database.id) for one in own if one.database == where}
         return dict(database.settings) | of_role

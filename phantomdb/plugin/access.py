@@ -5,7 +5,7 @@ from phantomdb.plugin._names import publish
 __all__, __getattr__ = publish(
     globals(),
     {
-        "phantomdb.core.roles": "BUILT_IN, OWNER, PUBLIC, AnyRole, Role",
+        "phantomdb.core.roles": "BUILT_IN, OWNER, PREDEFINED, PUBLIC, AnyRole, Role",
         "phantomdb.core.access.rights": "Rights, column_ids, denied, memberships, rights_of",
         "phantomdb.core.access.rows": "GuardedRows, hide_values",
         "phantomdb.core.access.privileges": "PRIVILEGES, class_of",

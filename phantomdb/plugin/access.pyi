@@ -1,7 +1,7 @@
 # Made by docs/make_plugin.py.
 """Roles and grants. Plans and `session.rows` obey them without a frontend's help."""
 
-from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, AnyRole, Role
+from phantomdb.core.roles import BUILT_IN, OWNER, PREDEFINED, PUBLIC, AnyRole, Role
 from phantomdb.core.access.rights import Rights, column_ids, denied, memberships, rights_of
 from phantomdb.core.access.rows import GuardedRows, hide_values
 from phantomdb.core.access.privileges import PRIVILEGES, class_of
@@ -27,6 +27,7 @@ __all__ = [
     "ADMINS",
     "BUILT_IN",
     "OWNER",
+    "PREDEFINED",
     "PRIVILEGES",
     "PUBLIC",
     "AnyRole",

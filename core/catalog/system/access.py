@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from phantomdb.core.access.grants import default_grants_of
 from phantomdb.core.access.privileges import PRIVILEGES
 from phantomdb.core.access.rights import column_ids, grants_of, memberships
 from phantomdb.core.access.roles import ADMINS
+from phantomdb.core.catalog.kinds import KINDS
 from phantomdb.core.catalog.objects import (
+    Database,
     Function,
     Grant,
+    Owned,
     Policy,
     RoleDefinition,
     Securable,
@@ -21,11 +25,11 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.information.tables import named, yes
-from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, oid
+from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, SYSTEM_TABLES, hashed_oid, oid
 from phantomdb.core.catalog.system.ownership import acl_items, current_rights, role_oid, role_oids
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.context import current
-from phantomdb.core.roles import PUBLIC, Role
+from phantomdb.core.roles import PREDEFINED, PUBLIC, Role
 
 _COMMANDS = {"all": "*", "select": "r", "insert": "a", "update": "w", "delete": "d"}
 _KINDS = {"table": "r", "sequence": "S", "function": "f", "schema": "n"}
@@ -47,7 +51,7 @@ def _roles(context: VirtualContext) -> Iterator[Row]:
     """Also the session's user, if that is only the name of a key."""
     for name, number in ({context.user: hashed_oid("user", context.user)} | role_oids(context.catalog)).items():
         role = name if name in role_oids(context.catalog) else str(current().role)
-        definition = context.catalog.role(role) or RoleDefinition(0, role, can_log_in=True)
+        definition = context.catalog.role(role) or RoleDefinition(0, role, can_log_in=role not in PREDEFINED)
         is_admin = role in ADMINS
         yield {
             "oid": number,
@@ -107,11 +111,42 @@ def _role_settings(context: VirtualContext) -> Iterator[Row]:
 @table("pg_catalog.pg_auth_members", f"roleid oid, member oid, grantor oid={OWNER}, admin_option bool=f")
 def _members(context: VirtualContext) -> Iterator[Row]:
     numbers = role_oids(context.catalog)
-    return (
-        {"roleid": numbers[name], "member": numbers[role.name]}
-        for role in context.catalog.roles()
-        for name in role.member_of
-    )
+    members = PREDEFINED | {role.name: role.member_of for role in context.catalog.roles()}
+    return ({"roleid": numbers[name], "member": numbers[member]} for member in members for name in members[member])
+
+
+@table("pg_catalog.pg_group", "groname name, grosysid oid, grolist oid[]")
+def _groups(context: VirtualContext) -> Iterator[Row]:
+    members = list(_members(context))
+    for role in _roles(context):
+        if not role["rolcanlogin"]:
+            numbers = [one["member"] for one in members if one["roleid"] == role["oid"]]
+            yield {"groname": role["rolname"], "grosysid": role["oid"], "grolist": numbers}
+
+
+@table(
+    "pg_catalog.pg_shdepend",
+    f"""dbid oid, classid oid, objid oid, objsubid int=0, refclassid oid={SYSTEM_TABLES["pg_authid"]}, refobjid oid,
+    deptype char""",
+)
+def _shared_dependencies(context: VirtualContext) -> Iterator[Row]:
+    """The objects of all databases that a role of CREATE ROLE owns, or has privileges on."""
+    catalog = context.catalog
+    numbers = {role.name: oid(role.id) for role in catalog.roles()}
+    for item in catalog.objects.values():
+        if not isinstance(item, Owned):
+            continue
+        grants = item.grants or () if isinstance(item, Securable) else ()
+        uses = [(item.owned_by, "o"), *((grant.role, "a") for grant in grants if grant.role != item.owned_by)]
+        for name, kind in dict.fromkeys(uses):
+            if name in numbers:
+                yield {
+                    "dbid": 0 if isinstance(item, Database) else oid(catalog.database_of(item)),
+                    "classid": SYSTEM_TABLES[KINDS[type(item)].system_table],
+                    "objid": oid(item.id),
+                    "refobjid": numbers[name],
+                    "deptype": kind,
+                }
 
 
 @table("information_schema.enabled_roles", "role_name name")
@@ -203,7 +238,8 @@ def _policies(context: VirtualContext) -> Iterator[Row]:
 def _default_grants(context: VirtualContext) -> Iterator[Row]:
     """A row for all schemas replaces the default rights, and so has the owner's; one for a schema adds to them."""
     found: dict[tuple[int, str, str], list[Grant]] = {}
-    for default in context.directory.database.default_grants if context.directory.database else ():
+    database = context.directory.database
+    for default in default_grants_of(context.catalog, database) if database else ():
         creator = default.creator or OWNER_NAME
         of_owner = [] if default.schema else [Grant(creator, name) for name in PRIVILEGES[default.kind]]
         found.setdefault((default.schema, default.kind, creator), of_owner).append(default.grant)

@@ -11,7 +11,7 @@ from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, CatalogObject, Grant,
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, oid
 from phantomdb.core.catalog.system.table import VirtualContext
 from phantomdb.core.context import current
-from phantomdb.core.roles import BUILT_IN, PUBLIC, Role
+from phantomdb.core.roles import BUILT_IN, PREDEFINED, PUBLIC, Role
 
 
 def owned(catalog: Catalog, item: CatalogObject, prefix: str) -> dict[str, object]:
@@ -51,7 +51,7 @@ def role_oids(catalog: Catalog) -> dict[str, int]:
     return (
         {OWNER_NAME: OWNER}
         | {role.name: oid(role.id) for role in catalog.roles()}
-        | {name: hashed_oid("role", name) for name in BUILT_IN}
+        | {name: hashed_oid("role", name) for name in (*BUILT_IN, *PREDEFINED)}
     )
 
 

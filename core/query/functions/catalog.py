@@ -14,7 +14,7 @@ from typing import Any
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.kinds import describe
-from phantomdb.core.catalog.objects import Function, IndexColumn, Table, View
+from phantomdb.core.catalog.objects import Database, Function, IndexColumn, RoleDefinition, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.partitions import bounds, tree
 from phantomdb.core.catalog.system import built_ins, definitions, lookup, oids, routines
@@ -236,15 +236,10 @@ def _comment(number: int, system_table: str = "", column: int = 0) -> str | None
     return next(filter(None, (known.get((table, number, column)) for table in tables)), None)
 
 
-def _database_comment(number: int, system_table: str) -> str | None:
-    return next(
-        (
-            item.comment or None
-            for item in _catalog().databases()
-            if oids.oid(item.id) == number and system_table == "pg_database"
-        ),
-        None,
-    )
+def _shared_comment(number: int, system_table: str) -> str | None:
+    item = _catalog().get(oids.id_of(number))
+    is_meant = system_table == ("pg_database" if isinstance(item, Database) else "pg_authid")
+    return item.comment or None if is_meant and isinstance(item, Database | RoleDefinition) else None
 
 
 _define("obj_description", (_OID, TEXT), TEXT, _comment, "the comment on an object", optional=1)
@@ -255,7 +250,7 @@ _define(
     lambda number, column: _comment(number, "pg_class", column),
     "the comment on a column",
 )
-_define("shobj_description", (_OID, TEXT), TEXT, _database_comment, "the comment on a database")
+_define("shobj_description", (_OID, TEXT), TEXT, _shared_comment, "the comment on a database or role")
 
 
 # -------------------------------------------------------------------- what else drivers and dumps call

@@ -13,7 +13,7 @@ from typing import Any
 from phantomdb.core import context
 from phantomdb.core.access.privileges import PRIVILEGES
 from phantomdb.core.access.rights import Rights, column_ids, memberships, rights_of
-from phantomdb.core.access.roles import require_role
+from phantomdb.core.access.roles import require_grantable, require_role
 from phantomdb.core.catalog.objects import Securable, Table, View
 from phantomdb.core.catalog.system import lookup, oids
 from phantomdb.core.catalog.system.ownership import current_rights, quoted, role_oids
@@ -21,7 +21,7 @@ from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedCol
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register
 from phantomdb.core.functions.text.quoting import parse_ident
 from phantomdb.core.query.functions.object_names import define, function_oid
-from phantomdb.core.roles import PUBLIC, Role, role_named
+from phantomdb.core.roles import PREDEFINED, PUBLIC, Role, role_named
 from phantomdb.core.values import BOOL, NAME, OID, SMALLINT, TEXT, Type, array
 
 _WITH_OPTION = (" with grant option", " with admin option")
@@ -54,6 +54,8 @@ def _rights(user: int | str | None) -> Rights:
     name = _role_name(user) if isinstance(user, int) else user
     if name is None or (name == context.current().user and name not in role_oids(catalog)):
         return current_rights(catalog)
+    if name in PREDEFINED:
+        return Rights(catalog, name)
     if name != PUBLIC:
         require_role(catalog, name)
     return rights_of(catalog, Role.ADMIN if name == oids.OWNER_NAME else role_named(name))
@@ -76,7 +78,7 @@ def _has_role(rights: Rights, role: int | str, text: str) -> bool:
     name = _role_name(role) if isinstance(role, int) else role
     if name == context.current().user and name not in role_oids(lookup.catalog()):
         name = str(context.current().role)
-    require_role(lookup.catalog(), name)
+    require_grantable(lookup.catalog(), name)
     return any(
         rights.role is Role.ADMIN
         or name in memberships(lookup.catalog(), str(rights.role), only_inherited=asked == "usage")

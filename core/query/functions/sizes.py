@@ -11,10 +11,10 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.access.rights import denied
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.catalog.system import lookup
+from phantomdb.core.catalog.objects import Database, Table
+from phantomdb.core.catalog.system import lookup, oids
 from phantomdb.core.catalog.system.ownership import current_rights
-from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedDatabase
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, INT, NUMERIC, TEXT, Type
@@ -36,6 +36,10 @@ def _bytes(table: Table) -> tuple[int, int]:
     """(bytes of the rows, bytes of the indexes)"""
     if current_rights(lookup.catalog()).hides_figures_of(table):
         raise denied(table)
+    return _estimate(table)
+
+
+def _estimate(table: Table) -> tuple[int, int]:
     measure = context.current().measure
     if measure is None:
         return 0, 0
@@ -68,10 +72,25 @@ def _of_fork(relation: int | str, fork: str) -> int | None:
     return _measured(lambda rows, _indexes: rows if fork == "main" else 0)(lookup.relation_oid(str(relation)))
 
 
-def _database(_name: Any) -> int:
-    return sum(
-        sum(_bytes(table)) for schema in lookup.directory().schemas for table in lookup.catalog().tables(schema.id)
-    )
+def _database(named: int | str) -> int | None:
+    """None for another database whose size is hidden from the role, so that a list of all databases does not fail."""
+    catalog = lookup.catalog()
+    database = catalog.database_meant(named) if isinstance(named, str) else catalog.get(oids.id_of(named))
+    if not isinstance(database, Database):
+        if isinstance(named, str):
+            raise UndefinedDatabase(f'database "{named}" does not exist')
+        return None
+    tables = [table for schema in catalog.schemas(database.id) for table in catalog.tables(schema.id)]
+    rights = current_rights(catalog)
+    if "pg_read_all_stats" not in rights.names and (hidden := next(filter(rights.hides_figures_of, tables), None)):
+        if database == lookup.directory().database:
+            raise denied(hidden)
+        return None
+    return sum(sum(_estimate(table)) for table in tables)
+
+
+def _tablespace(_named: int | str) -> int:
+    return sum(_database(database.name) or 0 for database in lookup.catalog().databases())
 
 
 for _name, _choose, _summary in (
@@ -111,9 +130,9 @@ for _type in (TEXT, BIGINT):
         "pg_tablespace_size",
         (_type,),
         BIGINT,
-        _database,
+        _tablespace,
         None,
-        "the same as pg_database_size(), since there is one tablespace",
+        "the sum of pg_database_size() for all databases",
         volatility=Volatility.VOLATILE,
     )
 

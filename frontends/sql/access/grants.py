@@ -6,7 +6,9 @@ from collections.abc import Iterator
 from functools import partial
 
 from phantomdb.frontends.sql.access.roles import add, current_role, grantees, name_of, owner_named, require_grantor
+from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.definitions.alterations import find
+from phantomdb.frontends.sql.definitions.databases import database_named
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, options
 from phantomdb.frontends.sql.definitions.objects import find_object
 from phantomdb.frontends.sql.definitions.steps import Work
@@ -30,7 +32,6 @@ from phantomdb.plugin.errors import (
     InvalidGrantOperation,
     SyntaxFailure,
     UndefinedColumn,
-    UndefinedSchema,
     WrongObjectType,
 )
 from phantomdb.plugin.sessions import warning
@@ -143,7 +144,9 @@ def _roles(work: Work, node: Node) -> list[str]:
 def _objects(work: Work, node: Node) -> Iterator[Securable]:
     kind, names, catalog = node["objtype"], work.names, work.names.catalog
     for item in node["objects"]:
-        if node["targtype"] == "ACL_TARGET_ALL_IN_SCHEMA":
+        if (name := _system_name(work, node, item)) is not None:
+            _require_open(work, node, name)
+        elif node["targtype"] == "ACL_TARGET_ALL_IN_SCHEMA":
             schema = names.schema(text_of(item)).id
             if kind in KINDS:
                 yield from (
@@ -162,15 +165,32 @@ def _objects(work: Work, node: Node) -> Iterator[Securable]:
         elif kind == "OBJECT_SCHEMA":
             yield names.schema(text_of(item))
         elif kind == "OBJECT_DATABASE":
-            if (database := catalog.database(text_of(item))) is None:
-                raise UndefinedSchema(f'database "{text_of(item)}" does not exist')
-            yield database
+            yield database_named(work, text_of(item))
         else:
             relation = find(work, QualifiedName.of(work.names, item["RangeVar"]), False)
             assert relation is not None
             if kind == "OBJECT_SEQUENCE" and not isinstance(relation, Sequence):
                 raise WrongObjectType(f'"{relation.name}" is not a sequence', table=relation.name)
             yield relation
+
+
+def _system_name(work: Work, node: Node, item: Node) -> str | None:
+    """The name of the system's schema or table that is meant; None: it is something else."""
+    if node["targtype"] == "ACL_TARGET_ALL_IN_SCHEMA" or node["objtype"] == "OBJECT_SCHEMA":
+        return text_of(item) if text_of(item) in SYSTEM_SCHEMAS else None
+    if node["objtype"] != "OBJECT_TABLE":
+        return None
+    name = QualifiedName.of(work.names, item["RangeVar"])
+    is_system = work.names.find(name.name, name.schema) is None and work.names.virtual(name.name, name.schema)
+    return name.name if is_system else None
+
+
+def _require_open(work: Work, node: Node, name: str) -> None:
+    """Every role reads the system's tables, so a grant of that is done already, and nothing else is possible."""
+    named = {entry["AccessPriv"].get("priv_name") for entry in node.get("privileges", ())}
+    if "is_grant" not in node or not named or not named <= {"select", "usage"}:
+        raise FeatureNotSupported(f'the privileges on "{name}" cannot be changed: every role reads it, none changes it')
+    work.notice(f'every role may read "{name}" already')
 
 
 def _privileges(work: Work, node: Node, kind: str, item: Securable | None) -> Iterator[tuple[str, int]]:

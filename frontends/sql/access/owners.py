@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 
-from phantomdb.frontends.sql.access.roles import add, name_of, owner_named
+from phantomdb.frontends.sql.access.roles import add, name_of, owner_named, role_in
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.routines.replacing import with_replaced
@@ -71,7 +71,7 @@ def _with_views_bound(work: Work, catalog: Catalog, relation: Table | View) -> C
 
 def _roles(work: Work, node: Node, verb: str) -> list[str]:
     """The roles after BY."""
-    names = list(map(name_of, node["roles"]))
+    names = [role_in(work, role) for role in node["roles"]]
     for name in names:
         require_role(work.names.catalog, name)
         work.require_member(name, f"permission denied to {verb} objects")
@@ -80,7 +80,7 @@ def _roles(work: Work, node: Node, verb: str) -> list[str]:
 
 def bind_reassign_owned(work: Work, node: Node) -> None:
     """ReassignOwnedStmt."""
-    roles, new = _roles(work, node, "reassign"), name_of(node["newrole"])
+    roles, new = _roles(work, node, "reassign"), role_in(work, node["newrole"])
     require_role(work.names.catalog, new)
     work.require_member(new, "permission denied to reassign objects")
     if not set(ADMINS).isdisjoint(roles):

@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import Node
 from phantomdb.plugin.access import (
     ADMINS,
     BUILT_IN,
     OWNER,
+    PREDEFINED,
     PUBLIC,
     add_member,
     create_role,
@@ -27,9 +27,9 @@ from phantomdb.plugin.access import (
     role_exists,
     stored_password,
 )
-from phantomdb.plugin.catalog import Catalog, RoleSetting
+from phantomdb.plugin.catalog import Catalog
 from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import FeatureNotSupported, InsufficientPrivilege, UndefinedDatabase, UndefinedObject
+from phantomdb.plugin.errors import FeatureNotSupported, InsufficientPrivilege, UndefinedObject
 from phantomdb.plugin.sessions import context, warning
 from phantomdb.plugin.values import TEXT, TIMESTAMPTZ, caster
 
@@ -65,6 +65,12 @@ def name_of(specification: Node) -> str:
     return names.get(body["roletype"]) or current_role()
 
 
+def role_in(work: Work, specification: Node) -> str:
+    """The same, where "postgres" is the admin unless a role has that name."""
+    name = name_of(specification)
+    return OWNER if name == "postgres" and work.names.catalog.role(name) is None else name
+
+
 def owner_named(work: Work, name: str, clause: str) -> str | None:
     """The role that is to own something; the admin is OWNER. A dump's "postgres" is the admin, unless it is a role that
     logs in. Earlier releases passed over such a clause, so for the admin a role that cannot own gives None and a
@@ -77,7 +83,7 @@ def owner_named(work: Work, name: str, clause: str) -> str | None:
         return OWNER
     if role is not None and name not in BUILT_IN:
         return name
-    reason = f'role "{name}" {"can own nothing" if name in BUILT_IN else "does not exist"}'
+    reason = f'role "{name}" {"can own nothing" if name in BUILT_IN or name in PREDEFINED else "does not exist"}'
     if work.rights is not None:
         raise UndefinedObject(reason)
     work.notice(warning(f"{reason}, so {clause} has no effect here"))
@@ -86,7 +92,7 @@ def owner_named(work: Work, name: str, clause: str) -> str | None:
 
 def grantees(work: Work, specifications: list[Node]) -> list[str]:
     """Roles that exist, or PUBLIC. UndefinedObject."""
-    names = list(dict.fromkeys(map(name_of, specifications)))
+    names = list(dict.fromkeys(map(partial(role_in, work), specifications)))
     for name in names:
         if name != PUBLIC:
             require_role(work.names.catalog, name)
@@ -96,7 +102,7 @@ def grantees(work: Work, specifications: list[Node]) -> list[str]:
 def require_grantor(work: Work, node: Node) -> None:
     """GRANTED BY: every grant is the owner's."""
     if "grantor" in node:
-        require_role(work.names.catalog, name_of(node["grantor"]))
+        require_role(work.names.catalog, role_in(work, node["grantor"]))
         work.notice("GRANTED BY has no effect here: every grant is the owner's")
 
 
@@ -111,9 +117,9 @@ def bind_create_role(work: Work, node: Node) -> None:
 
 def bind_alter_role(work: Work, node: Node) -> None:
     work.definition.tag = "ALTER ROLE"
-    name = name_of(node["role"])
+    name = role_in(work, node["role"])
     require_role(work.names.catalog, name)
-    _require_own(work, name)
+    require_own(work, name)
     _bind_options(work, name, options(node.get("options", ())), adds=node.get("action") != -1)
 
 
@@ -129,14 +135,16 @@ def _bind_options(work: Work, name: str, chosen: dict[str, Node], *, adds: bool)
     if "validUntil" in chosen:
         attributes["valid_until"] = caster(TEXT, TIMESTAMPTZ, True)(option_text(chosen["validUntil"]))
     if name in BUILT_IN and any(attributes.get(one) for one in ("password", "creates_databases")):
-        raise FeatureNotSupported(f'role "{name}" is for keys; a role of CREATE ROLE can have a password and CREATEDB')
+        raise FeatureNotSupported(f'role "{name}" is built in, and has no password or CREATEDB; choose another name')
     if attributes:
-        add(work, lambda catalog: catalog.with_object(replace(role_definition(catalog, name), **attributes)))
+        add(work, partial(_with_attributes, name=name, attributes=attributes))
     for option, value in chosen.items():
         position = value.get("location")
         if option in _OF_THE_ADMIN and option_flag(value):
             raise FeatureNotSupported(
-                f"{_OF_THE_ADMIN[option]} is not supported: that is for keys with the role admin", position=position
+                f"{_OF_THE_ADMIN[option]} is not supported: that is for keys with the role admin. An application's "
+                "user needs to own its database, and CREATEDB if it makes others",
+                position=position,
             )
         if option == "connectionlimit" and option_text(value) != "-1":
             raise FeatureNotSupported(
@@ -144,9 +152,16 @@ def _bind_options(work: Work, name: str, chosen: dict[str, Node], *, adds: bool)
             )
         if option == "adminmembers":
             raise _admin_option(position)
-        for other in map(name_of, value["arg"]["List"]["items"]) if option in ("addroleto", "rolemembers") else ():
+        for named in value["arg"]["List"]["items"] if option in ("addroleto", "rolemembers") else ():
+            other = role_in(work, named)
             role, member = (other, name) if option == "addroleto" else (name, other)
             add(work, partial(add_member if adds else remove_member, role=role, member=member))
+
+
+def _with_attributes(catalog: Catalog, name: str, attributes: dict[str, Any]) -> Catalog:
+    old = role_definition(catalog, name)
+    new = replace(old, **attributes)
+    return catalog.with_object(replace(new, had_password=not new.password and (old.had_password or bool(old.password))))
 
 
 def _admin_option(position: int | None) -> FeatureNotSupported:
@@ -171,7 +186,7 @@ def bind_grant_role(work: Work, node: Node) -> None:
                 position=value.get("location"),
             )
     for granted in node["granted_roles"]:
-        for member in map(name_of, node["grantee_roles"]):
+        for member in map(partial(role_in, work), node["grantee_roles"]):
             add(
                 work,
                 partial(
@@ -196,44 +211,7 @@ def bind_rename_role(work: Work, node: Node) -> None:
     add(work, partial(rename_role, name=node["subname"], new_name=node["newname"]))
 
 
-def bind_role_setting(work: Work, node: Node) -> None:
-    """AlterRoleSetStmt."""
-    work.definition.tag = "ALTER ROLE"
-    if "role" not in node:
-        raise FeatureNotSupported("ALTER ROLE ALL is not supported; name each role")
-    name, body, where = name_of(node["role"]), node["setstmt"], 0
-    if "database" in node:
-        if (database := work.names.catalog.database(node["database"])) is None:
-            raise UndefinedDatabase(f'database "{node["database"]}" does not exist')
-        where = database.id
-    _require_own(work, name)
-    setting, value = stored_setting(body, work.queries.configuration)
-
-    def change(catalog: Catalog) -> Catalog:
-        role = role_definition(catalog, name)
-        kept = [
-            one
-            for one in role.settings
-            if one.database != where or (one.name != setting and body["kind"] != "VAR_RESET_ALL")
-        ]
-        added = [] if value is None else [RoleSetting(setting, value, where)]
-        return catalog.with_object(replace(role, settings=(*kept, *added)))
-
-    add(work, change)
-
-
-def bind_database_setting(work: Work, node: Node) -> None:
-    """AlterDatabaseSetStmt: a setting for all roles in one database."""
-    work.definition.tag = "ALTER DATABASE"
-    if (database := work.names.catalog.database(node["dbname"])) is None:
-        raise UndefinedDatabase(f'database "{node["dbname"]}" does not exist')
-    work.require_owner(database)
-    setting, value = stored_setting(node["setstmt"], work.queries.configuration)
-    kept = () if node["setstmt"]["kind"] == "VAR_RESET_ALL" else database.settings
-    settings = tuple([(name, now) for name, now in {**dict(kept), setting: value}.items() if now is not None])
-    add(work, lambda catalog: catalog.with_object(replace(database, settings=settings)))
-
-
-def _require_own(work: Work, name: str) -> None:
+def require_own(work: Work, name: str) -> None:
+    """Raises InsufficientPrivilege if a role alters another one."""
     if work.rights is not None and name != work.rights.role:
         raise InsufficientPrivilege(f'permission denied to alter role "{name}"')

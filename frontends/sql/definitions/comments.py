@@ -15,7 +15,7 @@ from phantomdb.frontends.sql.definitions.objects import classes_of, find_object
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
 from phantomdb.plugin import ddl
-from phantomdb.plugin.access import require_role
+from phantomdb.plugin.access import BUILT_IN, require_role
 from phantomdb.plugin.catalog import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
 from phantomdb.plugin.ddl import Change
 from phantomdb.plugin.errors import UndefinedColumn, UndefinedObject, WrongObjectType
@@ -64,8 +64,10 @@ def _object(work: Work, kind: str, node: Node) -> CatalogObject | None:
     if kind == "OBJECT_TABLE":
         name = QualifiedName.joined(work.names, names_of(node["List"]["items"]))
         return work.names.table(name.name, name.schema)
+    if kind == "OBJECT_ROLE":
+        return None if text_of(node) in BUILT_IN else work.names.catalog.role(text_of(node))
     is_noted = kind == "OBJECT_EXTENSION" and is_only_noted(work, text_of(node))
-    return None if is_noted or kind == "OBJECT_ROLE" or not classes_of(kind) else find_object(work, kind, node)
+    return None if is_noted or not classes_of(kind) else find_object(work, kind, node)
 
 
 def _on_column(work: Work, path: list[str], text: str) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import pairwise
 
-from phantomdb.frontends.sql.access.roles import current_role, name_of
+from phantomdb.frontends.sql.access.roles import current_role, name_of, role_in
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Nested, Work
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
@@ -29,14 +29,14 @@ _NEVER_BEFORE_AN_ELEMENT = ("GRANT", "WITH", "AS", ",", ".")  # as in GRANT USAG
 def bind_create_schema(work: Work, node: Node) -> None:
     """CreateSchemaStmt."""
     only(work, node, "schemaname", "authrole", "schemaElts", "if_not_exists")
-    owner = name_of(node["authrole"]) if "authrole" in node else current_role()
+    owner = role_in(work, node["authrole"]) if "authrole" in node else current_role()
     require_role(work.names.catalog, owner)
     if owner in BUILT_IN and owner not in ADMINS and "authrole" in node:
         raise FeatureNotSupported(f'role "{owner}" can own nothing; use a role of CREATE ROLE')
     role = "" if owner in BUILT_IN or owner == OWNER else owner
     if not role and "authrole" in node:
         work.require_member(OWNER, f'must be member of role "{owner}"')
-    name, database = node.get("schemaname", owner), work.names.database.id
+    name, database = node.get("schemaname") or name_of(node["authrole"]), work.names.database.id
     if node.get("if_not_exists") and work.names.catalog.schema(database, name) is not None:
         work.notice(f'schema "{name}" already exists, skipping')
         return

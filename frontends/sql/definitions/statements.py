@@ -24,7 +24,7 @@ from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.sequences import sequence_options, with_calls_renamed
 from phantomdb.frontends.sql.definitions.steps import (
     ChangeCatalog,
@@ -40,8 +40,8 @@ from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_crea
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
-from phantomdb.plugin import access, ddl
-from phantomdb.plugin.access import OWNER, Role
+from phantomdb.plugin import ddl
+from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import (
     MAX_NAME_BYTES,
     TEMPORARY_SCHEMA,
@@ -56,13 +56,10 @@ from phantomdb.plugin.catalog import (
 )
 from phantomdb.plugin.ddl import Change, emptied
 from phantomdb.plugin.errors import (
-    DependentObjects,
     FeatureNotSupported,
     FieldMismatch,
-    InsufficientPrivilege,
     QueryError,
     SyntaxFailure,
-    UndefinedDatabase,
     UndefinedParameter,
     WrongObjectType,
 )
@@ -71,15 +68,15 @@ from phantomdb.plugin.rows import RowTransaction, fire_for_truncate
 from phantomdb.plugin.sessions import Notice, Result
 from phantomdb.plugin.values import BIGINT
 
-# The values of options of CREATE DATABASE that say what holds anyway.
-_AS_ALL_DATABASES = {"encoding": ("utf8", "utf-8", "unicode")}
-_WITHOUT_EFFECT = "lc_collate lc_ctype locale locale_provider tablespace connection_limit strategy".split()
-_EMPTY_TEMPLATES = ("template0", "template1")
 # Binders that are loaded when they are first needed, since many programs begin with CREATE TABLE IF NOT EXISTS. By the
 # kind of statement, or by that and the kind of object of a DROP or RENAME.
 _LATER_BINDERS = {
     "IndexStmt": "definitions.indexes.bind_create_index",
     "ViewStmt": "definitions.views.bind_create_view",
+    "CreatedbStmt": "definitions.databases.bind_create_database",
+    "AlterDatabaseStmt": "definitions.databases.bind_alter_database",
+    "AlterDatabaseSetStmt": "access.settings.bind_database_setting",
+    "DropdbStmt": "definitions.databases.bind_drop_database",
     "CreateSchemaStmt": "definitions.schemas.bind_create_schema",
     "CreateExtensionStmt": "definitions.extensions.bind_create_extension",
     "AlterExtensionStmt": "definitions.extensions.bind_update_extension",
@@ -105,8 +102,7 @@ _LATER_BINDERS = {
     "ReindexStmt": "definitions.reindexing.bind_reindex",
     "CreateRoleStmt": "access.roles.bind_create_role",
     "AlterRoleStmt": "access.roles.bind_alter_role",
-    "AlterDatabaseSetStmt": "access.roles.bind_database_setting",
-    "AlterRoleSetStmt": "access.roles.bind_role_setting",
+    "AlterRoleSetStmt": "access.settings.bind_role_setting",
     "DropRoleStmt": "access.roles.bind_drop_role",
     "RenameStmt OBJECT_ROLE": "access.roles.bind_rename_role",
     "GrantRoleStmt": "access.roles.bind_grant_role",
@@ -319,44 +315,7 @@ def _binder(kind: str, what: str | None) -> Callable[[Work, Node], None] | None:
     return getattr(import_module(f"phantomdb.frontends.sql.{module}"), name) if module else _BINDERS.get(kind)
 
 
-# -------------------------------------------------------------------- databases, sequences
-
-
-def _create_database(work: Work, node: Node) -> None:
-    name, chosen = node["dbname"], options(node.get("options", ()))
-    given = chosen.pop("template", {})
-    template = option_text(given) if "arg" in given else None  # DEFAULT has no argument
-    owner = chosen.pop("owner", {})
-    for word, option in chosen.items():
-        if word in _WITHOUT_EFFECT:
-            work.notice(f"{word.upper()} has no effect here")
-        elif word != "if_not_exists" and option_text(option).lower() not in _AS_ALL_DATABASES.get(word, ()):
-            raise FeatureNotSupported(f"{word.upper()} of CREATE DATABASE is not supported")
-    if "if_not_exists" in chosen and work.names.catalog.database(name) is not None:
-        work.notice(f'database "{name}" already exists, skipping')
-    elif template is None or template.lower() in _EMPTY_TEMPLATES:
-        _add_database(work, partial(ddl.create_database, name=name), owner)
-    else:
-        original = work.names.catalog.database(template)
-        if work.rights is not None and original is not None and not work.rights.owns(original):
-            raise InsufficientPrivilege(f'permission denied to copy database "{template}"')
-        _add_database(work, partial(ddl.copy_database, name=name, template=template), owner)
-
-
-def _add_database(work: Work, create: Callable[[Catalog], Change], owner: Node) -> None:
-    """`owner`: the option OWNER; empty if there is none."""
-    if "arg" not in owner and work.rights is None:
-        work.add(create)
-        return
-    from phantomdb.frontends.sql.access.roles import current_role, owner_named
-
-    role = owner_named(work, option_text(owner) if "arg" in owner else current_role(), "OWNER") or OWNER
-
-    def apply(catalog: Catalog) -> Change:
-        change = create(catalog)
-        return change._replace(catalog=access.with_owner(change.catalog, change.created, role))
-
-    work.add(apply)
+# -------------------------------------------------------------------- sequences
 
 
 def _create_sequence(work: Work, node: Node) -> None:
@@ -377,21 +336,6 @@ def _create_sequence(work: Work, node: Node) -> None:
                 sequence_owner(work, catalog, chosen.owner or []),
             )
         )
-
-
-def _drop_database(work: Work, node: Node) -> None:
-    only(work, node, "dbname", "missing_ok", "options")  # FORCE is the only option, and no session is in the way
-    name = node["dbname"]
-    database = work.names.catalog.database(name)
-    if database is None:
-        if "missing_ok" not in node:
-            raise UndefinedDatabase(f'database "{name}" does not exist')
-        work.notice(f'database "{name}" does not exist, skipping')
-    elif database.id == work.names.database.id:
-        raise DependentObjects("cannot drop the currently open database")
-    else:
-        work.require_owner(database)
-        work.add(partial(ddl.drop_objects, ids=[database.id], cascade=True))
 
 
 # -------------------------------------------------------------------- TRUNCATE
@@ -449,7 +393,5 @@ _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "CreateTableAsStmt": _create_as,
     "SelectStmt": bind_select_into,
     "CreateSeqStmt": _create_sequence,
-    "CreatedbStmt": _create_database,
-    "DropdbStmt": _drop_database,
     "TruncateStmt": _truncate,
 }

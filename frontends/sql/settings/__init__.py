@@ -313,7 +313,7 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
     if name == "datestyle" and value is not None:  # it keeps the part that is not named
         value = _date_style(value, setting.default if is_reset else value_of(session, name))
     shown = setting.default if value is None else setting.check(value)
-    if name == "session_replication_role" and shown == "replica":
+    if name == "session_replication_role" and shown == "replica" and not is_reset:  # the admin has set that default
         with session.failing():
             session.require(Role.ADMIN, "switch triggers and foreign keys off")
     if name == "client_encoding" and shown != "UTF8" and not (configuration and configuration.converts_text):

@@ -76,6 +76,8 @@ class NodeHost:
             return None
         self._require_node()  # a follower must know of the newest password
         role = self._server.database.queries.tables.catalogs.as_of(0).role(user)
+        if role is not None and role.had_password and not self.needs_key:  # or its clients would become the admin
+            raise Unauthorized(f'password authentication failed for user "{user}": its password has been removed')
         return Exchange(role) if role is not None and role.password else None
 
     def scram(self, user: str) -> Exchange | None:

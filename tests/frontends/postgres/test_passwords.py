@@ -92,7 +92,7 @@ def test_the_settings_of_a_role(db: phantomdb.Database, connect: Connect) -> Non
     client.execute("SET my.a = 'changed'; RESET ALL")
     names = ("my.a", "my.b", "my.c", "search_path", "session_replication_role", "role")
     shown = [client.execute("SELECT current_setting(%s)", [name]).fetchall()[0][0] for name in names]
-    assert shown == ["all", "main", "client", "a, public", "origin", "none"]
+    assert shown == ["all", "main", "client", "a, public", "replica", "none"]
     client.execute("ALTER ROLE app RESET ALL")
     assert client.execute("SELECT setconfig FROM pg_db_role_setting").fetchall() == [(["my.b=main"],)]
 
@@ -134,3 +134,69 @@ def test_a_dump_keeps_its_owners(db: phantomdb.Database, port: int, programs: Pa
         owners = "SELECT DISTINCT pg_get_userbyid(relowner) FROM pg_class WHERE relnamespace = 'own'::regnamespace"
         assert app.sql(owners).fetchall() == [("app",)]
         app.sql("INSERT INTO own.t (d) VALUES (1); REFRESH MATERIALIZED VIEW own.m; DROP SCHEMA own CASCADE")
+
+
+@pytest.mark.parametrize("nothing", ["NULL", "''"])
+def test_a_removed_password_does_not_make_its_clients_the_admin(
+    db: phantomdb.Database, port: int, connect: Connect, nothing: str
+) -> None:
+    db.sql("CREATE USER app PASSWORD 'old'")
+    connect(user="app", password="old").execute(f"ALTER USER app PASSWORD {nothing}".encode())
+    db.sql("ALTER USER app CREATEDB")
+    assert "its password has been removed" in user_of(port, user="app", password="old")
+    db.sql("ALTER USER app PASSWORD 'new'")
+    assert user_of(port, user="app", password="new") == "app"
+
+
+def test_a_role_without_a_password_is_told_that_it_is_the_admin(
+    db: phantomdb.Database, port: int, programs: Path
+) -> None:
+    db.sql("CREATE USER app")
+    for user in ("app", "anybody"):
+        command = [programs / "psql", f"postgresql://{user}@127.0.0.1:{port}/main", "-c", "SELECT 1"]
+        warnings = subprocess.run(command, check=True, capture_output=True, text=True).stderr
+        assert ("this session is the admin's" in warnings) is (user == "app")
+
+
+def test_the_settings_of_a_database_are_its_own(db: phantomdb.Database, connect: Connect) -> None:
+    def shown(**login: str) -> list[str | None]:
+        client = connect(**login)
+        client.execute("SET timezone = 'UTC'; RESET ALL")
+        query = "SELECT current_setting(%s, true)"
+        return [client.execute(query, [name]).fetchall()[0][0] for name in ("timezone", "my.a", "my.b")]
+
+    db.sql("CREATE USER app PASSWORD 'x'; CREATE DATABASE shop OWNER app; ALTER ROLE app SET my.a = 'role'")
+    owner = connect(user="app", password="x", dbname="shop")
+    owner.execute("""
+        ALTER DATABASE shop SET timezone TO 'Asia/Tokyo'; ALTER DATABASE shop SET my.a = 'shop';
+        ALTER ROLE ALL IN DATABASE shop SET my.b = 'all'""")
+    assert shown(user="app", password="x", dbname="shop") == ["Asia/Tokyo", "role", "all"]
+    assert shown(dbname="shop") == ["Asia/Tokyo", "shop", "all"]
+    db.sql("CREATE DATABASE copy TEMPLATE shop; ALTER DATABASE postgres SET my.b = 'main'")
+    assert shown(dbname="copy") == ["UTC", None, None]
+    assert shown() == ["UTC", None, "main"]
+    for text in ("main SET my.a = 'x'", "main RESET ALL", "shop SET session_replication_role = 'REPLICA'"):
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            owner.execute(f"ALTER DATABASE {text}".encode())
+    owner.execute("ALTER DATABASE shop RESET my.a; ALTER DATABASE shop SET timezone TO DEFAULT")
+    assert shown(dbname="shop") == ["UTC", None, "all"]
+    owner.execute("ALTER DATABASE shop RESET ALL")
+    stored = owner.execute("SELECT setconfig FROM pg_db_role_setting WHERE setrole = 0")
+    assert stored.fetchall() == [(["my.b=main"],)]
+
+
+def test_predefined_roles_watch_and_end_sessions(db: phantomdb.Database, connect: Connect) -> None:
+    db.sql("CREATE USER app PASSWORD 'x'; CREATE USER ops PASSWORD 'x'")
+    app, ops, admin = connect(user="app", password="x"), connect(user="ops", password="x"), connect()
+    app.execute("SELECT 'mine'")
+    query, end = "SELECT query FROM pg_stat_activity WHERE usename = 'app'", "SELECT pg_terminate_backend(%s)"
+    assert ops.execute(query).fetchall() == [("<insufficient privilege>",)]
+    db.sql("CREATE TABLE t (a integer); GRANT pg_monitor TO ops")
+    assert ops.execute(query).fetchall() == [("SELECT 'mine'",)]
+    ops.execute("SELECT pg_database_size('main')")
+    with pytest.raises(psycopg.errors.InsufficientPrivilege):
+        ops.execute(end, [app.info.backend_pid])
+    db.sql("GRANT pg_signal_backend TO ops")
+    with pytest.raises(psycopg.errors.InsufficientPrivilege):
+        ops.execute(end, [admin.info.backend_pid])
+    assert ops.execute(end, [app.info.backend_pid]).fetchall() == [(True,)]

@@ -256,7 +256,11 @@ def _view_columns(context: VirtualContext) -> Iterator[Row]:
 )
 def _sequences(context: VirtualContext) -> Iterator[Row]:
     """Without those of identity columns, which the standard counts as parts of their columns."""
+    rights = current_rights(context.catalog)
     for _, item in context.selected.all(Sequence):
+        stored = context.catalog.sequence(item.id)
+        if not (rights.owns(stored) or any(rights.may(name, stored) for name in PRIVILEGES["sequence"])):
+            continue
         columns = (column for of in context.catalog.sequence_users(item.id) for column in of.columns)
         if not any(column.identity and column.sequence == item.id for column in columns):
             yield named(context, "sequence", item) | {

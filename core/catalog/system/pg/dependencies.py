@@ -294,8 +294,11 @@ def _descriptions(context: VirtualContext) -> Iterator[Row]:
         yield from _described(_comments_of(member))
 
 
-@table("pg_catalog.pg_shdescription", "objoid oid, classoid oid=1262, description text")
+@table("pg_catalog.pg_shdescription", "objoid oid, classoid oid, description text")
 def _shared_descriptions(context: VirtualContext) -> Iterator[Row]:
     return (
-        {"objoid": oid(item.id), "description": item.comment} for item in context.catalog.databases() if item.comment
+        {"objoid": oid(item.id), "classoid": oids.SYSTEM_TABLES[name], "description": item.comment}
+        for name, items in (("pg_database", context.catalog.databases()), ("pg_authid", context.catalog.roles()))
+        for item in items
+        if item.comment
     )

@@ -35,7 +35,6 @@ for _name, _definition in {
     "pg_seclabel": "objoid oid, classoid oid, objsubid int, provider text, label text",
     "pg_seclabels": """objoid oid, classoid oid, objsubid int, objtype text, objnamespace oid, objname text, provider
         text, label text""",
-    "pg_shdepend": "dbid oid, classid oid, objid oid, objsubid int, refclassid oid, refobjid oid, deptype char",
     "pg_shseclabel": "objoid oid, classoid oid, provider text, label text",
     "pg_statistic_ext": """oid oid, stxrelid oid, stxname name, stxnamespace oid, stxowner oid, stxstattarget int,
         stxkeys int2vector, stxkind char[], stxexprs text""",

@@ -60,7 +60,7 @@ const SECTIONS = {
         const [roles, grants, keys] = await Promise.all([
             rowsOf(`r.rolname, r.rolbypassrls, (SELECT string_agg(g.rolname, ', ' ORDER BY g.rolname)
                 FROM pg_auth_members m JOIN pg_roles g ON g.oid = m.roleid WHERE m.member = r.oid)
-                FROM pg_roles r ORDER BY r.rolname`),
+                FROM pg_roles r WHERE r.rolname !~ '^pg_' ORDER BY r.rolname`),
             rowsOf(`grantee, table_schema || '.' || table_name, string_agg(privilege_type, ', ' ORDER BY privilege_type)
                 FROM information_schema.table_privileges WHERE grantee <> grantor GROUP BY 2, 3 ORDER BY 2, 3`),
             request("GET", "/keys").then(answer => answer.keys, error => {

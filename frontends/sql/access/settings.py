@@ -1,0 +1,60 @@
+"""ALTER ROLE and ALTER DATABASE ... SET: the settings with which connections begin."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from phantomdb.frontends.sql.access.roles import add, require_own, role_in
+from phantomdb.frontends.sql.definitions.databases import database_named
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.settings import stored_setting
+from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin.access import role_definition
+from phantomdb.plugin.catalog import Catalog, Database, RoleSetting
+from phantomdb.plugin.ddl import Change
+from phantomdb.plugin.errors import FeatureNotSupported
+
+
+def bind_role_setting(work: Work, node: Node) -> None:
+    """AlterRoleSetStmt."""
+    work.definition.tag = "ALTER ROLE"
+    if "role" not in node:
+        if "database" not in node:
+            raise FeatureNotSupported("ALTER ROLE ALL is not supported without IN DATABASE")
+        bind_database_setting(work, {"dbname": node["database"], "setstmt": node["setstmt"]})
+        return
+    name, body = role_in(work, node["role"]), node["setstmt"]
+    where = database_named(work, node["database"]).id if "database" in node else 0
+    require_own(work, name)
+    setting, value = stored_setting(body, work.queries.configuration)
+
+    def change(catalog: Catalog) -> Catalog:
+        role = role_definition(catalog, name)
+        kept = [
+            one
+            for one in role.settings
+            if one.database != where or (one.name != setting and body["kind"] != "VAR_RESET_ALL")
+        ]
+        added = [] if value is None else [RoleSetting(setting, value, where)]
+        return catalog.with_object(replace(role, settings=(*kept, *added)))
+
+    add(work, change)
+
+
+def bind_database_setting(work: Work, node: Node) -> None:
+    """AlterDatabaseSetStmt."""
+    database, body = database_named(work, node["dbname"]), node["setstmt"]
+    work.require_owner(database)
+    name, value = stored_setting(body, work.queries.configuration)
+
+    def apply(catalog: Catalog) -> Change:
+        stored = catalog.objects[database.id]
+        assert isinstance(stored, Database)
+        settings = {} if body["kind"] == "VAR_RESET_ALL" else dict(stored.settings)
+        if value is None:
+            settings.pop(name, None)
+        else:
+            settings[name] = value
+        return Change(catalog.with_object(replace(stored, settings=tuple(settings.items()))))
+
+    work.add(apply)

@@ -1,0 +1,102 @@
+"""CREATE, ALTER and DROP DATABASE."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin import access, ddl
+from phantomdb.plugin.access import OWNER
+from phantomdb.plugin.catalog import Catalog, Database
+from phantomdb.plugin.ddl import Change
+from phantomdb.plugin.errors import DependentObjects, FeatureNotSupported, InsufficientPrivilege, UndefinedDatabase
+
+# The values of options that say what holds anyway.
+_AS_ALL_DATABASES = {
+    "encoding": ("utf8", "utf-8", "unicode"),
+    "is_template": ("false", "off", "0"),
+    "allow_connections": ("true", "on", "1"),
+    "connection_limit": ("-1",),
+    "tablespace": ("pg_default",),
+}
+_WITHOUT_EFFECT = "lc_collate lc_ctype locale locale_provider tablespace connection_limit strategy".split()
+_EMPTY_TEMPLATES = ("template0", "template1")
+
+
+def database_named(work: Work, name: str) -> Database:
+    """Raises UndefinedDatabase."""
+    if (database := work.names.catalog.database_meant(name)) is None:
+        raise UndefinedDatabase(f'database "{name}" does not exist')
+    return database
+
+
+def _holds_anyway(word: str, option: Node) -> bool:
+    """DEFAULT has no argument."""
+    return word in _AS_ALL_DATABASES and ("arg" not in option or option_text(option).lower() in _AS_ALL_DATABASES[word])
+
+
+def bind_create_database(work: Work, node: Node) -> None:
+    """CreatedbStmt."""
+    name, chosen = node["dbname"], options(node.get("options", ()))
+    given = chosen.pop("template", {})
+    template = option_text(given) if "arg" in given else None  # DEFAULT has no argument
+    owner = chosen.pop("owner", {})
+    for word, option in chosen.items():
+        if word == "if_not_exists" or _holds_anyway(word, option):
+            continue
+        if word in _WITHOUT_EFFECT:
+            work.notice(f"{word.upper()} has no effect here")
+        else:
+            raise FeatureNotSupported(f"{word.upper()} of CREATE DATABASE is not supported")
+    if "if_not_exists" in chosen and work.names.catalog.database(name) is not None:
+        work.notice(f'database "{name}" already exists, skipping')
+    elif template is None or template.lower() in _EMPTY_TEMPLATES:
+        _add_database(work, partial(ddl.create_database, name=name), owner)
+    else:
+        original = work.names.catalog.database(template)
+        if work.rights is not None and original is not None and not work.rights.owns(original):
+            raise InsufficientPrivilege(f'permission denied to copy database "{template}"')
+        _add_database(work, partial(ddl.copy_database, name=name, template=template), owner)
+
+
+def _add_database(work: Work, create: Callable[[Catalog], Change], owner: Node) -> None:
+    """`owner`: the option OWNER; empty if there is none."""
+    if "arg" not in owner and work.rights is None:
+        work.add(create)
+        return
+    from phantomdb.frontends.sql.access.roles import current_role, owner_named
+
+    role = owner_named(work, option_text(owner) if "arg" in owner else current_role(), "OWNER") or OWNER
+
+    def apply(catalog: Catalog) -> Change:
+        change = create(catalog)
+        return change._replace(catalog=access.with_owner(change.catalog, change.created, role))
+
+    work.add(apply)
+
+
+def bind_alter_database(work: Work, node: Node) -> None:
+    """AlterDatabaseStmt."""
+    work.require_owner(database_named(work, node["dbname"]))
+    for word, option in options(node.get("options", ())).items():
+        if not _holds_anyway(word, option):
+            raise FeatureNotSupported(f"{word.upper()} of ALTER DATABASE is not supported, except with its default")
+
+
+def bind_drop_database(work: Work, node: Node) -> None:
+    """DropdbStmt."""
+    only(work, node, "dbname", "missing_ok", "options")  # FORCE is the only option, and no session is in the way
+    name = node["dbname"]
+    database = work.names.catalog.database(name)
+    if database is None:
+        if "missing_ok" not in node:
+            raise UndefinedDatabase(f'database "{name}" does not exist')
+        work.notice(f'database "{name}" does not exist, skipping')
+    elif database.id == work.names.database.id:
+        raise DependentObjects("cannot drop the currently open database")
+    else:
+        work.require_owner(database)
+        work.add(partial(ddl.drop_objects, ids=[database.id], cascade=True))
