@@ -104,8 +104,9 @@ def test_default_privileges_end_with_their_schema(db: phantomdb.Database) -> Non
 
 
 def test_the_catalog_tells_what_a_role_has(db: phantomdb.Database) -> None:
-    sequences = "SELECT count(*) FROM information_schema.sequences"
-    assert [rows(db.session(role=role), sequences) for role in ("app", "ro")] == [[(1,)], [(0,)]]
+    for source in ("sequences", "schemata WHERE schema_name = 'own'"):
+        query = f"SELECT count(*) FROM information_schema.{source}"
+        assert [rows(db.session(role=role), query) for role in ("app", "ro")] == [[(1,)], [(0,)]]
     db.sql("GRANT SELECT, INSERT ON own.t TO ro")
     uses = "SELECT refobjid::regrole::text, deptype::text FROM pg_shdepend WHERE objid = 'own.t'::regclass ORDER BY 1"
     assert rows(db, uses) == [("app", "o"), ("ro", "a")]

@@ -101,7 +101,10 @@ def _catalog_name(context: VirtualContext) -> Iterator[Row]:
 def _schemata(context: VirtualContext) -> Iterator[Row]:
     for name in oids.SYSTEM_SCHEMAS:
         yield {"catalog_name": context.database, "schema_name": name, "schema_owner": context.user}
+    rights = current_rights(context.catalog)
     for schema in context.directory.schemas:
+        if not (rights.owns(schema) or any(rights.may(name, schema) for name in PRIVILEGES["schema"])):
+            continue
         yield {
             "catalog_name": context.database,
             "schema_name": schema.name,
