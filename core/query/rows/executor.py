@@ -143,6 +143,11 @@ def prepare(
         if asks & BATCHES and not is_forced and root.cost > UNBATCHED_COST:
             return None
         most = MOST_COST + TABLE_SHARE * sum(figures.row_count for figures in preparer.known.values())
+        if preparer.has_lookup and len(preparer.known) > 1:  # an index of another table may spare it the column copy
+            other = _Preparer(catalog, engine, query, is_forced=False)
+            other.may_look_up = False
+            if (by_indexes := other.root()).cost + by_indexes.once <= most:
+                return RowPlan(other, by_indexes, int(READ_FACTOR * most))
         if root.cost + root.once > most + min(root.rejected, MOST_REJECTED) * (1 + ROW_COST) and not is_forced:
             return _optimistic(preparer) if preparer.has_guessed and preparer.may_give_up else None
         return RowPlan(preparer, root, int(READ_FACTOR * most) if preparer.may_give_up else None)
@@ -176,6 +181,7 @@ class _Preparer:
     def __init__(self, catalog: Catalog, engine: QueryEngine, query: plan.Query, *, is_forced: bool) -> None:
         self.catalog, self.engine, self.query, self.is_forced = catalog, engine, query, is_forced
         self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
+        self.may_look_up, self.has_lookup = self.may_give_up, False
         self.known: dict[int, TableFigures] = {}
         self.deciding: set[Deciding] = set()
         self.needs_rows = self.delegates_groups = False

@@ -40,7 +40,7 @@ def lookup(
 ) -> PhysicalNode | None:
     """A cheaper way to the rows of `whole`, which reads all of the table; None: there is none."""
     engine, table, figures = preparer.engine, preparer.catalog.table(node.table), preparer.figures(node.table)
-    if not FEWEST_ROWS <= figures.row_count <= MOST_ROWS or not preparer.may_give_up or preparer.is_repeated:
+    if not FEWEST_ROWS <= figures.row_count <= MOST_ROWS or not preparer.may_look_up or preparer.is_repeated:
         return None
     layout = engine.tables.layouts.of(table)
     if layout.expiry is not None or any(facts(condition).traits & (ROUTINE | SUBQUERY) for condition in conditions):
@@ -58,6 +58,7 @@ def lookup(
     cost, chosen = START_COST + figures.row_count * COMPARED_COST + matches * MATCH_COST, by_column[column]
     if cost >= whole.cost_for(wanted) or not engine.copies.is_allowed:
         return None
+    preparer.has_lookup = True
 
     def make(assembly: Assembly) -> Operator:
         from phantomdb.core.query.copies.lookups import row_keys

@@ -153,6 +153,7 @@ class Preparer(Protocol):
     """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `is_forced`: the vector
     executor must not take over; `may_give_up`: it may do so even during a run; `has_changes`: the plan has a Modify.
     `has_guessed`: a scan has a range whose size only a run knows; `is_optimistic`: such ranges count as small.
+    `may_look_up`: a scan may use a column copy (lookups.py); `has_lookup`: one has offered to.
     `deciding`: the parameters for whose values there may be better plans (planning/variants.py)."""
 
     catalog: Catalog
@@ -163,6 +164,8 @@ class Preparer(Protocol):
     has_changes: bool
     has_guessed: bool
     is_optimistic: bool
+    may_look_up: bool
+    has_lookup: bool
     deciding: set[Deciding]
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode: ...

@@ -126,3 +126,13 @@ def test_a_lookup_in_a_copy_obeys_row_security(db: phantomdb.Database) -> None:
     )
     assert ask(db, SEVEN, sql) == [] and ask(db, "SELECT id FROM t WHERE s = '8'", sql) == [(8,)]
     assert db.queries.copies.all()[0].lookup_columns
+
+
+def test_a_join_that_indexes_serve_needs_no_copy(db: phantomdb.Database) -> None:
+    db.sql("""CREATE TABLE trial (id int PRIMARY KEY, study int); CREATE INDEX ON trial (study);
+        CREATE TABLE setting (trial int, name text, value int, UNIQUE (trial, name));
+        INSERT INTO trial SELECT n, n / 600 FROM generate_series(0, 17999) n;
+        INSERT INTO setting SELECT id, 'x', 1 FROM trial""")
+    text = "SELECT value FROM setting JOIN trial ON id = trial WHERE study = 3 AND name = 'y'"
+    before = made(db)
+    assert ask(db, text, session_of(db, None)) == [] and made(db) == before
