@@ -117,7 +117,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return None
         shape, constants, rows = lifted
         if rows is not None:
-            return self._insert_each(row_text(text), unified(rows)) if shape.endswith(sql_text.ROWS) else None
+            is_all = shape.rstrip("; ").endswith(sql_text.ROWS)
+            return self._insert_each(row_text(text), unified(rows)) if is_all else None
         if not constants:
             return None
         if len(constants) >= LONG_LIST and (long := self._listed(text)) is not None:

@@ -207,6 +207,13 @@ def test_rows_of_constants_beside_other_statements_are_not_parsed(sql: SqlSessio
     assert sql.execute("SELECT name FROM item WHERE id > 900").fetchall() == [("x\n",), ("y",)]
 
 
+def test_rows_of_constants_before_a_semicolon_are_not_parsed(sql: SqlSession, monkeypatch) -> None:
+    texts, parse = [], pgparse.parse
+    monkeypatch.setattr(pgparse, "parse", lambda text: texts.append(text) or parse(text))
+    assert sql.execute("INSERT INTO item (id, name) VALUES (901, 'x'), (902, 'y') ;\n").row_count == 2
+    assert not any("901" in parsed for parsed in texts)
+
+
 @pytest.mark.parametrize(("into", "wrong"), [("item (id, lost)", "lost"), ("item (id name)", "name")])
 def test_an_error_in_rows_beside_other_statements_has_its_place_and_undoes_them(sql, into, wrong) -> None:
     text = f"DELETE FROM item; INSERT INTO {into} VALUES (901, 'x'), (902, 'y')"
