@@ -78,7 +78,7 @@ class Access(Struct):
     searched: tuple[Condition, ...] = ()
     search_cost: float = 0.0  # of finding the row keys for `searched`, or the values of the skipped part
     skipped: int | None = None
-    is_guessed: bool = False  # `read_rows` depends on a bound that only a run knows
+    is_guessed: bool = False  # `read_rows` depends much on a value that only a run knows
 
     @property
     def is_everything(self) -> bool:
@@ -147,7 +147,7 @@ class Access(Struct):
 class Request(Struct):
     """What a scan asks of a table. `conditions` must all hold; `terms` are those parts of them that ordered keys can
     answer. `sources` tells what each column in the conditions reads. `is_ordered`: the caller can use an order;
-    `may_skip`: ... and a skip scan. `is_optimistic`: a bound that only a run knows is assumed to leave few rows."""
+    `may_skip`: ... and a skip scan. `is_optimistic`: a range whose size only a run knows is assumed to be small."""
 
     table: Table
     conditions: Sequence[plan.Expression]

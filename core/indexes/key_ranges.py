@@ -12,14 +12,14 @@ from collections.abc import Sequence
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.indexes.access import SKIP_COST, Access, Bound, KeyOrder, Request
 from phantomdb.core.indexes.keys import finds_equal, format_at
-from phantomdb.core.indexes.selectivity import fraction_of, fraction_of_rest
+from phantomdb.core.indexes.selectivity import fraction_of, fraction_of_rest, is_dominated
 from phantomdb.core.indexes.terms import Choice, Term
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.types.keys import key_format
 from phantomdb.core.values import ANY, Kind, Type
 
-FEW_ROWS = 20.0  # in a range whose bounds only a run knows, for an optimistic request
+FEW_ROWS = 20.0  # in a range whose size only a run knows, for an optimistic request
 
 
 def key_type(part: IndexColumn, table: Table, is_multi_key: bool) -> Type:
@@ -61,6 +61,7 @@ def range_access(
             access.equal.append(same.value)
             used.append(same)
             fraction *= fraction_of(same, known.column)
+            access.is_guessed |= is_dominated(same, known.column)
             continue
         for term in about:
             bound = Bound(term.value, len(term.operator) == 2)
@@ -98,7 +99,7 @@ def range_access(
     access.read_rows = (
         count if access.is_unique else max(count, rows * fraction) if access.equal else max(1.0, rows * fraction)
     )
-    access.is_guessed = any(_is_unknown(bound.expression) for bound in (access.low, access.high) if bound is not None)
+    access.is_guessed |= any(_is_unknown(bound.expression) for bound in (access.low, access.high) if bound is not None)
     if access.is_guessed and request.is_optimistic:
         access.read_rows = min(access.read_rows, FEW_ROWS * count)
     served = [id(term.condition) for term in used]  # inexact terms are tested again, but mostly hold

@@ -26,6 +26,7 @@ ColumnFigures = Callable[[int, tuple[str | int, ...]], ColumnStatistics | None]
 DISTINCT_VALUES = 50.0  # assumed for an expression, or a column without statistics
 BOUND_FRACTION = 0.2  # for each bound with an unknown value
 CONDITION_FRACTION = 0.3  # for each condition of any other form
+DOMINANT_FRACTION = 0.8
 ARRAY_ITEMS = 8  # assumed for an array with an unknown value
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 
@@ -55,6 +56,15 @@ def fraction_of(term: Term, columns: ColumnFigures) -> float:
         some = choices[:ARRAY_ITEMS]  # the first items stand for a long list
         return min(1.0, sum([_equal(item, known) for item in some]) * len(choices) / max(1, len(some)))
     return _equal(term.value, known)
+
+
+def is_dominated(term: Term, columns: ColumnFigures) -> bool:
+    """Whether the term equates an unknown value with a column in which most rows have one value. It then finds most
+    rows or few, and hardly the average."""
+    if not isinstance(term.side, plan.Column) or term.is_element or isinstance(term.value, plan.Literal | Choice):
+        return False
+    known = columns(term.side.id, term.path)
+    return known is not None and any(fraction > DOMINANT_FRACTION for _, fraction in known.most_common)
 
 
 def _equal(value: plan.Expression | None, known: ColumnStatistics | None) -> float:

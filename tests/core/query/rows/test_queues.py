@@ -173,3 +173,11 @@ def test_a_correlated_subquery_runs_once_for_each_outer_value(db):
         session.sql("SET phantomdb.executor = 'row'")
         assert [ids(session, query, [more]) for more in (0, 1)] == [[1, 3, 6] * 2, [3, 6, 10] * 2]
         assert re.search(r"SubPlan.*loops=3 ", "\n".join(ids(session, f"EXPLAIN ANALYZE {query}", [0])))
+
+
+def test_a_join_by_a_column_with_one_common_value_is_tried_in_the_row_executor(db):
+    db.sql("CREATE INDEX i ON job (queue); CREATE TABLE queue (id int PRIMARY KEY, name text)")
+    db.sql("INSERT INTO queue VALUES (1, 'mail'), (2, 'fax')")
+    query = "SELECT count(note) FROM job JOIN queue ON name = queue WHERE queue.id = ?"
+    assert access(db, query, [2]) is not None and access(db, query, [1]) is None
+    assert [ids(db, query, [number]) for number in (2, 1, 2)] == [[0], [20000], [0]]
