@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import re
 import threading
-import time
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -25,6 +24,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.paths import ROOT
+from tests.support.waiting import lock_waiters, until
 
 ONE = "SELECT value FROM test WHERE id = 1"
 TWO = "SELECT value FROM test WHERE id = 2"
@@ -76,8 +76,7 @@ class Actor:
         thread = threading.Thread(target=run)
         thread.start()
         locks = self.session.session.engine.store.term.locks
-        while thread.is_alive() and not locks._waiting:
-            time.sleep(0.001)
+        until(lambda: lock_waiters(locks) or not thread.is_alive())
 
         def join() -> None:
             thread.join(120)

@@ -12,7 +12,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
-from tests.support.waiting import until
+from tests.support.waiting import lock_waiters, until
 
 Queue = Callable[..., Future[object]]
 ADD = "UPDATE t SET n = n + 1 WHERE id = 1"
@@ -39,7 +39,7 @@ def queue() -> Iterator[Queue]:
     def start(session: SqlSession, *texts: str) -> Future[object]:
         transaction = session.session.rows.transaction
         future = threads.submit(lambda: [session.execute(text) for text in texts])
-        until(lambda: transaction.holder.session in transaction.term.locks._waiting)
+        until(lambda: transaction.holder.session in [one.session for one in lock_waiters(transaction.term.locks)])
         return future
 
     with ThreadPoolExecutor(8) as threads:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -18,6 +17,7 @@ from phantomdb.core.files.loading import load as loading
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.dbapi.errors import sqlstate_of
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.waiting import lock_waiters, until
 
 SETUP = """
 CREATE TABLE item (id integer PRIMARY KEY, n integer NOT NULL, grp integer, code integer UNIQUE);
@@ -63,10 +63,8 @@ class Later:
         self._run: Callable[[], Any] = lambda: session.execute(text, parameters)
         self._thread = threading.Thread(target=self._work)
         self._thread.start()
-        locks, end = session.session.engine.store.term.locks, time.monotonic() + 10
-        while not locks._waiting and time.monotonic() < end:
-            assert self._thread.is_alive(), self.result
-            time.sleep(0.001)
+        until(lambda: lock_waiters(session.session.engine.store.term.locks) or not self._thread.is_alive())
+        assert self._thread.is_alive(), self.result
 
     def _work(self) -> None:
         try:

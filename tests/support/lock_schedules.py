@@ -17,7 +17,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors import statements as e
 from phantomdb.core.storage.locks.table import Owner
 from phantomdb.dbapi.errors import sqlstate_of
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import PATIENCE_S, lock_waiters, until
 
 SETUP = """
 CREATE TABLE account (id integer PRIMARY KEY, code integer UNIQUE, balance integer);
@@ -54,7 +54,7 @@ class Client:
 
     def _waiters(self) -> list[Owner]:
         """The table lists a request only after its search for deadlocks, which may refuse or grant it at once."""
-        return [entry.owner for entry in self._table.listed() if not entry.is_granted]
+        return lock_waiters(self._table)
 
     def waiting(self, *texts: str) -> Future[Any]:
         future = self.start(*texts)

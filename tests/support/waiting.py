@@ -6,7 +6,10 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.locks.table import Locks, Owner
 
 T = TypeVar("T")
 PATIENCE_S = 120.0  # no measure of speed: it only ends a test that would hang
@@ -19,6 +22,11 @@ def until(found: Callable[[], T]) -> T:
         assert time.monotonic() < deadline, f"still {value!r}"
         time.sleep(0.002)
     return value
+
+
+def lock_waiters(locks: Locks) -> list[Owner]:
+    """Those whose requests stand in the queues of a lock table."""
+    return [entry.owner for entry in locks.listed() if not entry.is_granted]
 
 
 @contextmanager

@@ -26,6 +26,7 @@ from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.receipts import fence_key, keyspaces
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread, status
+from tests.support.waiting import lock_waiters
 
 
 @pytest.fixture(scope="module", params=["in the root", "spread"])
@@ -65,7 +66,7 @@ def one(client: Any, text: str) -> Any:
 
 def waiters(cluster: list[Nearby]) -> int:
     term = cluster[0].host.member.term
-    return len(term.locks._waiting)
+    return len(lock_waiters(term.locks))
 
 
 # -------------------------------------------------------------------- where a client stays

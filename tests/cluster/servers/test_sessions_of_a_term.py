@@ -14,6 +14,7 @@ from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.errors import ConnectionLost, TransactionLost
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
+from tests.support.waiting import lock_waiters
 
 
 @pytest.fixture
@@ -65,7 +66,7 @@ def test_a_call_that_waits_for_a_lock_goes_on_at_the_next_leader(nodes: list[Nea
     db.sql("SELECT pg_advisory_lock(7)")
     with ThreadPoolExecutor() as threads:
         waiting = threads.submit(db.sql, "SELECT pg_advisory_xact_lock(7); INSERT INTO item VALUES (1)")
-        eventually(lambda: nodes[0].host.member.term.locks._waiting)
+        eventually(lambda: lock_waiters(nodes[0].host.member.term.locks))
         lead(nodes, 2)
         assert waiting.result(60).row_count == 1
 

@@ -19,6 +19,7 @@ from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.temporary import left_ids
 from phantomdb.server.cluster.request_term import in_term
 from tests.support.cluster.servers import eventually
+from tests.support.waiting import lock_waiters
 
 MEMBERS = Members(voters=(1, 2), newest_id=2)
 SCHEMA = """
@@ -229,7 +230,7 @@ def test_waits_for_locks_end_with_the_term(pair: Pair, text: str) -> None:
     holder.execute("BEGIN ISOLATION LEVEL READ COMMITTED; SELECT pg_advisory_lock(1); UPDATE account SET balance = 1")
     waiter.execute("SET lock_timeout = '1h'; BEGIN ISOLATION LEVEL READ COMMITTED")
     waiting = pair.threads.submit(waiter.execute, text)
-    eventually(lambda: term.locks._waiting)
+    eventually(lambda: lock_waiters(term.locks))
     pair.elect(1)
     assert isinstance(waiting.exception(60), NotLeader)
 

@@ -13,6 +13,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors import statements as e
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
+from tests.support.waiting import lock_waiters, until
 
 
 @pytest.fixture
@@ -109,8 +110,7 @@ def test_a_wait_ends_by_timeout_or_deadlock(one: SqlSession, two: SqlSession) ->
     two.execute("SET statement_timeout = 0")
     waiting = threading.Thread(target=lambda: ask(one, "pg_advisory_lock(2)"))
     waiting.start()
-    while not one.session.engine.store.term.locks._waiting:
-        time.sleep(0.001)
+    until(lambda: lock_waiters(one.session.engine.store.term.locks))
     two.execute("BEGIN")
     with pytest.raises(RetryableConflict, match="deadlock"):
         ask(two, "pg_advisory_lock(1)")

@@ -14,7 +14,7 @@ from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.frontend import SqlSession
-from tests.support.waiting import until
+from tests.support.waiting import lock_waiters, until
 
 LEVELS = ("read committed", "repeatable read", "serializable")
 BOOKINGS = """
@@ -59,7 +59,7 @@ def test_what_follows_a_lock_sees_the_previous_holder(
     first.execute(f"BEGIN; {statement}")
     with ThreadPoolExecutor(1) as pool:
         later = pool.submit(second.execute, f"BEGIN; {statement}; COMMIT" if in_transaction else statement)
-        until(lambda: first.session.engine.store.term.locks._waiting)
+        until(lambda: lock_waiters(first.session.engine.store.term.locks))
         first.execute("COMMIT")
         with pytest.raises(RaisedException, match="sold out"):
             later.result()
