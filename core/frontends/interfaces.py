@@ -79,8 +79,9 @@ class Host(Protocol):
         """Runs a request: all that reads or changes rows belongs into one. `route` names it in the log and the metrics,
         so it must be one of a few fixed words. Raises the errors of `work`, and those of the server's limits."""
 
-    def begin(self) -> None:
-        """Begins a transaction in answer_at_once(). It refuses with the code "overloaded"."""
+    def begin(self, start: Callable[[], object] | None = None) -> None:
+        """Begins a transaction in answer_at_once(): by `start`, or else with the session's defaults. It refuses with
+        the code "overloaded"."""
 
     def commit(self, done: Callable[[], object]) -> bool:
         """Commits the transaction in answer_at_once(). The host holds the answer back until that is durable, and calls

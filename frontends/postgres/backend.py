@@ -239,6 +239,7 @@ class Backend:
         statements = self._sql.split(self._text)
         if not statements:
             self._output.put(EMPTY_QUERY)
+            self.fast.learn_empty(self._text)
         self._script.extend(statements)
         self._continue(is_whole=len(statements) == 1)
 

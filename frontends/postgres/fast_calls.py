@@ -25,6 +25,11 @@ if TYPE_CHECKING:
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
 _NO_ROWS = Result()
+_Run = Callable[["Session", Sequence[Any]], Result | None]
+
+
+def _nothing(_session: Session, _values: Sequence[Any]) -> Result:
+    return _NO_ROWS
 
 
 def _suspended(
@@ -100,6 +105,11 @@ class FastCalls(FastQueries):
             known.source = lifted[1]
             self.shapes[lifted[0]] = known
 
+    def learn_empty(self, text: str) -> None:
+        """Called for a Query without a statement, by which pools test a connection."""
+        if len(self.texts) < TEXTS_MAX and len(text) <= TEXT_CHARACTERS_MAX and self._sql.encoding == "utf-8":
+            self.texts[text] = Known(_nothing, _nothing, False, (), None, b"", b"", False, self.epoch)
+
     def _known(self, statement: Statement, shortcut: Shortcut, form: RowFormat, tag: str) -> Known:
         return Known(
             *shortcut,
@@ -115,7 +125,9 @@ class FastCalls(FastQueries):
         shortcut = self._sql.control_shortcut(statement, tag)
         if shortcut is None or tag in ("SAVEPOINT", "RELEASE"):
             return shortcut
-        run = {"BEGIN": self._begin, "COMMIT": self._commit, "ROLLBACK": self._rollback}[tag]
+        run: _Run = {"COMMIT": self._commit, "ROLLBACK": self._rollback}.get(tag) or partial(
+            self._begin, self._sql.beginning(statement)
+        )
         counter = RunCounter("sql", statement.text, is_sampled=False)
 
         def counted(session: Session, values: Sequence[Any]) -> Result | None:
@@ -126,10 +138,10 @@ class FastCalls(FastQueries):
 
         return shortcut._replace(run_at_once=counted)
 
-    def _begin(self, session: Session, _values: Sequence[Any]) -> Result | None:
+    def _begin(self, start: Callable[[], None] | None, session: Session, _values: Sequence[Any]) -> Result | None:
         if session.in_transaction:
             return None
-        self._host.begin()
+        self._host.begin(start)
         return _NO_ROWS
 
     def _commit(self, _session: Session, _values: Sequence[Any]) -> Result | None:

@@ -408,16 +408,23 @@ class Statements:
         found = self._sql.known_by_shape(text)
         return None if found is None or isinstance(found[0], Control) else self._shortcut(*found)
 
+    def beginning(self, statement: Statement) -> Callable[[], None] | None:
+        """Begins a transaction with the modes of this BEGIN. None: it has none."""
+        modes = part(statement.node)[1].get("options")
+        return None if modes is None else partial(settings.begin, self.session, modes)
+
     def control_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
-        """That of BEGIN, COMMIT or ROLLBACK without options, however it is spelled, or of SAVEPOINT or RELEASE, which
-        has run with this tag."""
+        """That of BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE, however it is spelled, which has run with this tag. A
+        BEGIN with modes always gives up: it needs beginning()."""
         if tag in ("SAVEPOINT", "RELEASE"):
             return self._savepoint_shortcut(statement, tag)
         if tag not in _PLAIN_CONTROLS.values():
             return None
         _, node = part(statement.node)
-        is_plain = _PLAIN_CONTROLS.get(node["kind"]) == tag and not {"options", "chain"} & node.keys()
-        return self._shortcut(Control(tag, statement.text), ()) if is_plain else None
+        if _PLAIN_CONTROLS.get(node["kind"]) != tag or "chain" in node:
+            return None
+        shortcut = self._shortcut(Control(tag, statement.text), ())
+        return shortcut._replace(run=lambda *_: None) if shortcut is not None and "options" in node else shortcut
 
     def _savepoint_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
         if not self.session.engine.shortcuts.are_on:

@@ -93,8 +93,14 @@ cdef class BriefRun:
         self.prepared = prepared
 
     def rows(self, core, parameters, rows=None, version=None):
-        cdef PlanRun plan = self.prepared._plan
-        if plan is None or plan.needs_rows or self.prepared._is_stale():
+        cdef PreparedRun prepared = self.prepared
+        cdef PlanRun plan
+        while prepared._deciding and (variant := prepared._variant(parameters, False)) is not prepared:
+            if variant is None:
+                return None
+            prepared = <PreparedRun?> variant
+        plan = prepared._plan
+        if plan is None or plan.needs_rows or prepared._is_stale():
             return None
         if self.to_pass:
             self.to_pass -= 1

@@ -102,9 +102,9 @@ class PreparedQuery(PreparedRun):
         """The prepared query that runs for these parameters, which may be this one."""
         self.row_plan(core)
         variant = self._variant(parameters) if self._deciding else self
-        return self if variant is self else variant.variant(parameters, core)
+        return self if variant is self or variant is None else variant.variant(parameters, core)
 
-    def _variant(self, parameters: Sequence[Any]) -> PreparedQuery:
+    def _variant(self, parameters: Sequence[Any], may_prepare: bool = True) -> PreparedQuery | None:
         own = [
             (index, parameters[index] if by_value or parameters[index] is None else ...)
             for index, by_value in self._deciding
@@ -115,6 +115,8 @@ class PreparedQuery(PreparedRun):
         is_long = any(isinstance(value, str) and len(value) > LONGEST_VALUE for _, value in own)
         if is_long or not own or len(self._variants) >= MOST_VARIANTS:
             return self
+        if not may_prepare:
+            return None
         from phantomdb.core.query.planning.variants import with_values
 
         variant = PreparedQuery(self._engine, with_values(self.source, dict(own)), self.catalog)

@@ -9,7 +9,8 @@ from phantomdb.plugin.sessions import Result, Session
 _Run: TypeAlias = Callable[[Any, Sequence[Any]], Result | None]
 
 class Known:
-    """A Shortcut (its first four arguments) with what its answer needs. `writer` None: it gives no rows."""
+    """A Shortcut (its first four arguments) with what its answer needs. `writer` None: it gives no rows. An empty
+    `tag`: it is the empty query."""
 
     source: object
     """What it was learned from: a description, or the constants of a text."""

@@ -24,7 +24,7 @@ cdef enum:
     PORTION_ROWS = 500               # converted at a time
 
 cdef bytes PARSE_COMPLETE = b"1\0\0\0\4", BIND_COMPLETE = b"2\0\0\0\4", SUSPENDED = b"s\0\0\0\4"
-cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
+cdef bytes EMPTY_QUERY = b"I\0\0\0\4", IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
 cdef bytes DESCRIBE_PORTAL = b"D\0\0\0\6P\0", EXECUTE = b"E\0\0\0\x09\0", SYNC = b"S\0\0\0\4"
 
 
@@ -245,7 +245,9 @@ cdef class FastQueries:
             result = known.run(self.session, values)
         if result is None:
             return False
-        if known.writer is None:
+        if not known.tag:
+            append(request.out, EMPTY_QUERY)
+        elif known.writer is None:
             complete(request.out, known.tag, result.row_count)
         elif waits or known.is_change:                       # it must not run again
             self.write_rows(request, result, waits)

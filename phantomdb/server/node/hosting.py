@@ -200,11 +200,11 @@ class NodeHost:
         self.note_request(True)
         return obstacle
 
-    def begin(self) -> None:
+    def begin(self, start: Callable[[], object] | None = None) -> None:
         assert self._session is not None
         self._client.set_in_transaction(True)
         try:
-            self._session.begin()
+            (start or self._session.begin)()
         except BaseException:
             self.after_call()
             raise

@@ -145,11 +145,34 @@ def test_a_query_takes_a_thread_if_it_could_take_long(
         assert all(threads_taken(admission, lambda: ask(wire, way, text, 3)) for _ in range(5))
 
 
+def test_the_plan_for_a_rare_value_needs_no_thread(db: phantomdb.Database, wire: Wire, admission: Admission) -> None:
+    if not db.stats()["shortcuts"]:
+        pytest.skip("fast paths are off")
+    db.sql("INSERT INTO t SELECT g, g / 3000 FROM generate_series(3, 3000) g; CREATE INDEX ON t (id) WHERE n = 1")
+    text = "SELECT min(id) FROM t WHERE n = {}"
+    until(lambda: threads_taken(admission, lambda: ask(wire, "unnamed", text, 1)) == 0)
+    assert [ask(wire, "unnamed", text, n) for n in (1, 0, 1, 0)] == [[3000], [1]] * 2
+
+
 @pytest.mark.parametrize(("text", "tag"), [("START TRANSACTION", b"START TRANSACTION\0"), ("begin work;", b"BEGIN\0")])
 def test_a_repeated_beginning_keeps_its_tag(wire: Wire, text: str, tag: bytes) -> None:
     for _ in range(4):
         assert [answer.body for answer in wire.ask(query(text))] == [tag, b"T"]
         assert [answer.body for answer in wire.ask(query("END TRANSACTION"))] == [b"COMMIT\0", b"I"]
+
+
+def test_a_repeated_beginning_keeps_its_modes(wire: Wire) -> None:
+    for _ in range(4):
+        wire.ask(query("BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY"))
+        assert wire.ask(query("SHOW transaction_isolation"))[1].values == [b"serializable"]
+        assert [ask(wire, "simple", *one) for one in [(ADD, 1, 1), ("ROLLBACK",)]] == [["25006"], []]
+
+
+def test_a_repeated_empty_query_tells_the_state_of_the_transaction(wire: Wire) -> None:
+    for text, state in (("", b"I"), ("BEGIN", b"T"), ("SELECT 1 / 0", b"E"), ("ROLLBACK", b"I")):
+        wire.ask(query(text))
+        for _ in range(3):
+            assert [(answer.letter, answer.body) for answer in wire.ask(query(";"))] == [("I", b""), ("Z", state)]
 
 
 @each_way
