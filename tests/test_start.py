@@ -48,7 +48,7 @@ STATEMENT = {
     "core._ext.values": "document field_path key_tuple key_values objects record scalars",
     "core.activity": "backends history",
     "core.catalog": "catalog codec extensions kinds maps newer objects sequences signatures storage",
-    "core.errors": "statements",
+    "core.errors": "giving_up statements",
     "core.functions": "index json properties registry",
     "core.functions.json": "twins",
     "core.plans": "builder collations conditions evaluate facts locks plan rewrite set_calls",

@@ -22,6 +22,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.keys import ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key
+from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, StatementTooComplex
 from phantomdb.core.storage.locks import Mode, RowMode
 from phantomdb.core.storage.locks.holder import LockAwaited, RowLock
@@ -296,7 +297,7 @@ class RowTransaction(RowsFields):
         if not self.transaction.holder.locks_tables:
             return
         if not isinstance(context.running(), context.StatementContext):
-            raise LookupError("a row must be locked")  # the fast statement gives up
+            raise GiveUp("a row must be locked")
         locks = self.row_locks(layout, layout.key_of(row_key), RowMode.NO_KEY_UPDATE)
         self.lock_row(layout.table.id, locks, waits=True)
         if self.has_changed(locks):

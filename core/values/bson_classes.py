@@ -14,13 +14,14 @@ from bson.decimal128 import create_decimal128_context
 
 from phantomdb.core._ext.values import objects as _objects
 from phantomdb.core.errors import CorruptionError
+from phantomdb.core.errors.giving_up import WrongType, WrongValue
 from phantomdb.core.values import Kind
 
 DECIMAL_CONTEXT: Context = create_decimal128_context()
 _FLAGS = {"i": re.IGNORECASE, "l": re.LOCALE, "m": re.MULTILINE, "s": re.DOTALL, "u": re.UNICODE, "x": re.VERBOSE}
 
 
-class InvalidDocument(errors.InvalidDocument, TypeError):
+class InvalidDocument(errors.InvalidDocument, WrongType):
     """A document cannot hold this value or name."""
 
 
@@ -28,7 +29,7 @@ def write_regex(value: Any) -> tuple[int, bytes]:
     """The kind and the bytes of a Regex or a compiled pattern."""
     pattern = value.pattern.encode() if isinstance(value.pattern, str) else value.pattern
     if b"\0" in pattern:
-        raise ValueError("a regex must not contain the character of code 0")
+        raise WrongValue("a regex must not contain the character of code 0")
     # re.compile() always sets UNICODE for str, so that it needs no letter.
     options = "".join(letter for letter, flag in _FLAGS.items() if value.flags & flag and letter != "u")
     return Kind.REGEX, pattern + b"\0" + options.encode()
@@ -61,7 +62,7 @@ def _write_binary(value: Binary) -> tuple[int, bytes]:
 
 def _write_code(value: Code) -> tuple[int, bytes]:
     if value.scope is not None:
-        raise TypeError("code with a scope cannot be stored")
+        raise WrongType("code with a scope cannot be stored")
     return Kind.CODE, str(value).encode()
 
 

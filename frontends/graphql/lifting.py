@@ -101,8 +101,10 @@ class DocumentLifter:
             if key not in self._operations:
                 self._operations.put(key, template.operations(constants))
             operations = self._operations.get(key)
-            return None if operations is None else LiftedDocument(operations, template.variables(constants))
-        except (GraphQLError, TypeError, ValueError):
+            if operations is None or (variables := template.variables(constants)) is None:
+                return None
+            return LiftedDocument(operations, variables)
+        except GraphQLError:
             return None
 
     def _template(self, shape: str) -> Template | None:
@@ -150,18 +152,21 @@ class Template:
             ]
         )
 
-    def variables(self, constants: Sequence[Constant]) -> dict[str, Any]:
-        """The constants that become variables, by name. ValueError: a number is too long."""
+    def variables(self, constants: Sequence[Constant]) -> dict[str, Any] | None:
+        """The constants that become variables, by name. None: a number is too long."""
         by_name: dict[str, Any] = {}
         for number, (_, read) in self.free.items():
             constant = constants[number]
-            by_name[str(number)] = (
-                constant
-                if read is None
-                else read(constant)
-                if isinstance(constant, str)
-                else [read(item) for item in constant]
-            )
+            try:
+                by_name[str(number)] = (
+                    constant
+                    if read is None
+                    else read(constant)
+                    if isinstance(constant, str)
+                    else [read(item) for item in constant]
+                )
+            except ValueError:
+                return None
         return by_name
 
     def operations(self, constants: Sequence[Constant]) -> dict[str, Operation] | None:

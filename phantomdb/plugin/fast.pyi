@@ -2,7 +2,8 @@
 """Statements that are ready to run, for a frontend that caches its plans. A frontend is correct without them."""
 
 from phantomdb.core.query.fast.plans import prepare as prepare_fast
-from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
+from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastChange, FastRead, FastStatement
+from phantomdb.core.errors.giving_up import GiveUp, WrongValue
 from phantomdb.core.query.fast.queries import FastQuery, FastSearch
 from phantomdb.core.query.fast.changes import SessionChange
 from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS, Control
@@ -17,6 +18,7 @@ from phantomdb.core.support.shortcuts import Reason
 
 __all__ = [
     "CONTROL_TAGS",
+    "FALLBACK_ERRORS",
     "IS_NULL",
     "STALE",
     "WHOLE",
@@ -28,6 +30,7 @@ __all__ = [
     "FastRead",
     "FastSearch",
     "FastStatement",
+    "GiveUp",
     "GuardedRun",
     "KnownTexts",
     "NeedsSession",
@@ -36,6 +39,7 @@ __all__ = [
     "Reason",
     "RunCounter",
     "SessionChange",
+    "WrongValue",
     "begin_fenced",
     "needs_session",
     "prepare_fast",

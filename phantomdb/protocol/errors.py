@@ -10,6 +10,7 @@ from typing import Any
 
 from phantomdb.core import errors
 from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
+from phantomdb.core.errors.giving_up import GiveUp
 
 __all__ = [
     "AnswerLost",
@@ -144,7 +145,8 @@ def described(error: BaseException) -> dict[str, Any]:
     elif theirs := [kind for kind in type(error).__mro__ if kind.__module__.startswith(("pymongo.", "bson."))]:
         message |= {"code": f"pymongo.{theirs[0].__name__}", "details": getattr(error, "details", None)}
     else:
-        builtin = next((name for name, kind in _PYTHON.items() if type(error) is kind), None)
+        own = type(error).__bases__[-1] if isinstance(error, GiveUp) else type(error)
+        builtin = next((name for name, kind in _PYTHON.items() if own is kind), None)
         message["code"] = f"python.{builtin}" if builtin else "internal"
         if not builtin:
             message["message"] = f"{type(error).__name__}: {error}"

@@ -13,6 +13,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import CorruptionError, LimitExceeded
+from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.vector.arrow.results import ReceivedRows
 from phantomdb.protocol import frames
@@ -245,7 +246,9 @@ class Server:
     def read(self, _: None, parameters: list[Any], version: bytes) -> Any:
         self.calls += 1
         if parameters == ["fail"]:
-            raise ValueError
+            raise GiveUp
+        if parameters == ["typo"]:
+            raise TypeError("a fault")
         return None if parameters == ["other"] else [tuple(parameters)]
 
     def serve(self, data: bytes) -> Any:
@@ -257,6 +260,11 @@ def answer_of(received: Frames, connection: socket.socket, number: int) -> list[
     while (answer := received.answer(codec, number)) is None:
         received.feed(connection.recv(1 << 16))
     return answer
+
+
+def test_a_fault_of_the_fast_path_is_raised() -> None:
+    with Server() as server, pytest.raises(TypeError, match="a fault"):
+        server.serve(frames.message(packed([1, "run", 3, ["typo"]])))
 
 
 def test_known_statements_are_answered_in_their_order() -> None:

@@ -14,6 +14,8 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE, PyTuple_New, PyTu
 from libc.math cimport isfinite
 from libc.stdlib cimport calloc, free
 
+from decimal import Decimal
+
 cdef extern from "Python.h":
     long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
 
@@ -29,6 +31,10 @@ cdef enum:                           # arithmetic, by its characters
     MINUS = 45
     DIVIDED = 47
 
+cdef enum:
+    USUAL_DIGITS = 1000              # before or after the point
+
+cdef object _Decimal = Decimal
 cdef dict OPERATORS = {"=": Py_EQ, "<>": Py_NE, "<": Py_LT, "<=": Py_LE, ">": Py_GT, ">=": Py_GE}
 
 
@@ -203,12 +209,17 @@ cdef struct ParameterRule:
     int bits
     int zone                         # 1: a timestamp must have a time zone; 0: it must not; -1: not checked
 
+cdef inline bint is_usual(number) except -1:
+    """Whether a Decimal is finite, and far from the limits of a numeric."""
+    return number.is_finite() and -USUAL_DIGITS < number.adjusted() < USUAL_DIGITS
+
+
 @cython.final
 cdef class ParameterTypes:
     """Tests whether parameters have the types that a statement was bound with. `rules` has a tuple for each: its class
     (None: any); whether it may be None or an integer of another width; the width otherwise required of an integer, 32
-    or 64; whether a timestamp must have a time zone (None: not checked); a function for values of other classes, which
-    returns the value to use, or None if it has another type."""
+    or 64; whether a timestamp must have a time zone (None: not checked); a function for values of other classes and
+    for unusual decimals, which returns the value to use, or None if it has another type."""
 
     cdef list value_classes
     cdef list takers
@@ -259,7 +270,7 @@ cdef class ParameterTypes:
             rule, value = &self.rules[i], item_at(parameters, i)
             if rule.value_class == NULL or (value is None and rule.is_free):
                 continue
-            if type(value) is not <object> rule.value_class:
+            if type(value) is not <object> rule.value_class or (type(value) is _Decimal and not is_usual(value)):
                 if (take := self.takers[i]) is None or (value := take(value)) is None:
                     return None
                 if values is parameters:

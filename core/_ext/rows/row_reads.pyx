@@ -575,7 +575,7 @@ cdef class RangeQuery:
             return None
         if most is not None:
             limit = most if limit is None else min(most, limit)
-        if None in equal or (low is None and self.low is not None) or (high is None and self.high is not None):
+        if has_null(equal) or (low is None and self.low is not None) or (high is None and self.high is not None):
             limit = 0                # nothing equals NULL; the read still checks the other values and the catalog
         if low is None and high is None:
             start = self.prefix + self.encode(equal, len(equal)) if equal else self.prefix
@@ -591,6 +591,14 @@ cdef class RangeQuery:
         if self.index is None:
             return self.reader.range(core, start, stop, limit, self.is_reverse, version)
         return self.reader.through(core, self.index, start, stop, limit, self.is_reverse, version)
+
+
+cdef inline bint has_null(tuple values) noexcept:
+    """Not `None in values`, which would ask a user's object to compare itself."""
+    for value in values:
+        if value is None:
+            return True
+    return False
 
 
 cdef bytes prefix_end(bytes prefix):

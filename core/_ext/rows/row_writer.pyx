@@ -22,6 +22,8 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.string cimport memcmp, memcpy
 
+from phantomdb.core.errors.giving_up import GiveUp
+
 from ..storage.sstable.block cimport KIND_DELETE, KIND_PUT
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.status cimport raise_status
@@ -184,7 +186,7 @@ cdef class RowWriter:
                 is_final = is_final and value is None and rule.is_nullable
             elif is_raw and (<PyObject *> Py_TYPE(value) != rule.value_class or (
                     rule.limit >= 0 and PyUnicode_CheckExact(value) and PyUnicode_GET_LENGTH(value) > rule.limit)):
-                raise TypeError("a value needs a conversion")
+                raise GiveUp("a value needs a conversion")
             elif rule.limit >= 0 and PyLong_CheckExact(value):           # one plan serves integers of all sizes
                 number = PyLong_AsLongLongAndOverflow(value, &overflow)
                 if overflow or not -rule.limit - 1 <= number <= rule.limit:

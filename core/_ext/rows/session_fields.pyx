@@ -9,6 +9,8 @@ from libc.stddef cimport size_t
 
 from time import time as _time
 
+from phantomdb.core.errors.giving_up import GiveUp
+
 from ..storage.hashing cimport key_hash
 from ..storage.transactions.read_set cimport read_set_begin_range
 from ..storage.status cimport raise_status
@@ -166,7 +168,7 @@ cdef class AttemptFields:
     def use(self, frozenset relations not None, tuple fences not None, written=None):
         if self.caller.must_wait_for(relations) if self.open_rows is None else not self.open_rows.locks_at_once(
                 relations, written):
-            raise LookupError("a table is locked")           # the fast statement gives up
+            raise GiveUp("a table is locked")
         if self.open_rows is None:
             _fence(self.core, fences)
         else:

@@ -52,15 +52,6 @@ class StatementRun(RunCounter):
     def is_for(self, catalog: Catalog) -> bool: ...
     def counted(self, session: SessionState, parameters: Sequence[Any]) -> Result | None:
         """run() for a client's statement, which pg_stat_statements counts."""
-    def counted_read(
-        self,
-        session: SessionState,
-        read: Callable[..., object],
-        core: TransactionCore | None,
-        parameters: Sequence[Any],
-        version: bytes | None,
-    ) -> object:
-        """The same for a caller that needs no Result, and calls the `read` of a ReadRun itself."""
 
 class ControlRun(StatementRun):
     """Does what its tag says."""
@@ -73,6 +64,16 @@ class ReadRun(StatementRun):
     names: tuple[str, ...]
     types: tuple[Type, ...]
     read: Callable[[TransactionCore | None, Sequence[Any], bytes | None], Any]
+    parameter_count: int
+    def counted_read(
+        self,
+        session: SessionState,
+        read: Callable[..., object],
+        core: TransactionCore | None,
+        parameters: Sequence[Any],
+        version: bytes | None,
+    ) -> object:
+        """counted() for a caller that needs no Result, and brings the `read`."""
     def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
 
 class QueryRun(StatementRun):

@@ -23,7 +23,6 @@ from ..storage.transactions.write_set cimport write_set_mark
 from .result_fields cimport ResultFields
 from .row_expressions cimport RowExpression
 from .row_expressions import computed_rows
-from .row_operators import TooManyRows as _TooManyRows
 from .row_reader cimport RowReader, is_current
 from .row_reader import STALE as _STALE
 from .session_fields cimport AttemptFields, RowsFields, SessionFields
@@ -95,15 +94,6 @@ cdef class StatementRun(RunCounter):
 
     def counted(self, SessionFields session not None, parameters):
         return self.run_counted(session, parameters)
-
-    def counted_read(self, SessionFields session not None, read not None, core, parameters, version):
-        cdef double began_s = self.clock_s()
-        if session.must_wait_for(self.used):
-            return None
-        rows = read(core, parameters, version)
-        if type(rows) is list:
-            self.add_run(session, began_s, len(<list> rows))
-        return rows
 
     cdef object run_counted(self, SessionFields session, parameters):
         cdef unsigned long long count = session.backend.count
@@ -177,12 +167,24 @@ cdef class ControlRun(StatementRun):
 
 @cython.auto_pickle(True)            # for copy.copy()
 cdef class ReadRun(StatementRun):
-    """Runs `read`."""
+    """Runs `read`, which takes `parameter_count` parameters."""
 
     cdef public object names, types, read
+    cdef public Py_ssize_t parameter_count
+
+    def counted_read(self, SessionFields session not None, read not None, core, parameters, version):
+        cdef double began_s = self.clock_s()
+        if len(parameters) != self.parameter_count or session.must_wait_for(self.used):
+            return None
+        rows = read(core, parameters, version)
+        if type(rows) is list:
+            self.add_run(session, began_s, len(<list> rows))
+        return rows
 
     def run(self, SessionFields session not None, parameters):
         cdef RowsFields rows = session.all_rows
+        if len(parameters) != self.parameter_count:
+            return None
         try:
             if rows is None:
                 found = None if session.must_wait_for(self.used) else self.read(None, parameters, self.version_row)
@@ -222,8 +224,6 @@ cdef class QueryRun(StatementRun):
                 if is_holding(rows.core) and not rows.transaction.settle():
                     return None
         except _refusals:
-            return None
-        except (_TooManyRows, AttributeError):               # the row executor raises these two as well
             return None
         if found is None or found is _stale:
             return None
@@ -328,8 +328,6 @@ cdef class ChangeRun(StatementRun):
         token = _enter(attempt)
         try:
             return apply(core, parameters, rows, attempt)
-        except AttributeError:                               # it has asked for more than an attempt has
-            return None
         finally:
             _leave(token)
 

@@ -26,6 +26,8 @@ import datetime as _datetime
 import decimal as _decimal
 import sys as _sys
 
+from phantomdb.core.errors.giving_up import WrongType
+
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
     object PyUnicode_DecodeUTF8(const char *p, Py_ssize_t size, const char *errors)
@@ -154,7 +156,7 @@ cdef const char *text_utf8(object value, Py_ssize_t *size) except NULL:
 
 
 cdef int wrong_type(int kind, object value) except -1:
-    raise TypeError(f"a value must be {KIND_NAMES[kind]}, not {type(value).__name__} ({value!r:.80})")
+    raise WrongType(f"a value must be {KIND_NAMES[kind]}, not {type(value).__name__} ({value!r:.80})")
 
 
 cdef int out_of_range(object value) except -1:

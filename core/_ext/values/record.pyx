@@ -13,6 +13,8 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 
+from phantomdb.core.errors.giving_up import WrongType
+
 from ..storage.keys cimport Input, input_close, input_open
 from ..storage.platform cimport put_u16, put_u32
 from ..storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, fail, raise_status
@@ -33,7 +35,7 @@ cdef int value_append(int kind, object value, Buffer *out) except -1:
     if kind <= VALUE_UUID:
         return scalar_append(kind, value, out)
     if kind == VALUE_ARRAY and not isinstance(value, (list, tuple)):
-        raise TypeError(f"a value must be a list, not {type(value).__name__} ({value!r:.80})")
+        raise WrongType(f"a value must be a list, not {type(value).__name__} ({value!r:.80})")
     try:
         return document_append(None if value is json_null() else value, out)
     except Exception:

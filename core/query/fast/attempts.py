@@ -2,24 +2,26 @@
 and read or write few rows.
 
 An Attempt stands for the statement's context (context.py), and for the session in which a trigger's function runs. It
-has the attributes of both that can be read without an effect. Asking for any other, as a notice, an exception
-handler or a statement that is not bound yet does, is an AttributeError. After that or NeedsSession the change is
-undone, and runs in the session.
+has the attributes of both that can be read without an effect. Asking for another of theirs, as a notice, an
+exception handler or a statement that is not bound yet does, raises NeedsSession. The change is then undone, and runs in
+the session.
 """
 
 from __future__ import annotations
 
 import datetime
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from phantomdb.core._ext.rows.session_fields import AttemptFields
+from phantomdb.core.context import StatementContext
+from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.sessions.routines import function_called
+from phantomdb.core.query.sessions.routines import SessionRoutines, function_called
 from phantomdb.core.values.time_zones import zone_named
 
 if TYPE_CHECKING:
@@ -37,7 +39,7 @@ if TYPE_CHECKING:
 MAX_DEPTH = 8  # of triggers, or of functions; the session counts deeper ones against its own limit
 
 
-class NeedsSession(Exception):
+class NeedsSession(GiveUp):
     """The statement asks for more than an Attempt has."""
 
 
@@ -63,6 +65,19 @@ class Attempt(AttemptFields):
     __slots__ = ()
     cancellation = statement_started = volatile_steps = None
     is_replica = False  # under that session_replication_role no fast change runs
+
+    if not TYPE_CHECKING:  # a type checker would accept any name
+
+        def __getattr__(self, name: str) -> NoReturn:
+            """NeedsSession for what the objects have that it stands for. Any other name is a fault."""
+            from inspect import getattr_static
+
+            from phantomdb.core.tables.rows import RowTransaction
+
+            others = StatementContext, RowTransaction, SessionRoutines, self.caller, self.caller._interpreter
+            if not hasattr(type(self), name) and any(getattr_static(item, name, self) is not self for item in others):
+                raise NeedsSession(name)
+            raise AttributeError(f"{type(self).__name__} has no attribute {name!r}, nor has what it stands for")
 
     # ---------------------------------------------------------------- as a context
 

@@ -9,15 +9,16 @@ from __future__ import annotations
 import datetime
 from collections import Counter
 from collections.abc import Callable
+from decimal import Decimal
 
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.values.document import encode
-from phantomdb.core.errors import PhantomError
 from phantomdb.core.functions.properties import COMPARISONS
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.facts import PARAMETER, facts
 from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
 from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type, array, class_of
 from phantomdb.core.values.parameters import bound_value, own_value
 
@@ -41,7 +42,7 @@ _TOLD_BY_CLASS = frozenset(
         Kind.UUID,
     }
 )
-_CONVERTED = frozenset({list, tuple, dict, datetime.timedelta, bytearray, memoryview})
+_CONVERTED = frozenset({list, tuple, dict, datetime.timedelta, bytearray, memoryview, Decimal})
 
 
 def fitting(tree: plan.Node | tuple[tuple[plan.Part, ...], ...]) -> ParameterTypes | None:
@@ -93,7 +94,7 @@ def _rule(type_: Type, is_free: bool) -> Rule:
         is_free,
         32 if type_.bits == 32 else 64,
         has_zone,
-        _taker(type_, is_free) if type_.kind in (Kind.INTERVAL, Kind.BYTES) else None,
+        _taker(type_, is_free) if type_.kind in (Kind.INTERVAL, Kind.BYTES, Kind.DECIMAL) else None,
     )
 
 
@@ -108,7 +109,7 @@ def _taker(type_: Type, is_free: bool) -> Taker:
         try:
             value = own_value(value)
             return bound_value(value) if type_of_value(value) == type_ else None
-        except (PhantomError, ValueError, OverflowError, RecursionError):  # the general path words the error
+        except (*FALLBACK_ERRORS, RecursionError):  # the general path words the error
             return None
 
     def take_document(value: object) -> object:
@@ -117,7 +118,7 @@ def _taker(type_: Type, is_free: bool) -> Taker:
         try:
             encode(value)
             return own_value(value)
-        except (PhantomError, TypeError, ValueError, OverflowError):
+        except FALLBACK_ERRORS:
             return None
 
     def take_list(value: object) -> object:

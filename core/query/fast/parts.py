@@ -11,9 +11,11 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.functions.properties import RANGE_COMPARISONS
 from phantomdb.core.indexes.access import Access
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.query.fast.statements import Operand
@@ -156,6 +158,8 @@ def operand_of(expression: plan.Expression) -> Operand:
             if convert is _SAME:
                 convert = None
             if isinstance(inner, plan.Parameter):
+                if convert is not None and source.kind is Kind.DECIMAL:
+                    convert = partial(_of_checked, convert)
                 return Operand(inner.index, None, convert)
             return Operand(None, inner.value if convert is None else convert(inner.value))
     raise NotFast
@@ -164,21 +168,35 @@ def operand_of(expression: plan.Expression) -> Operand:
 _SAME = caster(BIGINT, BIGINT)
 
 
+def _of_checked(convert: Callable[[Any], Any], number: object) -> Any:
+    """Not each Decimal is a numeric."""
+    type_of_value(number)
+    return convert(number)
+
+
 def _plain_date(text: str | None) -> datetime.date | None:
-    """A date in ISO form. ValueError: any other text, which may be "today" or depend on a setting."""
-    if text is not None and not _DATE.fullmatch(text):
-        raise ValueError(text)
-    return None if text is None else datetime.date.fromisoformat(text)
+    """A date in ISO form. GiveUp: any other text, which may be "today" or depend on a setting."""
+    if text is None:
+        return None
+    if not _DATE.fullmatch(text):
+        raise GiveUp
+    try:
+        return datetime.date.fromisoformat(text)
+    except ValueError:  # there is no such day
+        raise GiveUp from None
 
 
 def _plain_moment(text: str | None, *, has_zone: bool) -> datetime.datetime | None:
-    """A date and a time in ISO form, with or without an offset. ValueError as of _plain_date()."""
+    """A date and a time in ISO form, with or without an offset. GiveUp as for _plain_date()."""
     if text is None:
         return None
     match = _MOMENT.fullmatch(text)
     if match is None or (match[1] is not None) is not has_zone:
-        raise ValueError(text)
-    moment = datetime.datetime.fromisoformat(text)
+        raise GiveUp
+    try:
+        moment = datetime.datetime.fromisoformat(text)
+    except ValueError:
+        raise GiveUp from None
     return moment.astimezone(datetime.UTC) if has_zone else moment
 
 

@@ -9,7 +9,8 @@ codecs refuse any value that a column does not take unconverted.
 
 `run` returns None if the statement needs the general path: the catalog has changed, a value needs conversion, a
 constraint is broken, or another transaction committed first. It leaves no trace then except for ids and sequence values
-that it took. So only the general path raises errors, and this module can give up at any time.
+that it took. So only the general path raises errors, and this module can give up at any time: by None, or by one of
+FALLBACK_ERRORS. Any other exception is a fault, and is raised.
 
 A statement outside of a transaction needs no Transaction: a read has the snapshot of its one call, a write a
 TransactionCore. The `run` of both is compiled (_ext/rows/statement_runs.pyx).
@@ -23,14 +24,17 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 
 from phantomdb.core import context
+from phantomdb.core._ext.rows.row_operators import TooManyRows
 from phantomdb.core._ext.rows.statement_runs import ChangeRun, KeyRead, QueryRun, ReadRun, StatementRun, set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.plans import plan
-from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
@@ -42,8 +46,9 @@ if TYPE_CHECKING:
 Row = tuple[Any, ...]
 Parameters = Sequence[Any]
 
-# Errors of values and the store, which the general path will raise again in their final form.
-FALLBACK_ERRORS = (PhantomError, TypeError, ValueError, ArithmeticError, LookupError, FieldMismatch, NeedsSession)
+# After these the general path runs the call, and raises the error in its final form if there is one. Python's own
+# classes among them come from values alone: a number out of range, half a surrogate pair.
+FALLBACK_ERRORS = (GiveUp, PhantomError, FieldMismatch, TooManyRows, ArithmeticError, UnicodeEncodeError)
 set_classes(Result, FALLBACK_ERRORS, Attempt, context.enter, context.leave)
 
 
@@ -130,6 +135,9 @@ class FastRead(ReadRun, FastStatement):
         FastStatement.__init__(self, catalog, tag, is_exact)
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self.read = read
+        self.parameter_count = max(
+            (part.index + 1 for part in walk(query.plan) if isinstance(part, plan.Parameter)), default=0
+        )
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
         attempt.use(self.used, self.fences)

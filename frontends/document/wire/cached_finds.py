@@ -18,8 +18,7 @@ from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire.messages import MESSAGE, sendable
 from phantomdb.frontends.document.wire.profile import profiles_of
-from phantomdb.plugin.errors import PhantomError
-from phantomdb.plugin.fast import STALE
+from phantomdb.plugin.fast import FALLBACK_ERRORS, STALE
 from phantomdb.plugin.frontend import Bounded
 
 if TYPE_CHECKING:
@@ -88,7 +87,7 @@ class CachedFinds:
             if document is STALE:
                 return None
             element = b"" if document is None else b"\x030\0" + sendable(document)
-        except (PhantomError, ValueError, TypeError, RuntimeError, bson.errors.BSONError):  # the general path reports
+        except (*FALLBACK_ERRORS, RecursionError, bson.errors.BSONError):  # the general path reports
             return None
         time = now(context.session.engine)
         cursor = find.head + _INT.pack(len(element) + 5) + element + b"\0\0"

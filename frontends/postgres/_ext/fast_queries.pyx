@@ -15,6 +15,8 @@ from libc.string cimport memchr, memcmp, memcpy
 
 from functools import partial
 
+from phantomdb.plugin.fast import FALLBACK_ERRORS
+
 from .fields cimport RowWriter, ValueReader, bind_fields, digits_of, grown, load, store
 
 cdef enum:
@@ -238,7 +240,7 @@ cdef class FastQueries:
                 result = self.commit_after(partial(known.run_at_once, self.session, values))
             else:
                 result = known.run_at_once(self.session, values)
-        except Exception:                                    # as above
+        except FALLBACK_ERRORS:                              # as above
             return False
         if waits:
             self.unnamed = request.unnamed
@@ -254,7 +256,7 @@ cdef class FastQueries:
         else:
             try:
                 self.write_rows(request, result, False)
-            except Exception:
+            except FALLBACK_ERRORS:
                 return False
         self.unnamed = request.unnamed
         if request.limit > 0 and known.writer is not None and self.session.all_rows is not None:     # it may go on

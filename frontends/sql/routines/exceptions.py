@@ -18,6 +18,7 @@ from phantomdb.plugin.errors import (
     RaisedException,
     SyntaxFailure,
 )
+from phantomdb.plugin.fast import NeedsSession
 from phantomdb.plugin.sessions import Notice
 from phantomdb.plugin.values import BIGINT, TEXT, Type, output_text
 
@@ -65,6 +66,8 @@ def raising(
         if level < _ERROR:
             severity = _SEVERITIES.get(level, "DEBUG")
             if level >= _INFO or frame.session.settings.get("client_min_messages", "").startswith(("debug", "log")):
+                if frame.attempt is not None:
+                    raise NeedsSession
                 state = sqlstate_of(code) if "errcode" in given else "01000" if severity == "WARNING" else "00000"
                 frame.session.volatile_steps += 1
                 frame.session.notices.append(

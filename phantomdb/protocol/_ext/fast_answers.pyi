@@ -20,7 +20,7 @@ class FastAnswers:
     is_inside           the session is in a transaction
     state               the session's state
     is_sealed           the connection is encrypted, so other code reads and writes the socket
-    calls               other calls that return at once, by name
+    calls               other calls that return at once, by name, each with the least and the most of its arguments
     strict_ts           of a cluster node: returns 0 while its data may be stale
     needs_only_tick     says whether an early statement may run all the same; None: none may
     generation_checked  the gate's `generation` when the client's access was last checked
@@ -39,7 +39,7 @@ class FastAnswers:
     count: int
     generation_checked: int
     handle: int
-    calls: dict[str, _Call]
+    calls: dict[str, tuple[_Call, int, int]]
     strict_ts: Callable[[], int] | None
     needs_only_tick: Callable[[], bool] | None
     def __init__(

@@ -12,6 +12,7 @@ from libc.string cimport memcmp
 
 from phantomdb.core._ext.storage.status cimport INVALID, NO_OFFSET, fail, raise_status
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
+from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
 from .messagepack cimport Codec, put_int, put_list, take_list
 from .zmtp cimport HEAD_BYTES_MAX, Frame, Frames, begin_message, end_message
 
@@ -162,9 +163,10 @@ cdef class FastAnswers:
                 name, arguments = self.codec.take(&p, end, 1), self.codec.take(&p, end, 1)
             else:
                 name = self.codec.take(&p, end, 1)
-                call = self.calls.get(name) if is_current and type(name) is str else None
-                if call is None:
+                known = self.calls.get(name) if is_current and type(name) is str else None
+                if known is None or not known[1] <= count - 2 <= known[2]:
                     return False
+                call = known[0]
                 arguments = [self.codec.take(&p, end, 1) for _ in range(count - 2)]
         except Exception:                                    # the general path will meet it again and report it
             return False
@@ -194,7 +196,7 @@ cdef class FastAnswers:
             if type(rows) is not list:
                 return False
             self.write(number, <list> rows, statement.tag, out)
-        except Exception:                                    # as above
+        except FALLBACK_ERRORS:                              # as above
             out.size = before
             return False
         return True
@@ -205,7 +207,7 @@ cdef class FastAnswers:
         cdef size_t body_start
         try:
             result = function(*arguments)
-        except Exception:                                    # as above
+        except FALLBACK_ERRORS:                              # as above
             return False
         if result is None or result is True:
             return result is True

@@ -82,7 +82,7 @@ cdef class FastChanges:
 
     def key_value(self, number, method, key, value=None):
         cdef bint is_put = method == "put"
-        if method == "get" and value is None and not self.answers.is_inside:
+        if method == "get" and type(key) is bytes and value is None and not self.answers.is_inside:
             return "done", read_key(self.engine, self.keys, key, 0)
         if (not self.may_write or self.answers.is_inside or type(number) is not int or type(key) is not bytes
                 or (type(value) is not bytes if is_put else method != "delete" or value is not None)

@@ -17,6 +17,7 @@ from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint8_t, uint32_t, u
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
+from phantomdb.core.errors.giving_up import WrongValue
 from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 
@@ -75,7 +76,7 @@ cdef inline int put_size(Buffer *out, size_t size, int of_8, int of_16) except -
     if size < 1 << 16:
         return put_head(out, of_16, size, 2)
     if size >> 32:
-        raise ValueError("a value of 4 GiB cannot be sent")
+        raise WrongValue("a value of 4 GiB cannot be sent")
     return put_head(out, of_16 + 1, size, 4)
 
 
@@ -185,7 +186,7 @@ cdef class Codec:
             memcpy(&bits, &real, 8)
             return put_head(out, 0xCB, bits, 8)
         elif depth == DEPTH_MAX:
-            raise ValueError(f"lists and maps nested more than {DEPTH_MAX} deep cannot be sent")
+            raise WrongValue(f"lists and maps nested more than {DEPTH_MAX} deep cannot be sent")
         elif kind is list:
             put_list(out, len(<list> value))
             for item in <list> value:

@@ -4,7 +4,8 @@
     other calls                        a document by its _id, a key; the beginning and end of transactions
 
 Handing a call to the pool costs several times as much as any of these. A call that may be slow, has to read a file or
-ends in an error is left to the pool: the function here then returns None or raises, and nothing has happened.
+ends in an error is left to the pool: the function here then returns None or raises one of FALLBACK_ERRORS, and
+nothing has happened.
 """
 
 from __future__ import annotations
@@ -61,12 +62,12 @@ class FastCalls:
         self._session: Any = None  # the Receipts that fast changes write to
         self._scope: Any = None  # the scope in which the statements were learned
         self._answers.calls = {
-            "documents": self._documents,
-            "kv": self._changes.key_value,
-            "begin": self._begin,
-            "commit": self._commit,
-            "rollback": self._rollback,
-            "mark": self._mark,
+            "documents": (self._documents, 4, 4),
+            "kv": (self._changes.key_value, 2, 3),
+            "begin": (self._begin, 0, 3),
+            "commit": (self._commit, 0, 0),
+            "rollback": (self._rollback, 0, 0),
+            "mark": (self._mark, 0, 0),
         }
 
     def after_call(self) -> None:
@@ -218,12 +219,13 @@ class FastCalls:
     def _documents(
         self, _number: Any, collection: Any, method: str, arguments: list[Any], named: dict[str, Any]
     ) -> Wire | None:
-        cached = self._calls.collections.get(collection)
+        cached = self._calls.collections.get(collection) if type(collection) is str else None
         if (
             self._answers.is_inside
             or method != "find_one"
             or cached is None
             or named
+            or type(arguments) is not list
             or len(arguments) != 1
             or (type(arguments[0]) is not dict)
         ):
@@ -234,7 +236,7 @@ class FastCalls:
     def _begin(
         self, _number: Any, isolation: str = "serializable", turn: int | None = None, holds: bool = False
     ) -> Wire | None:
-        if turn is not None or holds or self._answers.is_inside:
+        if type(isolation) is not str or turn is not None or holds or self._answers.is_inside:
             return None
         self._calls.client.set_in_transaction(True)  # as in _control()
         answer, inner = self._calls.call_begin(isolation), self._calls.inner

@@ -13,6 +13,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.query.fast.statements import FastRead
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.node import brief_waits
 from tests.support.postgresql.wire import (
@@ -526,3 +527,19 @@ def test_a_known_statement_reads_parameters_as_a_new_one_does(connect: Connect) 
         client.execute(f"SET TIME ZONE '{zone}'")
         for _ in range(3):
             assert finds("during && %s::tstzrange", "[2024-03-01 12:10,2024-03-01 12:20)") == overlaps
+
+
+@each_way
+def test_a_fault_of_a_known_statement_is_not_hidden(
+    db: phantomdb.Database, client: Wire, way: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def fail(*_arguments: object) -> None:
+        raise TypeError("planted")
+
+    if not db.stats()["shortcuts"]:
+        pytest.skip("fast paths are off")
+    monkeypatch.setattr(FastRead, "run", fail)
+    with suppress(Exception):  # the connection ends, or the client gets an internal error
+        ask(client, way, READ, 1)
+    until(lambda: "planted" in caplog.text)
+    caplog.clear()
