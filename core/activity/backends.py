@@ -115,7 +115,8 @@ class Backend(BackendFields):
             return function(*arguments, **named)
         statement = self.begin(session, language, text)
         try:
-            self.require_alive()
+            if self.is_terminated:
+                self.require_alive()
             result = function(*arguments, **named)
             if language == "sql":
                 statement.rows = getattr(result, "row_count", statement.rows)

@@ -241,6 +241,11 @@ class CatalogCache:
             # between.
             return self._known(TransactionKeySpace(transaction.core, CATALOG_PREFIX))
 
+    def unchanged(self) -> Catalog | None:
+        """The newest catalog, found without a transaction. None: it has changed since one has last asked."""
+        newest = self._newest
+        return newest.catalog if self._keys.get(VERSION_KEY) == newest.row else None
+
     def _with_own_changes(self, transaction: KeyTransaction) -> Catalog:
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         if not transaction._draft_key or (draft := keys.get(transaction._draft_key)) is None:

@@ -10,12 +10,14 @@ way for all frontends.
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 from msgspec.structs import replace
 
+from phantomdb.core import values as value_types
 from phantomdb.core.errors.statements import (
     CannotCoerce,
     DatatypeMismatch,
@@ -695,17 +697,14 @@ def decimal_type(value: Decimal) -> Type:
     return decimal(precision, scale) if precision <= MAX_DECIMAL_PRECISION else NUMERIC
 
 
+_TOLD_BY_CLASS: dict[type, Type] = {type(None): NULL, bool: BOOL, float: DOUBLE, str: TEXT}
+
+
 def type_of_value(value: object) -> Type:
     """The type of a parameter by its Python class."""
-    import datetime
-
-    from phantomdb.core import values as v
-
+    if (type_ := _TOLD_BY_CLASS.get(value.__class__)) is not None:
+        return type_
     match value:
-        case None:
-            return NULL
-        case bool():
-            return BOOL
         case int():
             return INT if -1 << 31 <= value < 1 << 31 else BIGINT if -1 << 63 <= value < 1 << 63 else NUMERIC
         case float():
@@ -713,21 +712,21 @@ def type_of_value(value: object) -> Type:
         case str():
             return TEXT
         case bytes() | bytearray() | memoryview():
-            return v.BYTES
+            return value_types.BYTES
         case Decimal():
             if value.is_nan() and str(value) != "NaN":
                 raise FeatureNotSupported(f"{value} as a numeric; there is one NaN, without a sign or a payload")
             numeric_in_range(value)
             return NUMERIC
         case datetime.datetime():
-            return v.TIMESTAMPTZ if value.tzinfo else v.TIMESTAMP
+            return value_types.TIMESTAMPTZ if value.tzinfo else value_types.TIMESTAMP
         case datetime.date():
-            return v.DATE
+            return value_types.DATE
         case datetime.time():
-            return v.TIME
-        case datetime.timedelta() | v.Interval():
-            return v.INTERVAL
-        case dict() | v.JsonNull():
+            return value_types.TIME
+        case datetime.timedelta() | value_types.Interval():
+            return value_types.INTERVAL
+        case dict() | value_types.JsonNull():
             return _json_type(value)
         case list() | tuple():
             classes = set(map(type, value))
@@ -739,19 +738,18 @@ def type_of_value(value: object) -> Type:
                 return array(NULL)  # fits where an array or jsonb fits
             element = coercion.common_type(types)
             return _json_type(value) if element is None else array(element)
-        case _ if v.is_uuid(value):
-            return v.UUID_TYPE
+        case _ if value_types.is_uuid(value):
+            return value_types.UUID_TYPE
     raise FeatureNotSupported(foreign(value))
 
 
 def _json_type(value: object) -> Type:
     """The type JSON, after checking that `value` can be encoded. May raise FeatureNotSupported or LimitExceeded."""
-    from phantomdb.core import values as v
     from phantomdb.core._ext.values import document
 
-    if value is not v.JSON_NULL:
+    if value is not value_types.JSON_NULL:
         try:
             document.encode(value)
         except TypeError as error:
             raise FeatureNotSupported(str(error)) from None
-    return v.JSON
+    return value_types.JSON

@@ -27,12 +27,13 @@ class Executor(QueryExecutor):
     """Runs the statements of one session."""
 
     def execute(self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result:
-        query = self.as_it_runs(statement)
-        if not isinstance(query, plan.Query):
-            return self.change(self.program(query, rows.catalog), rows, parameters)
         if isinstance(statement, plan.Query):
-            attempt = partial(self.query, query, rows, parameters, tag)
+            query, attempt = statement, partial(self.query, statement, rows, parameters, tag)
         else:
+            changed = self.prepared.derived(statement, _as_it_runs)
+            if not isinstance(changed, plan.Query):
+                return self.change(self.program(changed, rows.catalog), rows, parameters)
+            query = changed
             attempt = partial(self._change_by_query, statement, query, rows, parameters)
         if not (traits := facts(query.plan).traits) & LOCKS:
             return attempt()

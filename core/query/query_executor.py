@@ -97,7 +97,7 @@ class QueryExecutor:
         prepared = self.prepared.of(query, rows.catalog)
         result = self._run(prepared, rows, parameters, tag)
         return (
-            result_of(query.names, [column.type for column in query.columns], result, tag)
+            Result(prepared.names, prepared.types, result, None, tag, len(result))
             if isinstance(result, list)
             else result
         )
@@ -198,30 +198,39 @@ class QueryExecutor:
         cancellation, only = self.session.cancellation, self.session.only_executor
         check = None if cancellation is None else cancellation.check
         core, is_own = rows.transaction.core, self.profiles is not None
-
-        def run(row_plan: RowPlan, *, may_give_up: bool) -> list[Row] | None:
-            try:
-                found: list[Row] = row_plan.run(
-                    core, parameters, rows=rows, check=check, is_profiled=is_own, may_give_up=may_give_up
-                )
-            except TooManyRows:
-                return None
-            if self.profiles is not None:
-                self.profiles.append(Profile(prepared.source, len(found or ()), row_plan.summary, None))
-            return found
-
         result: list[Row] | None = None
         if only is None and not is_own:
-            result = prepared.rows(core, parameters, rows=rows, check=check)
+            result = prepared.rows(core, parameters, rows, None, check)
         elif only == "vector" and not _needs_session(prepared.query):
             return None
         elif row_plan := prepared.variant(parameters, core).row_plan(core, is_forced=only == "row", is_own=is_own):
-            result = run(row_plan, may_give_up=only is None)
+            result = self._by_plan(prepared, row_plan, rows, parameters, may_give_up=only is None)
         elif only == "row":
             raise FeatureNotSupported("this query is not for the row executor (phantomdb.executor)")
         if result is None and only is None and (row_plan := prepared.exact_plan(is_stored=is_stored, is_own=is_own)):
-            return run(row_plan, may_give_up=False)
+            return self._by_plan(prepared, row_plan, rows, parameters, may_give_up=False)
         return result
+
+    def _by_plan(
+        self,
+        prepared: PreparedQuery,
+        row_plan: RowPlan,
+        rows: RowTransaction,
+        parameters: Sequence[Any],
+        *,
+        may_give_up: bool,
+    ) -> list[Row] | None:
+        """None: it has read too many rows."""
+        check = None if self.session.cancellation is None else self.session.cancellation.check
+        try:
+            found: list[Row] = row_plan.run(
+                rows.transaction.core, parameters, rows, None, check, self.profiles is not None, may_give_up
+            )
+        except TooManyRows:
+            return None
+        if self.profiles is not None:
+            self.profiles.append(Profile(prepared.source, len(found or ()), row_plan.summary, None))
+        return found
 
     def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> int:
         """Runs a query, adds its profile to `profiles`, and returns the number of rows."""

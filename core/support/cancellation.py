@@ -10,7 +10,6 @@ and the cancellation of a request, for example, apply to all its statements.
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable
 
@@ -23,10 +22,9 @@ class Cancellation:
     """The cancellation of one statement. `timeout_s` counts from now; None: no limit. `within`: an outer cancellation,
     which applies until left() is called."""
 
-    __slots__ = ("_callbacks", "_lock", "_within", "deadline", "is_cancelled")
+    __slots__ = ("_callbacks", "_within", "deadline", "is_cancelled")
 
     def __init__(self, timeout_s: float | None = None, within: Cancellation | None = None) -> None:
-        self._lock = threading.Lock()
         self._callbacks: list[Callable[[], None]] = []
         self.deadline = None if timeout_s is None else time.monotonic() + timeout_s
         self.is_cancelled = False
@@ -39,14 +37,12 @@ class Cancellation:
     def left(self) -> None:
         """Detaches it from the outer cancellation, when the statement has ended."""
         if self._within is not None:
-            self._within.remove(self.cancel)
+            self._within._callbacks.remove(self.cancel)
 
     def cancel(self) -> None:
         """From any thread: the statement ends with StatementCancelled."""
-        with self._lock:
-            self.is_cancelled = True
-            callbacks = list(self._callbacks)
-        for callback in callbacks:
+        self.is_cancelled = True  # first: add() looks at it last, so no callback is missed
+        for callback in self._callbacks.copy():
             callback()
 
     def reason(self) -> BaseException | None:
@@ -74,13 +70,11 @@ class Cancellation:
             raise refusal()
 
     def add(self, callback: Callable[[], None]) -> None:
-        """Registers `callback`, which the cancelling thread calls. A timeout does not call it."""
-        with self._lock:
-            self._callbacks.append(callback)
-            is_cancelled = self.is_cancelled
-        if is_cancelled:
+        """Registers `callback`, which the cancelling thread calls, perhaps more than once. A timeout does not call
+        it."""
+        self._callbacks.append(callback)
+        if self.is_cancelled:
             callback()
 
     def remove(self, callback: Callable[[], None]) -> None:
-        with self._lock:
-            self._callbacks.remove(callback)
+        self._callbacks.remove(callback)

@@ -253,7 +253,8 @@ class RowTransaction(RowsFields):
         that only reads needs none: the commit does not depend on it."""
         if writes or not self.transaction.settles or self.transaction.is_holding:
             for relation in relations:
-                self.fence(relation)
+                if relation not in self.fenced:
+                    self.fence(relation)
         else:
             self.use_tables(relations)
 

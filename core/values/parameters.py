@@ -16,6 +16,7 @@ from phantomdb.core.types import type_registry
 from phantomdb.core.values import Interval, is_uuid, uuid_class
 
 _OWN = frozenset({None.__class__, bool, int, float, str, bytes, Decimal, datetime.date, datetime.timedelta})
+_SEQUENCES = tuple, list  # most parameters; asking whether they are a Mapping takes longer
 
 Parameters = Sequence[Any] | Mapping[str, Any]
 
@@ -24,7 +25,7 @@ def own_values(parameters: Parameters) -> Parameters:
     """The parameters as Python's own types; the same object if they are already. StatementTooComplex: a list contains
     itself."""
     try:
-        if isinstance(parameters, Mapping):
+        if not isinstance(parameters, _SEQUENCES) and isinstance(parameters, Mapping):
             if _OWN.issuperset(map(type, parameters.values())):
                 return parameters
             return {name: own_value(value) for name, value in parameters.items()}
@@ -109,6 +110,8 @@ def _of_data_type(value: Any) -> Any:
 
 def bound_value(value: Any) -> Any:
     """A parameter as a value of the type that it was bound with (type_of_value)."""
+    if value.__class__ is int:
+        return value if -1 << 63 <= value < 1 << 63 else Decimal(value)
     convert = _CONVERSIONS.get(value.__class__)
     return value if convert is None else convert(value)
 
@@ -126,7 +129,6 @@ def _items(items: Sequence[Any]) -> list[Any]:
 
 
 _CONVERSIONS: dict[type, Callable[[Any], Any]] = {
-    int: lambda value: Decimal(value) if is_wide(value) else value,
     datetime.timedelta: lambda value: Interval(0, value.days, value.seconds * 1_000_000 + value.microseconds),
     bytearray: bytes,
     memoryview: bytes,

@@ -7,7 +7,6 @@ dispatches to their modules.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -21,6 +20,7 @@ from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.parameters import (
     Parameters,
+    PassedTypes,
     TypedValues,
     equal_parameters,
     given_values,
@@ -172,18 +172,25 @@ class BaseSqlSession(ABC):
     def bound(self, statement: parse.Statement, parameters: Parameters, use: Callable[[BoundStatement], T]) -> T:
         """Calls `use` with the plan; again with a new one when the catalog has changed before it could run, or a field
         of a collection does not have the type that it has elsewhere."""
-        mismatches: Counter[tuple[str, ...]] = Counter()
-        # a value that cannot be sent must not fail the transaction
-        parameter_types(statement.parameters, *passed_types(parameters))
+        session, passed = self.session, passed_types(parameters)
+        mismatches: dict[tuple[str, ...], int] = {}
+        parameter_types(statement.parameters, *passed)  # a value that cannot be sent must not fail the transaction
         while True:
-            with self.session.failing():
-                bound = self.bind(statement, parameters, mismatches)
+            if session.is_failed:
+                session.refuse()
+            try:
+                bound = self._bind(statement, parameters, passed, mismatches)
+            except BaseException as error:
+                if isinstance(error, QueryError):
+                    statement.placed(error)
+                session.fail()
+                raise
             try:
                 return use(bound)
             except StalePlan:
                 continue
             except FieldMismatch as error:
-                mismatches[error.label] += 1
+                mismatches[error.label] = mismatches.get(error.label, 0) + 1
 
     def bind(
         self,
@@ -194,27 +201,30 @@ class BaseSqlSession(ABC):
         """The plan of a query or change, from the cache if it is there. `mismatches`: how often a run has met a field
         of a collection with another type than the known one."""
         try:
-            return self._bind(statement, parameters, mismatches)
+            return self._bind(statement, parameters, passed_types(parameters), mismatches)
         except QueryError as error:
             statement.placed(error)
             raise
 
     def _bind(
-        self, statement: parse.Statement, parameters: Parameters, mismatches: Mapping[tuple[str, ...], int] | None
+        self,
+        statement: parse.Statement,
+        parameters: Parameters,
+        passed: PassedTypes,
+        mismatches: Mapping[tuple[str, ...], int] | None,
     ) -> BoundStatement:
-        catalog = self.session.catalog
-        types, names = passed_types(parameters)
+        catalog, (types, names) = self.session.catalog, passed
         key: tuple[Any, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
         if is_typed := isinstance(parameters, TypedValues):
             key = (*key, TypedValues, *[type_.full_name for type_ in types])
         same: dict[int, int] = {}
-        if self._plans.bound.get(key, self) is None:
+        if (cached := self._plans.bound.get(key)) is None and key in self._plans.bound:
             same = equal_parameters(statement.parameters, parameters)
-            key = (*key, tuple(same.items()))
-        past = self.past_catalogs(statement, parameters)
+            cached = self._plans.bound.get(key := (*key, tuple(same.items())))
+        past = self.past_catalogs(statement, parameters) if statement.as_of else {}
         if past:
-            key = (*key, tuple([then.version for then in past.values()]))
-        if not mismatches and (cached := self._plans.bound.get(key)) is not None and self.has_known_fields(cached):
+            cached = self._plans.bound.get(key := (*key, tuple([then.version for then in past.values()])))
+        if cached is not None and not mismatches and (not cached.fields or self.has_known_fields(cached)):
             return cached
         queries = self.binder(statement, parameter_types(statement.parameters, types, names), mismatches, catalog)
         queries.builder.same_parameters, queries.past = same, self.names_then(past, queries.names.fields)
@@ -233,7 +243,7 @@ class BaseSqlSession(ABC):
             if same or not equal_parameters(statement.parameters, parameters):
                 raise
             self._plans.bound.put(key, None)  # a later f(?) means that of the SELECT list
-            return self._bind(statement, parameters, mismatches)
+            return self._bind(statement, parameters, passed, mismatches)
         if entry.fast is not None:
             entry.fast.text = statement.text[:TEXT_MAX]
         if self.session.engine.shortcuts.are_on and not (entry.frames or entry.fields or same or past):

@@ -11,7 +11,7 @@ neither parsed nor bound again. base_session.py binds the statements that are no
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -241,9 +241,10 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Parses, binds and runs the text."""
         if not isinstance(text, str):
             raise TypeError(f"a statement is a str, not {type(text).__name__}")
+        values: Iterable[Any] = parameters
         if type(parameters) not in (tuple, list):
             _require_parameters(parameters)
-        values = parameters.values() if isinstance(parameters, Mapping) else parameters
+            values = parameters.values() if isinstance(parameters, Mapping) else parameters
         if not PLAIN.issuperset(map(type, values)) and (result := self._with_frames(text, parameters)) is not None:
             return result
         parameters = own_values(parameters)

@@ -11,6 +11,7 @@ from phantomdb.plugin.plans import type_of_value
 from phantomdb.plugin.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, bound_value, is_wide, uuid_class
 
 Parameters = Sequence[Any] | Mapping[str, Any]
+PassedTypes = tuple[tuple[Type, ...], tuple[str, ...]]
 
 
 class TypedValues(list[Any]):
@@ -21,17 +22,19 @@ class TypedValues(list[Any]):
         self.types = types
 
 
-def passed_types(parameters: Parameters) -> tuple[tuple[Type, ...], tuple[str, ...]]:
+def passed_types(parameters: Parameters) -> PassedTypes:
     """(types, names); without names the parameters are positional."""
     if isinstance(parameters, TypedValues):
         return parameters.types, ()
-    if isinstance(parameters, Mapping):
-        return tuple([type_of_value(value) for value in parameters.values()]), tuple(parameters)
-    return tuple([type_of_value(value) for value in parameters]), ()
+    if not isinstance(parameters, (tuple, list)) and isinstance(parameters, Mapping):  # the first test is quicker
+        return tuple(map(type_of_value, parameters.values())), tuple(parameters)
+    return tuple(map(type_of_value, parameters)), ()
 
 
 def parameter_types(keys: Sequence[int | str], types: Sequence[Type], names: Sequence[str]) -> list[Type]:
     """The type of $1, $2, ..."""
+    if not names and keys == tuple(range(len(types))):
+        return list(types)
     result = []
     for key in keys:
         if isinstance(key, str):
@@ -144,4 +147,4 @@ def given_values(keys: Sequence[int | str], parameters: Parameters) -> list[Any]
 
 def parameter_values(keys: Sequence[int | str], parameters: Parameters) -> list[Any]:
     untyped: Any = parameters
-    return [bound_value(untyped[key]) for key in keys]
+    return list(map(bound_value, map(untyped.__getitem__, keys)))

@@ -53,6 +53,7 @@ class PreparedQuery(PreparedRun):
     def __init__(self, engine: QueryEngine, query: plan.Query, catalog: Catalog) -> None:
         self._engine, self.catalog, self.source = engine, catalog, query
         self.query = optimize(query)
+        self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self._forced: RowPlan | None = None
         self._dividing: tuple[RowPlan | None, list[Any]] = None, []  # dividing_plan(), and its last parameters
         self._needs_rows: dict[bool, bool] = {}  # by whether its rows are stored

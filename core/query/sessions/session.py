@@ -36,7 +36,7 @@ from phantomdb.core.errors.statements import (
     StatementTooComplex,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import MODIFIES, WRITES, changes_rows, facts
+from phantomdb.core.plans.facts import MODIFIES, WRITES, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries
@@ -58,6 +58,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.work import BuildIndex
     from phantomdb.core.frontends.services import Interpreter
+    from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.live.hub import ChangeStream
     from phantomdb.core.query.result import Result, RowStream
     from phantomdb.core.tables.rows import ConstraintModes, RowTransaction
@@ -488,8 +489,11 @@ class Session(DefiningSession):
             if rows.awaits_snapshot and uses_rows and not self.depth:
                 with Repetition(self, None):
                     return self._run_behind_locks(function, rows)
-            with self.context(rows):
+            token = statement_context.enter(self._context(rows))
+            try:
                 return function(rows)
+            finally:
+                statement_context.leave(token)
         except BaseException as error:
             is_rebound = isinstance(error, (StalePlan, FieldMismatch))
             self.is_failed, is_query = self._owns_transaction and not is_rebound, is_query and not is_rebound
@@ -515,8 +519,13 @@ class Session(DefiningSession):
         before, holder.can_repeat = holder.can_repeat, True
         try:
             while True:
-                with suppress(LockAwaited), self.context(rows):
+                token = statement_context.enter(self._context(rows))
+                try:
                     return function(rows)
+                except LockAwaited:
+                    pass
+                finally:
+                    statement_context.leave(token)
                 if self.repetition is not None:
                     self.repetition.drop()
                 rows.undo(mark)
@@ -596,7 +605,7 @@ class Session(DefiningSession):
             raise ReadOnlyTransaction
         if self.commits is not None:
             self.commits.begin()
-        tries, notice_count = Tries(RETRY_TIMEOUT_S, self.lock_timeout_s), len(self.notices)
+        tries, notice_count, whole = None, len(self.notices), partial(self._run_whole, function, writes)
         holds, self.has_row_work = self.is_repeated and self.has_row_work, False
         while True:
             # A single statement that is retried after each conflict satisfies "read committed" at either level.
@@ -614,10 +623,7 @@ class Session(DefiningSession):
             self._is_alone = self.is_enclosed = True
             is_committed = False
             try:
-                if holds:
-                    result = self._run_holding(partial(self._run_whole, function, writes), rows)
-                else:
-                    result = self._run_behind_locks(partial(self._run_whole, function, writes), rows)
+                result = self._run_holding(whole, rows) if holds else self._run_behind_locks(whole, rows)
                 is_deferred = self.commits is not None and self.commits.take(
                     transaction, is_all=not (self._later or self._temporary.are_used)
                 )
@@ -628,6 +634,7 @@ class Session(DefiningSession):
             except RetryableConflict as conflict:
                 transaction.rollback()
                 repetition.drop()
+                tries = tries or Tries(RETRY_TIMEOUT_S, self.lock_timeout_s)
                 tries.wait(conflict, transaction)
                 del self.notices[notice_count:]
                 holds = self.has_row_work
@@ -651,16 +658,19 @@ class Session(DefiningSession):
                 if self.cursors:
                     self._end_cursors(is_committed)
             if not is_deferred:
-                self._keep_temporary(rows.catalog)
+                if self._temporary.are_used:
+                    self._keep_temporary(rows.catalog)
                 if self._private:
                     self._forget_private(rows.catalog)
-                later, self._later = self._later, []
-                self.build(later)
+                if self._later:
+                    later, self._later = self._later, []
+                    self.build(later)
             return result
 
     def _run_whole(self, function: Callable[[RowTransaction], T], writes: bool, rows: RowTransaction) -> T:
         result = function(rows)
-        self._run_deferred(rows)
+        if rows._pending is not None:
+            self._run_deferred(rows)
         if self._temporary.at_commit and (writes or rows.transaction.core.write_count):
             self._end_temporary(rows)
         return result
@@ -673,29 +683,32 @@ class Session(DefiningSession):
 
     def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
         """now(), current_user and the like, for the duration of a statement."""
-        rows = rows.unguarded
-        return statement_context.use(
-            statement_context.StatementContext(
-                now=rows.now,
-                timezone=self.settings.get("timezone", "UTC"),
-                styles=self.styles,
-                user=self.user,
-                database=self.name,
-                session_user=self.session_user,
-                role=self.role,
-                search_path=self.search_path,
-                configuration=self._configuration(),
-                sequences=SessionSequences(self, rows),
-                locks=SessionLocks(self, rows),
-                routines=SessionRoutines(ref(self), rows),
-                catalog=rows.catalog,
-                has_older_nodes=self.engine.has_older_nodes,
-                cancellation=self.cancellation,
-                measure=self.engine.figures.size_of,
-                caller=(self, rows),
-                functions=self.engine.functions,
-                process_id=self.backend.number,
-            )
+        return statement_context.use(self._context(rows.unguarded))
+
+    def _context(self, rows: RowTransaction) -> statement_context.StatementContext:
+        engine = self.engine
+        return statement_context.StatementContext(  # by position: twenty names would take three times as long
+            rows.now,
+            None,
+            self.settings.get("timezone", "UTC"),
+            self.user,
+            self.session_user,
+            self.role,
+            self.name,
+            self._search_path,
+            self.backend.number,
+            self._configuration(),
+            SessionSequences(self, rows),
+            SessionLocks(self, rows),
+            rows.routines if rows.make_routines is self._make_routines else self._make_routines(rows),
+            rows.catalog,
+            engine.figures.size_of,
+            self.cancellation,
+            (self, rows),
+            engine.functions,
+            engine.has_older_nodes,
+            get_ident(),
+            self.styles,
         )
 
     def execute(
@@ -711,27 +724,36 @@ class Session(DefiningSession):
         `version`. FieldMismatch: a plan.Field has another type; the error's `label` is its path. After either error
         nothing was done, and the statement may be planned again."""
         statement = self._as_one_plan(statement)
-        result = self._run_first(statement, parameters)
+        fast = self.executor.prepared.first(statement)
+        result = None if fast is None else self._run_first(fast, parameters)
         if result is None:
-            result = self._execute(statement, parameters, tag, used, version)
+            traits = facts(statement.plan).traits if isinstance(statement, plan.Query) else MODIFIES
+            writes = bool(traits & MODIFIES)
+            result = self.run(
+                partial(self._execute, statement, parameters, tag, used, version, writes),
+                writes=writes,
+                uses_rows=not traits & WRITES or self._uses_rows(statement),
+            )
         if self.reports_conflicts_early and self.has_begun and self.isolation == "serializable":
             self.run(_require_committable, writes=False, uses_rows=False)
         return result
 
     def _execute(
-        self, statement: plan.Statement, parameters: Sequence[Any], tag: str, used: Iterable[int], version: int | None
+        self,
+        statement: plan.Statement,
+        parameters: Sequence[Any],
+        tag: str,
+        used: Iterable[int],
+        version: int | None,
+        writes: bool,
+        rows: RowTransaction,
     ) -> Result:
-        writes = changes_rows(statement)
-
-        def work(rows: RowTransaction) -> Result:
-            _require_version(rows, version)
-            rows.use_tables(used)
-            result = self.executor.execute(statement, rows, parameters, tag)
-            if writes or self.in_transaction:  # afterwards: FOR UPDATE must be the first to read
-                rows.fence_all(used, writes=writes)
-            return result
-
-        return self.run(work, writes=writes, uses_rows=self._uses_rows(statement))
+        _require_version(rows, version)
+        rows.use_tables(used)
+        result = self.executor.execute(statement, rows, parameters, tag)
+        if writes or self._transaction is not None:  # afterwards: FOR UPDATE must be the first to read
+            rows.fence_all(used, writes=writes)
+        return result
 
     def _as_one_plan(self, statement: plan.Statement | plan.Steps) -> plan.Statement:
         if isinstance(statement, plan.Steps) or (isinstance(statement, plan.Query) and statement.locks is not None):
@@ -751,13 +773,11 @@ class Session(DefiningSession):
             and not any(isinstance(part, plan.Scan) for part in walk(statement.plan))
         )
 
-    def _run_first(self, statement: plan.Statement, parameters: Sequence[Any]) -> Result | None:
+    def _run_first(self, fast: FastStatement, parameters: Sequence[Any]) -> Result | None:
         """Runs a statement for the first time by its fast path (fast/statements.py); frontends make the later runs.
         None: use the general path."""
-        fast = self.executor.prepared.first(statement)
         if (
-            fast is None
-            or self.only_executor is not None
+            self.only_executor is not None
             or self.executor.profiles is not None
             or not (fast.is_exact or not parameters)
         ):

@@ -613,8 +613,12 @@ class SessionState(SessionFields):
         try:
             yield
         except BaseException:
-            self.is_failed = self._transaction is not None and self._owns_transaction
+            self.fail()
             raise
+
+    def fail(self) -> None:
+        """Fails the open transaction, if it is the session's own."""
+        self.is_failed = self._transaction is not None and self._owns_transaction
 
     def _require(self) -> tuple[KeyTransaction, RowTransaction]:
         if self._transaction is None or self.all_rows is None:
@@ -632,13 +636,18 @@ class SessionState(SessionFields):
             elif self.has_ended:
                 raise TransactionClosed
             return self.all_rows.catalog
-        return self._temporary.seen_with(self.permanent_catalog())
+        catalog = self.permanent_catalog()
+        return self._temporary.seen_with(catalog) if self._temporary.are_used else catalog
 
     def permanent_catalog(self, rows: RowTransaction | None = None) -> Catalog:
         """The catalog of `rows` or of the next statement, without temporary objects, for caches that sessions share."""
         rows = rows or self.all_rows
         if rows is not None:
             return self.engine.tables.catalogs.at(rows.transaction) if self._temporary.are_used else rows.catalog
+        if self.commits is not None:
+            self.commits.begin()
+        if (catalog := self.engine.tables.catalogs.unchanged()) is not None:
+            return catalog
         transaction = self.probe()
         try:
             return self.engine.tables.catalogs.at(transaction)

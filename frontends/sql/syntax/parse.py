@@ -167,7 +167,7 @@ class Statement(Struct, dict=True):
         lifted = sql_text.lift(self.text) if self.word == "INSERT" else None
         return lifted[2] if lifted is not None and lifted[0].endswith(sql_text.ROWS) else None
 
-    @property
+    @cached_property
     def kind(self) -> str:
         """SelectStmt, InsertStmt, ..."""
         return kind_of(self.node)
@@ -179,7 +179,7 @@ class Statement(Struct, dict=True):
         statement._parsed = self._parsed
         return statement
 
-    @property
+    @cached_property
     def is_select_into(self) -> bool:
         """SELECT ... INTO table is CREATE TABLE ... AS."""
         return self.kind == "SelectStmt" and "intoClause" in self.node["SelectStmt"]
@@ -229,13 +229,9 @@ class Statement(Struct, dict=True):
         """Whether the constraint at `location` is enforced; NOT ENFORCED turns that off."""
         return location not in self._parsed.not_enforced
 
-    @property
+    @cached_property
     def as_of(self) -> dict[int, Node]:
         """The moments of AS OF SYSTEM TIME, by the locations of the tables' names. May raise SyntaxFailure."""
-        return self._moments if self._parsed.as_of else {}
-
-    @cached_property
-    def _moments(self) -> dict[int, Node]:
         return {location: self._expression(start, text) for location, (start, text) in self._parsed.as_of.items()}
 
     def _expression(self, start: int, text: bytes) -> Node:
