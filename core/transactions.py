@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import GraphqlResponse
     from phantomdb.core.instance import Instance, Use
     from phantomdb.core.query.result import Result
-    from phantomdb.core.query.sessions.session import Savepoint, Session
-    from phantomdb.core.query.sessions.state import EndedTransaction
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.query.sessions.state import EndedTransaction, Savepoint
     from phantomdb.core.storage.store import LocalStore
 
 

@@ -45,10 +45,10 @@ STATEMENT = {
         common_rows plan_runs result_fields row_collectors row_expressions row_operators row_reader session_fields
         statement_figures statement_runs writes""",
     "core._ext.text": "deep_calls sql_text",
-    "core._ext.values": "document field_path key_tuple key_values objects record scalars",
+    "core._ext.values": "document field_path giving_up key_tuple key_values objects record scalars",
     "core.activity": "backends history",
     "core.catalog": "catalog codec extensions kinds maps newer objects sequences signatures storage",
-    "core.errors": "giving_up statements",
+    "core.errors": "statements",
     "core.functions": "index json properties registry",
     "core.functions.json": "twins",
     "core.plans": "builder collations conditions evaluate facts locks plan rewrite set_calls",

@@ -19,10 +19,10 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.session_fields import RowsFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.catalog.keys import ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key
-from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, StatementTooComplex
 from phantomdb.core.storage.locks import Mode, RowMode
 from phantomdb.core.storage.locks.holder import LockAwaited, RowLock

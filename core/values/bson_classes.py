@@ -13,8 +13,8 @@ from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Rege
 from bson.decimal128 import create_decimal128_context
 
 from phantomdb.core._ext.values import objects as _objects
+from phantomdb.core._ext.values.giving_up import WrongType, WrongValue
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.errors.giving_up import WrongType, WrongValue
 from phantomdb.core.values import Kind
 
 DECIMAL_CONTEXT: Context = create_decimal128_context()

@@ -29,6 +29,7 @@ from phantomdb.frontends.postgres._ext.fields import (
 )
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
 from phantomdb.plugin.errors import InvalidParameterValue
+from phantomdb.plugin.fast import WrongValue
 from phantomdb.plugin.plans import type_of_value
 from phantomdb.plugin.postgres import (
     Columns,
@@ -142,7 +143,7 @@ def value_reader(
     types: Sequence[Type], oids: Sequence[int], formats: bytes, encoding: str, *, keeps_types: bool = False
 ) -> ValueReader:
     """Reads the parameters of a statement. `oids`: of their types, as the client knows them. `keeps_types`: an array
-    with other dimensions than its type is a ValueError."""
+    with other dimensions than its type is a WrongValue."""
     flags = binary_flags(formats, len(types), "parameter")
     converters = [_input(*parameter, encoding) for parameter in zip(types, oids, flags, strict=True)]
     return ValueReader(
@@ -156,7 +157,7 @@ def value_reader(
 
 def _of_type(type_: Type, read: Callable[[bytes], object], data: bytes) -> object:
     if type_for(value := read(data), type_) != type_:
-        raise ValueError("the array has other dimensions")
+        raise WrongValue("the array has other dimensions")
     return value
 
 

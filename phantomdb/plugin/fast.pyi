@@ -3,7 +3,7 @@
 
 from phantomdb.core.query.fast.plans import prepare as prepare_fast
 from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastChange, FastRead, FastStatement
-from phantomdb.core.errors.giving_up import GiveUp, WrongValue
+from phantomdb.core._ext.values.giving_up import GiveUp, WrongValue
 from phantomdb.core.query.fast.queries import FastQuery, FastSearch
 from phantomdb.core.query.fast.changes import SessionChange
 from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS, Control

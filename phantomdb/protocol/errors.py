@@ -9,8 +9,8 @@ from functools import cache
 from typing import Any
 
 from phantomdb.core import errors
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.errors.giving_up import GiveUp
 
 __all__ = [
     "AnswerLost",

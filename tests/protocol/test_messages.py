@@ -12,8 +12,8 @@ import msgpack
 import pytest
 
 import phantomdb
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors import CorruptionError, LimitExceeded
-from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.vector.arrow.results import ReceivedRows
 from phantomdb.protocol import frames
@@ -232,6 +232,7 @@ class Server:
             (),
             self.unsent.extend,
             SimpleNamespace(generation=0),
+            (GiveUp,),
         )
         self.quick.learn(3, None, self.read, b"", "SELECT", lambda *_: None)
         self.quick.is_ready = True

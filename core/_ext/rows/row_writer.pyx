@@ -22,8 +22,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.string cimport memcmp, memcpy
 
-from phantomdb.core.errors.giving_up import GiveUp
-
+from ..values.giving_up import GiveUp
 from ..storage.sstable.block cimport KIND_DELETE, KIND_PUT
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.status cimport raise_status

@@ -12,8 +12,7 @@ from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.context import Configuration
 from phantomdb.core.query.engine import QueryEngine
-from phantomdb.core.query.sessions.session import Savepoint
-from phantomdb.core.query.sessions.state import Commits, Cursor, ExecutorName, SessionSettings, SessionState
+from phantomdb.core.query.sessions.state import Commits, Cursor, ExecutorName, Savepoint, SessionSettings, SessionState
 from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction

@@ -9,8 +9,7 @@ from libc.stddef cimport size_t
 
 from time import time as _time
 
-from phantomdb.core.errors.giving_up import GiveUp
-
+from ..values.giving_up import GiveUp
 from ..storage.hashing cimport key_hash
 from ..storage.transactions.read_set cimport read_set_begin_range
 from ..storage.status cimport raise_status

@@ -26,7 +26,7 @@ import datetime as _datetime
 import decimal as _decimal
 import sys as _sys
 
-from phantomdb.core.errors.giving_up import WrongType
+from .giving_up import WrongType
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL

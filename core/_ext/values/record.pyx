@@ -13,8 +13,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 
-from phantomdb.core.errors.giving_up import WrongType
-
+from .giving_up import WrongType
 from ..storage.keys cimport Input, input_close, input_open
 from ..storage.platform cimport put_u16, put_u32
 from ..storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, fail, raise_status

@@ -14,8 +14,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from phantomdb.core._ext.rows.session_fields import AttemptFields
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.context import StatementContext
-from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan

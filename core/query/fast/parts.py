@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.functions.properties import RANGE_COMPARISONS
 from phantomdb.core.indexes.access import Access
 from phantomdb.core.plans import plan

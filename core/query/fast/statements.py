@@ -27,11 +27,11 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import TooManyRows
 from phantomdb.core._ext.rows.statement_runs import ChangeRun, KeyRead, QueryRun, ReadRun, StatementRun, set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.giving_up import GiveUp
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.attempts import Attempt

@@ -19,8 +19,6 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import ref
 
-from msgspec import Struct
-
 from phantomdb.core import context as statement_context
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
@@ -44,9 +42,9 @@ from phantomdb.core.query.repetition import Repetition, StaleRows
 from phantomdb.core.query.sessions.definitions import DefiningSession
 from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDemand
 from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
-from phantomdb.core.query.sessions.state import Cursor, OpenDatabase, SessionSettings
+from phantomdb.core.query.sessions.state import OpenDatabase, Savepoint
 from phantomdb.core.roles import OWNER, AnyRole, Role
-from phantomdb.core.storage.locks.holder import LockAwaited, LockMark
+from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Tries
 from phantomdb.core.support.budgets import charged_to, explained
 from phantomdb.core.support.cancellation import Cancellation
@@ -61,7 +59,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.live.hub import ChangeStream
     from phantomdb.core.query.result import Result, RowStream
-    from phantomdb.core.tables.rows import ConstraintModes, RowTransaction
+    from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
 S = TypeVar("S", bound=plan.Statement)
@@ -72,20 +70,6 @@ RETRY_TIMEOUT_S = 10.0  # of a statement in a transaction of its own
 
 class StalePlan(Exception):
     """The catalog has changed since the statement was bound. Nothing was done; bind it again."""
-
-
-class Savepoint(Struct, frozen=True):
-    """What a transaction can return to."""
-
-    name: str
-    depth: int  # how many named ones there are, with this one
-    mark: int  # in the transaction's writes
-    locks: LockMark
-    catalog: Catalog
-    settings: tuple[SessionSettings, SessionSettings | None] | None
-    cursors: dict[str, Cursor]
-    constraint_modes: ConstraintModes | None
-    is_read_only: bool
 
 
 class Session(DefiningSession):
@@ -700,7 +684,7 @@ class Session(DefiningSession):
             self._configuration(),
             SessionSequences(self, rows),
             SessionLocks(self, rows),
-            rows.routines if rows.make_routines is self._make_routines else self._make_routines(rows),
+            SessionRoutines(ref(self), rows),
             rows.catalog,
             engine.figures.size_of,
             self.cancellation,

@@ -35,10 +35,11 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.core.query.repetition import Repetition
+    from phantomdb.core.storage.locks.holder import LockMark
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.row_triggers import Changes
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.tables.rows import ConstraintModes, RowTransaction
     from phantomdb.core.values.styles import Styles
 
 ExecutorName = Literal["row", "vector"]
@@ -134,6 +135,20 @@ def _styles_in(settings: dict[str, str]) -> Styles | None:
 
 def _user_named(name: str) -> tuple[str, AnyRole]:
     return name, Role.ADMIN if name == OWNER else BUILT_IN.get(name, name)
+
+
+class Savepoint(Struct, frozen=True):
+    """What a transaction can return to."""
+
+    name: str
+    depth: int  # how many named ones there are, with this one
+    mark: int  # in the transaction's writes
+    locks: LockMark
+    catalog: Catalog
+    settings: tuple[SessionSettings, SessionSettings | None] | None
+    cursors: dict[str, Cursor]
+    constraint_modes: ConstraintModes | None
+    is_read_only: bool
 
 
 class SessionState(SessionFields):

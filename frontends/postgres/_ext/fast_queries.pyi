@@ -51,7 +51,7 @@ class Request:
 class FastQueries:
     """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `convert` calls a
     function with the session's settings. `commit_after` runs a change outside of a transaction. `send_part`
-    empties the answer so far, if run_waiting() makes a long one."""
+    empties the answer so far, if run_waiting() makes a long one. After one of `refusals` the general path answers."""
 
     is_ready: bool
     """Whether the session waits for a new request, and has not failed."""
@@ -69,6 +69,7 @@ class FastQueries:
         convert: Callable[..., Any],
         commit_after: Callable[[Callable[[], Result | None]], Result | None],
         send_part: Callable[[bytearray], None],
+        refusals: tuple[type[Exception], ...],
     ) -> None: ...
     @property
     def epoch(self) -> int:

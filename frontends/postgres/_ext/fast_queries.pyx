@@ -15,8 +15,6 @@ from libc.string cimport memchr, memcmp, memcpy
 
 from functools import partial
 
-from phantomdb.plugin.fast import FALLBACK_ERRORS
-
 from .fields cimport RowWriter, ValueReader, bind_fields, digits_of, grown, load, store
 
 cdef enum:
@@ -113,16 +111,17 @@ cdef bint has_shape_of(list constants, Known known) except -1:
 cdef class FastQueries:
     cdef object session, prepared_class, lift, convert, commit_after, send_part
     cdef dict named, portals
+    cdef tuple refusals
     cdef public object unnamed
     cdef readonly dict parsed, texts, shapes
     cdef readonly long epoch
     cdef public bint is_ready
 
     def __init__(self, session, dict named not None, dict portals not None, prepared_class, lift, convert,
-                 commit_after, send_part):
+                 commit_after, send_part, tuple refusals not None):
         self.session, self.named, self.portals, self.commit_after = session, named, portals, commit_after
         self.prepared_class, self.lift, self.convert, self.send_part = prepared_class, lift, convert, send_part
-        self.parsed, self.texts, self.shapes = {}, {}, {}
+        self.parsed, self.texts, self.shapes, self.refusals = {}, {}, {}, refusals
 
     def forget(self):
         self.epoch += 1
@@ -240,7 +239,7 @@ cdef class FastQueries:
                 result = self.commit_after(partial(known.run_at_once, self.session, values))
             else:
                 result = known.run_at_once(self.session, values)
-        except FALLBACK_ERRORS:                              # as above
+        except self.refusals:                                # as above
             return False
         if waits:
             self.unnamed = request.unnamed
@@ -256,7 +255,7 @@ cdef class FastQueries:
         else:
             try:
                 self.write_rows(request, result, False)
-            except FALLBACK_ERRORS:
+            except self.refusals:
                 return False
         self.unnamed = request.unnamed
         if request.limit > 0 and known.writer is not None and self.session.all_rows is not None:     # it may go on

@@ -12,6 +12,7 @@ cdef class FastAnswers:
     cdef object waiting
     cdef object put
     cdef object keys
+    cdef tuple refusals
     cdef public long long generation_checked
     cdef public bint is_sealed
     cdef dict statements

@@ -52,9 +52,10 @@ class FastAnswers:
         waiting: Sized,
         put: Callable[[bytes], object],
         keys: _Keys,
+        refusals: tuple[type[Exception], ...],
     ) -> None:
         """`mutex` guards the other arguments: the bytes not yet sent, the calls that wait, and the function that queues
-        more bytes."""
+        more bytes. A call that raises one of `refusals` is left to the general path."""
     @property
     def may_answer(self) -> bool:
         """Under the mutex: whether the next call may be answered here, if it is known. False while output is unsent."""

@@ -12,7 +12,6 @@ from libc.string cimport memcmp
 
 from phantomdb.core._ext.storage.status cimport INVALID, NO_OFFSET, fail, raise_status
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
-from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
 from .messagepack cimport Codec, put_int, put_list, take_list
 from .zmtp cimport HEAD_BYTES_MAX, Frame, Frames, begin_message, end_message
 
@@ -45,10 +44,10 @@ cdef class _Statement:
 
 cdef class FastAnswers:
     def __init__(self, Frames frames not None, Codec codec not None, int handle, mutex, bytearray unsent not None,
-                 waiting, put, keys):
+                 waiting, put, keys, tuple refusals not None):
         self.frames, self.codec, self.statements, self.calls = frames, codec, {}, {}
         self.handle, self.mutex, self.unsent, self.waiting, self.put = handle, mutex, unsent, waiting, put
-        self.keys, self.generation_checked = keys, keys.generation
+        self.keys, self.generation_checked, self.refusals = keys, keys.generation, refusals
 
     def learn(self, int number, tuple classes, read, bytes version not None, str tag not None, other not None,
               bint is_early=False):
@@ -196,7 +195,7 @@ cdef class FastAnswers:
             if type(rows) is not list:
                 return False
             self.write(number, <list> rows, statement.tag, out)
-        except FALLBACK_ERRORS:                              # as above
+        except self.refusals:                                # as above
             out.size = before
             return False
         return True
@@ -207,7 +206,7 @@ cdef class FastAnswers:
         cdef size_t body_start
         try:
             result = function(*arguments)
-        except FALLBACK_ERRORS:                              # as above
+        except self.refusals:                                # as above
             return False
         if result is None or result is True:
             return result is True

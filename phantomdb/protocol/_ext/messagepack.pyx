@@ -17,7 +17,7 @@ from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint8_t, uint32_t, u
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from phantomdb.core.errors.giving_up import WrongValue
+from phantomdb.core._ext.values.giving_up import WrongValue
 from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 

@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, LimitExceeded, PhantomError
+from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.zmtp import Frames
@@ -56,6 +57,7 @@ class Peer(Sender):
             self._waiting,
             self._put,
             server.admission.keys,
+            FALLBACK_ERRORS,
         )
         if (replica := server.database.store.replica) is not None:
             self.fast.strict_ts = replica.strict_ts

@@ -14,7 +14,8 @@ from phantomdb.server.node.files import FileCalls
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.session import Savepoint, Session
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.query.sessions.state import Savepoint
     from phantomdb.core.transactions import Transaction
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.receipts import Receipts
