@@ -4,6 +4,7 @@ the types that it uses."""
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cache
 from importlib import import_module
 from types import ModuleType
 from typing import NoReturn, TypeVar
@@ -50,6 +51,7 @@ def _origin(definition: Definition) -> tuple[str, str, str]:
     return definition.__module__, definition.__qualname__, definition.name
 
 
+@cache
 def _load(module: str) -> ModuleType:
     return import_module(f"{__package__}.{module}")
 

@@ -413,7 +413,22 @@ def _local(text: str, kind: str) -> tuple[datetime.datetime, _Parts]:
         raise DatetimeOutOfRange(f'timestamp out of range: "{text}"') from None
 
 
+def _of_iso(text: str) -> datetime.datetime | None:
+    """A moment in the form that drivers write, with its offset if it has one. None: the text needs _parse()."""
+    try:
+        return datetime.datetime.fromisoformat(text) if _ISO_MOMENT.fullmatch(text) else None
+    except ValueError:
+        return None
+
+
+_ISO_MOMENT = re.compile(
+    r"[12]\d{3}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?(?:Z|[+-](?:0\d|1[0-4])(?::[0-5]\d)?)?", re.ASCII
+)
+
+
 def read_timestamp(text: str) -> datetime.datetime:
+    if (plain := _of_iso(text)) is not None:
+        return plain.replace(tzinfo=None)
     try:
         local, parts = _local(text, "timestamp")
     except _IsInfinite as infinity:
@@ -422,6 +437,8 @@ def read_timestamp(text: str) -> datetime.datetime:
 
 
 def read_timestamptz(text: str) -> datetime.datetime:
+    if (plain := _of_iso(text)) is not None:
+        return plain.astimezone(datetime.UTC) if plain.tzinfo else in_utc(plain, context.current().zone)
     try:
         local, parts = _local(text, "timestamp with time zone")
     except _IsInfinite as infinity:

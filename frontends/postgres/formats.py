@@ -145,7 +145,11 @@ def value_reader(
     """Reads the parameters of a statement. `oids`: of their types, as the client knows them. `keeps_types`: an array
     with other dimensions than its type is a WrongValue."""
     flags = binary_flags(formats, len(types), "parameter")
-    converters = [_input(*parameter, encoding) for parameter in zip(types, oids, flags, strict=True)]
+    made: dict[tuple[int, int, bool], Converter] = {}  # the rows of a long INSERT repeat a few types
+    converters = [
+        made.get(key := (id(type_), oid, is_binary)) or made.setdefault(key, _input(type_, oid, is_binary, encoding))
+        for type_, oid, is_binary in zip(types, oids, flags, strict=True)
+    ]
     return ValueReader(
         [
             (code, size, partial(_of_type, type_, read) if keeps_types and type_.element else read)

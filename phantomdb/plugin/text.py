@@ -5,7 +5,7 @@ from phantomdb.plugin._names import publish
 __all__, __getattr__ = publish(
     globals(),
     {
-        "phantomdb.core._ext.text": "graphql_text, sql_text",
+        "phantomdb.core._ext.text": "graphql_text, parse_trees, sql_text",
         "phantomdb.core._ext.text.deep_calls": "call_on_stack, may_call_here",
         "phantomdb.core._ext.wire": "json_writer",
         "phantomdb.core._ext.wire.json_writer": """

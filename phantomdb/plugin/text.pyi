@@ -1,7 +1,7 @@
 # Made by docs/make_plugin.py.
 """Scanners of SQL and GraphQL and a writer of JSON, in Cython, and the quoting of names."""
 
-from phantomdb.core._ext.text import graphql_text, sql_text
+from phantomdb.core._ext.text import graphql_text, parse_trees, sql_text
 from phantomdb.core._ext.text.deep_calls import call_on_stack, may_call_here
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import (
@@ -31,6 +31,7 @@ __all__ = [
     "json_writer",
     "may_call_here",
     "parse_ident",
+    "parse_trees",
     "quote_ident",
     "sql_text",
     "string_text",

@@ -99,7 +99,7 @@ def _names_array(type_name: Node) -> bool:
 
 def _element(type_name: Node, names: Names | None) -> Type:
     name, position = name_of_type(type_name), type_name.get("location")
-    if _names_array(type_name):
+    if name[:1] == "_" and _names_array(type_name):
         return v.array(type_named(name[1:]) or v.TEXT)
     modifiers = modifiers_of(type_name)
     if name == "nvarchar" and modifiers:

@@ -378,4 +378,4 @@ def _with_one_value(call: plan.AggregateCall, computed: ComputedColumns) -> plan
 
 
 def _tuples(parts: Any) -> Any:
-    return tuple(_tuples(part) for part in parts) if isinstance(parts, (list, tuple)) else parts
+    return tuple(map(_tuples, parts)) if isinstance(parts, (list, tuple)) else parts

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.sql.syntax.parse import names_of
 from phantomdb.plugin.catalog import Table
 from phantomdb.plugin.plans import outputs, plan
+from phantomdb.plugin.text import parse_trees
 from phantomdb.plugin.values import BOOL
 
 if TYPE_CHECKING:
@@ -47,7 +48,9 @@ def _with_system_columns(
     queries: BaseQueryBinder, side: plan.Node, relations: Sequence[Relation], statement: Node | None
 ) -> plan.Node:
     """Computes xmax and tableoid below the join, if the statement names them, so that a missing row has NULL."""
-    named = {tuple(names_of(fields)[-2:]) for fields, _ in _references(statement) if "String" in fields[-1]}
+    named = {
+        tuple(names_of(fields)[-2:]) for fields, _ in parse_trees.column_references(statement) if "String" in fields[-1]
+    }
     items = []
     for relation in relations:
         for at, (name, value) in enumerate(relation.system):
@@ -67,21 +70,8 @@ def _is_grouped(relation: Relation, statement: Node | None) -> bool:
 
 def _whole_rows(statement: Node | None) -> Iterator[str]:
     """The names that stand alone or before .*, other than in SELECT t.*, which means the columns."""
-    for fields, is_output in _references(statement):
+    for fields, is_output in parse_trees.column_references(statement):
         if len(fields) > 1 and "A_Star" in fields[-1] and not is_output:
             yield fields[-2]["String"]["sval"]
         elif len(fields) == 1 and "String" in fields[0]:
             yield fields[0]["String"]["sval"]
-
-
-def _references(statement: Node | None) -> Iterator[tuple[list[Node], bool]]:
-    """The parts of each name of a column in the statement, and whether that name is an item of a SELECT list."""
-    waiting: list[tuple[object, bool]] = [(statement, False)]
-    while waiting:
-        node, is_output = waiting.pop()
-        if isinstance(node, list):
-            waiting += [(item, False) for item in node]
-        elif isinstance(node, dict) and "ColumnRef" in node:
-            yield node["ColumnRef"]["fields"], is_output
-        elif isinstance(node, dict):
-            waiting += [(value, key == "ResTarget" or (is_output and key == "val")) for key, value in node.items()]

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
-from collections.abc import Container
+from collections.abc import Collection, Container
 
 from msgspec import Struct, field
 
@@ -33,9 +33,9 @@ SPREAD = MARK + "spread"
 # What may need editing; most statements have nothing of it and go to the parser as they are.
 # It is matched against the text in upper case, and each branch begins with a literal: both make the search quick.
 _OURS = re.compile(
-    rb"\?|\$|:[^:]|AS\s+OF\b|ENFORCED\b|COLLECTION\b|SNAPSHOT\b|DATABASE\s+IF\s+NOT\b|'\s*--"
-    rb"|HASH\b|PARTITIONING\b"
+    rb"\?|AS\s+OF\b|ENFORCED\b|COLLECTION\b|SNAPSHOT\b|DATABASE\s+IF\s+NOT\b|'\s*--|HASH\b|PARTITIONING\b"
 )
+_COLON = re.compile(rb":(?<!::)[^:]")  # not that of a cast
 _OPEN_SLICE = re.compile(r"\[\s*:\w")
 _DEFINITION = re.compile(rb"CREATE|ALTER", re.IGNORECASE)
 # After a value: an operator of jsonb that has a question mark, or the characters up to the next one.
@@ -65,9 +65,26 @@ class ParserText(Struct):
 def without_ours(text: str) -> ParserText:
     """SyntaxFailure and UndefinedParameter, whose position is a byte of the user's text."""
     data = text.encode()
-    if _OURS.search(data.upper()) is None and not (b"." in data and _DEFINITION.match(data)):
+    may_be_ours = _OURS.search(data.upper()) is not None or (b"." in data and _DEFINITION.match(data) is not None)
+    has_colon = _COLON.search(data) is not None
+    if not (may_be_ours or has_colon or b"$" in data):
         return ParserText(text)
-    return _Editor(data, sql_text.tokens(text)).run()
+    tokens = sql_text.tokens(text)
+    if not may_be_ours and not (has_colon and any(data[start:stop] == b":" for _, start, stop in tokens)):
+        used = dict.fromkeys([data[start:stop] for kind, start, stop in tokens if kind == sql_text.PARAMETER])
+        if not used or (len(used) <= MAX_PARAMETERS and _are_in_order(used) and not _is_copy(data, tokens)):
+            return ParserText(text, parameters=tuple(range(len(used))))
+    return _Editor(data, tokens).run()
+
+
+def _are_in_order(parameters: Collection[bytes]) -> bool:
+    """Whether they are $1, $2, ..., as drivers write them and as the parser is to see them."""
+    return list(parameters) == [b"$%d" % number for number in range(1, len(parameters) + 1)]
+
+
+def _is_copy(data: bytes, tokens: list[tuple[int, int, int]]) -> bool:
+    _, start, stop = tokens[0]
+    return data[start:stop].upper() == b"COPY"
 
 
 def placeholders(text: str) -> list[tuple[int, int, int | str]]:

@@ -23,6 +23,7 @@ and any as asc between by desc distinct else except fetch filter for from group 
 join like limit not notnull offset on or order over returning select set similar some then union using values when where
 window with""".split()
 )
+_PLUS = ord("+")
 
 
 def grouped(text: str) -> tuple[str, list[int]] | None:
@@ -30,7 +31,9 @@ def grouped(text: str) -> tuple[str, list[int]] | None:
     sum."""
     if text.count("+") <= MOST_TERMS:
         return None
-    data = text.encode()
+    data, tokens = text.encode(), sql_text.tokens(text)
+    if sum([data[at] == _PLUS for _, at, _ in tokens]) <= MOST_TERMS:  # the others are in texts, such as moments
+        return None
     inserted: list[tuple[int, bytes]] = []
     runs: list[list[tuple[int, int]]] = [[]]  # the terms of the sum at each depth, outermost first
     start, is_operand = -1, False  # of the term being read
@@ -48,7 +51,7 @@ def grouped(text: str) -> tuple[str, list[int]] | None:
 
     starts: list[int] = []
     stop = 0
-    for kind, at, after in sql_text.tokens(text):
+    for kind, at, after in tokens:
         token = data[at:after].lower()
         if token in (b"(", b"case"):
             starts.append(start if start >= 0 else at)

@@ -32,9 +32,10 @@ from phantomdb.plugin.errors import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.plugin.text import call_on_stack, may_call_here, sql_text
+from phantomdb.plugin.text import call_on_stack, may_call_here, parse_trees, sql_text
 
 Node = dict[str, Any]
+location_of, names_of = parse_trees.location_of, parse_trees.names_of
 
 _WORD = re.compile(r"[A-Za-z_]+")
 _PARAMETER_LIST = re.compile(rb"IN\s*\((\s*\$\d+(?:\s*,\s*\$\d+)+)\s*\)", re.IGNORECASE)
@@ -79,11 +80,6 @@ def text_of(node: Node) -> str:
     return value
 
 
-def names_of(nodes: list[Node]) -> list[str]:
-    """The parts of a dotted name, which is a list of String nodes; `*` at its end is "*"."""
-    return [node["String"].get("sval", "") if "String" in node else "*" for node in nodes]
-
-
 def query_of(values: list[Node], relation: Node | None = None) -> Node:
     """SELECT values [FROM relation]"""
     select = {
@@ -92,25 +88,6 @@ def query_of(values: list[Node], relation: Node | None = None) -> Node:
         "op": "SETOP_NONE",
     }
     return {"SelectStmt": select | ({} if relation is None else {"fromClause": [{"RangeVar": relation}]})}
-
-
-def location_of(node: Any) -> int | None:
-    """Where a node begins, in the parser's text; None: nothing in it says so."""
-    if isinstance(node, list):
-        # the value before AT TIME ZONE is the second of two arguments
-        locations = (location for item in node if (location := location_of(item)) is not None)
-        return min(locations, default=None) if len(node) == 2 else next(locations, None)
-    if not isinstance(node, dict):
-        return None
-    begins = []
-    for name, value in node.items():
-        if name == "location":
-            if value >= 0:
-                begins.append(value)
-        elif isinstance(value, dict | list) and (location := location_of(value)) is not None:
-            begins.append(location)
-    # a location of 0 is left out like all zeros, but only a statement begins there
-    return min(begins, default=None)
 
 
 class Statement(Struct, dict=True):
