@@ -11,6 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from phantomdb.core._ext.text import json_text
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
     InvalidParameterValue,
@@ -404,3 +405,13 @@ def test_numbers_stay_exact() -> None:
         "12345678901234567890.12345678901234567890"
     )
     assert call("to_jsonb", (BIGINT, 2**63 - 1)) == 2**63 - 1
+
+
+def test_the_scanner_of_json_refuses_what_is_nested_too_deep() -> None:
+    depth = 20_000
+    with pytest.raises(RecursionError):
+        json_text.read("[" * depth + "]" * depth, int, str)
+    loop: list[object] = []
+    loop.append(loop)
+    with pytest.raises(RecursionError):
+        json_text.write(loop, list, str)
