@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Portal, Prepared
-from phantomdb.plugin.fast import FALLBACK_ERRORS, RunCounter
+from phantomdb.plugin.fast import AT_ONCE_ERRORS, RunCounter
 from phantomdb.plugin.postgres import Shortcut, Statement, Statements
 from phantomdb.plugin.sessions import Result
 from phantomdb.plugin.text import sql_text
@@ -64,7 +64,7 @@ class FastCalls(FastQueries):
             sql.converter(),
             partial(host.commit_after, done=answered),
             send_part,
-            FALLBACK_ERRORS,
+            AT_ONCE_ERRORS,
         )
         self._host, self._sql, self._answered = host, sql, answered
 

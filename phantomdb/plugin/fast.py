@@ -8,6 +8,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.query.fast.plans": "prepare as prepare_fast",
         "phantomdb.core.query.fast.statements": "FALLBACK_ERRORS, FastChange, FastRead, FastStatement",
         "phantomdb.core._ext.values.giving_up": "GiveUp, WrongValue",
+        "phantomdb.core.query.fast.brevity": "AT_ONCE_ERRORS",
         "phantomdb.core.query.fast.queries": "FastQuery, FastSearch",
         "phantomdb.core.query.fast.changes": "SessionChange",
         "phantomdb.core.query.fast.control": "TAGS as CONTROL_TAGS, Control",

@@ -4,6 +4,7 @@
 from phantomdb.core.query.fast.plans import prepare as prepare_fast
 from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastChange, FastRead, FastStatement
 from phantomdb.core._ext.values.giving_up import GiveUp, WrongValue
+from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.fast.queries import FastQuery, FastSearch
 from phantomdb.core.query.fast.changes import SessionChange
 from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS, Control
@@ -17,6 +18,7 @@ from phantomdb.core.catalog.storage import version_row
 from phantomdb.core.support.shortcuts import Reason
 
 __all__ = [
+    "AT_ONCE_ERRORS",
     "CONTROL_TAGS",
     "FALLBACK_ERRORS",
     "IS_NULL",

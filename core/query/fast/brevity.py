@@ -9,6 +9,8 @@ from __future__ import annotations
 from phantomdb.core.functions.properties import COMPARISONS, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
+from phantomdb.core.storage.spread.router import NotNow
 from phantomdb.core.values import Kind
 
 _PARTS = (
@@ -56,6 +58,9 @@ _OPERATIONS = COMPARISONS | {
 _OF_FIXED_SIZE = frozenset(
     {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID}
 )
+
+# After these a server's loop leaves the call to a thread, which may wait for the disk or another node.
+AT_ONCE_ERRORS = (*FALLBACK_ERRORS, NotNow, MemoryError, RecursionError)
 
 
 def is_brief(node: plan.Node) -> bool:

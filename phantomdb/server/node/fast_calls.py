@@ -4,7 +4,7 @@
     other calls                        a document by its _id, a key; the beginning and end of transactions
 
 Handing a call to the pool costs several times as much as any of these. A call that may be slow, has to read a file or
-ends in an error is left to the pool: the function here then returns None or raises one of FALLBACK_ERRORS, and
+ends in an error is left to the pool: the function here then returns None or raises one of AT_ONCE_ERRORS, and
 nothing has happened.
 """
 

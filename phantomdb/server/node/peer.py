@@ -11,12 +11,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, LimitExceeded, PhantomError
-from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
+from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure
-from phantomdb.protocol.errors import described
+from phantomdb.protocol.errors import NotSendable, described
 from phantomdb.protocol.values import codec, packed, unpacked
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node import gate, unreadable
@@ -57,7 +57,7 @@ class Peer(Sender):
             self._waiting,
             self._put,
             server.admission.keys,
-            FALLBACK_ERRORS,
+            (*AT_ONCE_ERRORS, NotSendable),
         )
         if (replica := server.database.store.replica) is not None:
             self.fast.strict_ts = replica.strict_ts
