@@ -12,6 +12,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from msgspec import Struct
+
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.core.plans import plan
@@ -41,11 +43,10 @@ BATCHES = 1 << 24  # it calls a Python function that wants many rows at a time
 _NONE: frozenset[int] = frozenset()
 
 
-class Facts:
-    __slots__ = ("columns", "created", "traits")
-
-    def __init__(self, columns: frozenset[int], traits: int, created: frozenset[int] = _NONE) -> None:
-        self.columns, self.traits, self.created = columns, traits, created
+class Facts(Struct, eq=False, gc=False):  # it holds only numbers, and a cached plan has dozens
+    columns: frozenset[int]
+    traits: int
+    created: frozenset[int] = _NONE
 
 
 NOTHING = Facts(_NONE, 0)

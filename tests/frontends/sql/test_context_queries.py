@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import datetime
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+import phantomdb
 from phantomdb import dbapi
+from phantomdb.core import context
 from phantomdb.core.query.sessions.session import Session
 
 FUNCTION = "CREATE OR REPLACE FUNCTION f(x integer) RETURNS integer LANGUAGE plpgsql AS $$ BEGIN {}; END $$"
@@ -77,3 +80,22 @@ def test_now_is_that_of_the_transaction_in_the_zone_of_the_session(connection: d
         connection.commit()
         seen.append(now)
     assert len(set(seen)) == 3
+
+
+def test_each_field_of_a_statements_context_is_in_its_place() -> None:
+    """The session gives them by position."""
+    with phantomdb.open(":memory:") as db:
+        session = db.session()
+        session.user, session.session_user = "one", "other"
+        found, rows = session.run(lambda rows: (context.current(), rows))
+        assert (found.now, found.statement_started, found.timezone, found.styles) == (rows.now, None, "UTC", None)
+        assert (found.user, found.session_user, found.role, found.database) == ("one", "other", session.role, "main")
+        assert (found.search_path, found.process_id) == (session.search_path, session.backend.number)
+        assert (found.catalog, found.caller, found.functions) == (
+            rows.catalog,
+            (session, rows),
+            session.engine.functions,
+        )
+        assert (found.has_older_nodes, found.thread) == (False, threading.get_ident())
+        services = found.sequences, found.locks, found.routines, found.cancellation, found.configuration
+        assert all(map(hasattr, services, ("next_value", "take", "call", "cancel", "show"))) and callable(found.measure)
