@@ -352,7 +352,7 @@ class Backend:
             raise DuplicateCursor(f'cursor "{portal_name}" already exists')
         self._portals.pop(portal_name, None)
         prepared = self._statement(name)
-        reader, description = prepared.reader(formats[0], len(raw), encoding), prepared.described(sql)
+        description, reader = prepared.described(sql), prepared.reader(formats[0], len(raw), encoding)
         with self._converting(prepared.needs_context):
             values = reader.read(raw) + prepared.constants
         form = prepared.row_format(sql, formats[1], encoding)

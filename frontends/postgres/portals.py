@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.frontends.postgres.formats import (
@@ -20,7 +21,17 @@ from phantomdb.frontends.postgres.formats import (
     value_reader,
 )
 from phantomdb.frontends.postgres.messages import ProtocolViolation, ResultTypeChanged
-from phantomdb.plugin.postgres import Columns, Cursor, Description, PreparedStatement, Statement, Statements, shown_oid
+from phantomdb.plugin.errors import QueryError
+from phantomdb.plugin.postgres import (
+    TYPES,
+    Columns,
+    Cursor,
+    Description,
+    PreparedStatement,
+    Statement,
+    Statements,
+    shown_oid,
+)
 from phantomdb.plugin.values import Kind, Type
 
 if TYPE_CHECKING:
@@ -47,6 +58,8 @@ class Prepared(PreparedStatement):
         ]
         self.needs_context = depends_on_settings(self.types)
         self._made_in = sql.session.catalog.version, sql.scope
+        self._users_types = [index for index, type_ in enumerate(self.types) if shown_oid(type_) not in TYPES]
+        self._types_version = self._made_in[0]  # of the catalog that has told those
         self._has_arrays = any(type_.kind is Kind.ARRAY for type_ in self.types)
         self._description = Description(statement, (), None) if self.is_empty else sql.describe(statement, self.types)
         self._readers: dict[tuple[bytes, int, str], ValueReader] = {}
@@ -73,6 +86,8 @@ class Prepared(PreparedStatement):
         before = self._description
         if self.is_empty:
             return before
+        if self._users_types:
+            self._follow_types(sql)
         now = sql.describe(self.statement, self.types)
         if now.bound is not before.bound or (now.bound is None and (now.columns or before.columns)):
             if now.bound is not None and _shown(now.columns) != _shown(before.columns):
@@ -80,6 +95,16 @@ class Prepared(PreparedStatement):
             self._description = now
             self._formats = {}  # not those of the statement that it is a copy of
         return self._description
+
+    def _follow_types(self, sql: Statements) -> None:
+        """Gives the parameters their types as they are defined now: an enum may have got a label."""
+        if (version := sql.session.catalog.version) == self._types_version:
+            return
+        types = list(self.types)
+        for index in self._users_types:
+            with suppress(QueryError):  # the type is gone, which describing reports if it matters
+                types[index] = sql.type_of(shown_oid(types[index])) or types[index]
+        self.types, self._types_version, self._readers = tuple(types), version, {}
 
     def is_as_new(self, sql: Statements) -> bool:
         """Whether parsing its text again would give the same."""

@@ -327,6 +327,16 @@ def test_a_new_connection_learns_the_present_types_of_parameters(db: phantomdb.D
     assert described() == b"\0\1" + (20).to_bytes(4, "big")
 
 
+def test_a_prepared_statement_takes_a_new_label_of_an_enum(db: phantomdb.Database, connect: Connect) -> None:
+    db.sql("CREATE TYPE mood AS ENUM ('sad', 'ok')")
+    client, text = connect(prepare_threshold=0), "SELECT %s::mood < 'ok', %s::mood[]::text"
+    for _ in range(3):
+        assert client.execute(text, ["sad", "{ok}"]).fetchall() == [(True, "{ok}")]
+    db.sql("ALTER TYPE mood ADD VALUE 'meh' BEFORE 'ok'")
+    for _ in range(3):
+        assert client.execute(text, ["meh", "{meh}"]).fetchall() == [(True, "{meh}")]
+
+
 def test_a_cached_query_sees_new_fields_and_types_of_a_collection(db: phantomdb.Database, connect: Connect) -> None:
     client = connect(prepare_threshold=None)
     db.collection("people").insert_one({"_id": 1, "age": 30})
