@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct, field
 
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors.statements import NotInThatState, UndefinedObject
 from phantomdb.core.roles import AnyRole, Role
 from phantomdb.core.support.cancellation import Cancellation
@@ -173,6 +174,14 @@ def current() -> StatementContext:
     """The context of the running statement; outside a statement, the defaults with the current time."""
     context = _current.get()
     return StatementContext() if context is None else context
+
+
+def caller() -> tuple[Any, Any] | None:
+    """The session and the rows of the running statement. A fast statement has neither, and gives up."""
+    context = current()
+    if not isinstance(context, StatementContext):
+        raise GiveUp
+    return context.caller
 
 
 def styles() -> Styles | None:

@@ -159,7 +159,7 @@ class QueryExecutor:
 
     def _may_delegate(self, rows: RowTransaction) -> bool:
         """Whether a part of a plan can be a query of its own, which reads the rows of the statement's context."""
-        caller = context.current().caller
+        caller = context.caller()
         return not self.session.only_executor and caller is not None and caller[1] is rows.unguarded
 
     def _within_budget(

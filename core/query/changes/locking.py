@@ -96,7 +96,7 @@ class RowLocker:
 
     def lock(self, frame: Sequence[Any]) -> bool:
         """False: SKIP LOCKED leaves the row out. Raises as run() does, and StaleRows."""
-        caller = context.current().caller
+        caller = context.caller()
         assert caller is not None
         session, rows = caller
         # an outer join may have no row of a table

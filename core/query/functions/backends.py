@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def _caller() -> tuple[SessionState, RowTransaction]:
-    caller = context.current().caller
+    caller = context.caller()
     if caller is None:
         raise FeatureNotSupported("this function needs a session")
     return caller

@@ -15,8 +15,8 @@ from phantomdb.core.values import INT, Type
 
 def _tester(types: Sequence[Type]) -> Callable[[int, Any], Any]:
     def tested(domain: int, value: Any) -> Any:
-        now = context.current()
-        catalog = now.caller[1].catalog if now.caller else now.catalog  # ALTER tests rows against its new definitions
+        caller = context.caller()  # ALTER tests rows against its new definitions
+        catalog = context.current().catalog if caller is None else caller[1].catalog
         assert isinstance(catalog, Catalog)
         require_domains(catalog, value, types[1], domain or None)
         return value

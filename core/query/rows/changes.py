@@ -108,7 +108,7 @@ def _run(
     frame: Frame,
 ) -> list[Row]:
     """Makes the change, and returns a row for each changed one."""
-    caller = context.current().caller
+    caller = context.caller()
     assert caller is not None
     session, rows = caller
     session.require_writing("change rows")

@@ -34,7 +34,7 @@ def delegated(node: plan.Node, estimate: PhysicalNode | None) -> PhysicalNode:
         assembly.needs_rows, evaluation = True, assembly.context
 
         def read(_frame: object) -> list[tuple[object, ...]]:
-            caller = context.current().caller
+            caller = context.caller()
             assert caller is not None
             session, rows = caller
             result: list[tuple[object, ...]] = session.query_unguarded(rows, query, evaluation.parameters)

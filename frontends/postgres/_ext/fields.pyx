@@ -14,7 +14,7 @@ from libc.string cimport memchr, memcpy
 
 from decimal import Decimal
 
-from phantomdb.core._ext.values.giving_up import WrongValue
+from phantomdb.plugin.fast import WrongValue
 
 import_datetime()
 

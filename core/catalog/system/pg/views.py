@@ -12,6 +12,7 @@ from phantomdb.core.catalog.system import definitions
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.pg.relations import has_triggers
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
+from phantomdb.core.context import caller as context_caller
 from phantomdb.core.context import current
 from phantomdb.core.values import Interval, Kind, Type, time_zones
 
@@ -130,7 +131,7 @@ table(
 
 
 def _of_activity(name: str, context: VirtualContext) -> Iterable[Row]:
-    caller = current().caller
+    caller = context_caller()
     return () if caller is None else caller[0].activity(name, context.catalog)
 
 
