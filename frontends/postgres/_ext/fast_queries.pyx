@@ -209,7 +209,7 @@ cdef class FastQueries:
         if type(prepared) is not self.prepared_class:
             return None
         known = (<dict> prepared.known).get(<bytes> fields[2] + b"," + <bytes> fields[4])
-        if known is None or known.epoch != self.epoch:
+        if known is None or known.epoch != self.epoch or len(fields[3]) != len(known.reader.functions):
             return None
         request = request_for(known, known.text, fields[3], False)
         request.limit, request.unnamed, at[0] = load(stop, 4), unnamed, stop + 4

@@ -14,8 +14,6 @@ from libc.string cimport memchr, memcpy
 
 from decimal import Decimal
 
-from phantomdb.plugin.fast import WrongValue
-
 import_datetime()
 
 cdef enum:
@@ -235,7 +233,7 @@ cdef class ValueReader(_Converters):
         cdef Py_ssize_t i
         cdef bytes data
         if len(raw) != len(self.functions):
-            raise WrongValue(f"{len(raw)} values for {len(self.functions)} parameters")
+            raise ValueError(f"{len(raw)} values for {len(self.functions)} parameters")
         for i in range(len(raw)):
             data, value = raw[i], None
             if data is not None:

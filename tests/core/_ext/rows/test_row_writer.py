@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 import phantomdb
 from phantomdb.core._ext.rows.row_changes import OnConflict, RowInsert
 from phantomdb.core._ext.rows.writes import begin
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.core.errors import LimitExceeded, RetryableConflict, TransactionClosed
@@ -138,7 +139,7 @@ def test_a_column_takes_its_own_class_and_refuses_others(
         house.delete(table)
     for row in [*((1, value) for value in refused), (None, taken[0]), (1,)]:
         with house.database.transaction() as transaction:
-            with pytest.raises((TypeError, ValueError, QueryError)):
+            with pytest.raises((GiveUp, TypeError, ValueError, QueryError)):
                 insert(transaction.core, [row])
             assert transaction.core.write_count == 0
 
@@ -187,7 +188,7 @@ def test_wrong_rows_are_refused_and_write_nothing(house: House) -> None:
     insert = inserter(house, numbers(house))
     with house.database.transaction() as transaction:
         for row in ({"id": 1, "a": 2}, "ab", 1, (1,), ("1", 2)):
-            with pytest.raises((TypeError, ValueError)):
+            with pytest.raises((GiveUp, TypeError, ValueError)):
                 insert(transaction.core, [row])
         assert transaction.core.write_count == 0
     with pytest.raises(TransactionClosed):

@@ -614,7 +614,7 @@ def test_a_statement_follows_ddl_between_binding_and_running(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, text: str
 ) -> None:
     sql, other = opened(db), opened(db)
-    bind, changes = sql.bind, ["ALTER TABLE pair DROP COLUMN c", "ALTER TABLE pair ADD COLUMN c integer DEFAULT 5"]
+    bind, changes = sql._bind, ["ALTER TABLE pair DROP COLUMN c", "ALTER TABLE pair ADD COLUMN c integer DEFAULT 5"]
 
     def interrupted(*arguments: Any) -> BoundStatement:
         bound = bind(*arguments)
@@ -622,7 +622,7 @@ def test_a_statement_follows_ddl_between_binding_and_running(
             other.execute(changes.pop(0))
         return bound
 
-    monkeypatch.setattr(sql, "bind", interrupted)
+    monkeypatch.setattr(sql, "_bind", interrupted)
     result = sql.execute(text)
     assert result.names == ("a", "b", "c") and changes == []
     assert result.fetchall() == ([] if text.startswith("SELECT") else [(7, "z", 1)])
