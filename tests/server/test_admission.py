@@ -343,7 +343,8 @@ def test_requests_are_logged_and_counted_without_secrets(
         client.read()
     assert code_of(client.insert, "item", "a secret") != "ok"
     until(lambda: server.figure("requests_total", **labels) == before + 3 * kind.requests_per_read + 1)
-    assert server.figure("request_seconds_count", **({"route": "/sql"} if kind is Http else labels)) >= 4
+    timed = 2 if kind.protocol == "postgres" else 4  # a repeated read needs no thread there, and is only counted
+    assert server.figure("request_seconds_count", **({"route": "/sql"} if kind is Http else labels)) >= timed
     lines = [vars(record)["facts"] for record in caplog.records if hasattr(record, "facts")]
     own = [line for line in lines if line.get("protocol", "http") == kind.protocol and line["caller"] == "reader"]
     assert own and all(line["client"] == "127.0.0.1" for line in own)
