@@ -11,9 +11,11 @@ from collections.abc import Sequence
 from phantomdb.core.catalog.objects import Index, Table
 from phantomdb.core.errors.statements import NotInThatState
 from phantomdb.core.indexes.access import Access, Request
+from phantomdb.core.indexes.conditions import Condition
 from phantomdb.core.indexes.keys import OrderedKeys, Row
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.indexes.method import IndexMethod, expression_of
+from phantomdb.core.indexes.terms import Sources
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.values import BYTES, Value
@@ -33,4 +35,7 @@ class Unusable(IndexMethod):
         return IndexLayout(index, OrderedKeys(index.id, [BYTES], [False], [False]), positions, inputs, refuse)
 
     def match(self, index: Index, request: Request, covered: Sequence[plan.Expression]) -> Access | None:
+        return None
+
+    def ordering(self, index: Index, table: Table, value: plan.Expression, sources: Sources) -> Condition | None:
         return None
