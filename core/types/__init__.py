@@ -588,6 +588,7 @@ class DataType:
     python_classes: ClassVar[tuple[str, ...]] = ()
     # The array type that stands for this one in documents, subscriptions and GraphQL, if `to_python` gives lists.
     list_type: ClassVar[Type | None] = None
+    takes_float_arrays: ClassVar[bool] = False  # its cast from `list_type` also takes a NumPy array of floats
     graphql_scalar: str = "String"  # "String" carries the text form, any other scalar the stored value
 
     @classmethod

@@ -14,10 +14,12 @@ import pytest
 import phantomdb
 from phantomdb.core.backups.places import Folder
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.indexes.registry import method_named
+from phantomdb.errors import QueryError
 from tests.support.backups import back_up, restored
 from tests.support.indexes import by_index
 from tests.support.paths import TESTS
-from tests.support.searches import ROWS, SEARCHES, assert_searches, change, create, watch_methods, write
+from tests.support.searches import RARE, ROWS, SEARCHES, assert_searches, change, create, watch_methods, write
 
 WRITER = """
 import random, sys, phantomdb
@@ -95,6 +97,39 @@ def test_backups_and_copies(tmp_path: Path, calls: list[str]) -> None:
             assert_whole(restored(place, as_of), rng, calls)
             assert_whole(db.copy(as_of=as_of), rng, calls)
         assert_searches(db, rng)
+
+
+def test_a_table_is_searched_without_indexes_that_are_outdated(
+    tmp_path: Path, calls: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with phantomdb.open(tmp_path) as db:
+        create(db, Random(0), count=200)
+        db.sql(RARE)
+    for name in SEARCHES:
+        monkeypatch.setattr(method_named(name), "version", 99)
+    with phantomdb.open(tmp_path, read_only=True) as db:
+        for rest in (
+            SEARCHES["text"],
+            SEARCHES["vectors"],
+            f"{SEARCHES['text']} ORDER BY ts_rank(words, 'rare') DESC LIMIT 1",
+        ):
+            assert db.sql(f"SELECT id FROM doc {rest}").fetchall() == [(-1,)]
+        with pytest.raises(QueryError) as caught:
+            db.sql(f"SELECT id FROM doc {SEARCHES['bm25']}")
+        assert caught.value.sqlstate == "42704"
+    assert not calls
+
+
+def test_an_index_of_vectors_of_the_first_version_is_built_again(tmp_path: Path, calls: list[str]) -> None:
+    with tarfile.open(TESTS / "samples" / "search-format-5-vectors-1.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    nearest = "SELECT id FROM item ORDER BY h <=> (SELECT h FROM item WHERE id = 100) LIMIT 1"
+    with phantomdb.open(tmp_path / "db", read_only=True) as db:
+        assert db.sql(nearest).scalar() == 100
+    with phantomdb.open(tmp_path / "db") as db:
+        assert by_index(db, "by_angle", nearest) == [100]
+        write(db, Random(1), range(150, ROWS))
+        assert_whole(db, Random(1), calls)
 
 
 def test_the_stored_sample(tmp_path: Path, calls: list[str]) -> None:

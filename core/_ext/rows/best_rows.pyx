@@ -5,7 +5,7 @@ from libc.math cimport INFINITY, isnan, nextafter
 from heapq import heappush, heapreplace
 
 from .row_expressions cimport RowExpression
-from .row_operators cimport Execution, Operator, pick, pull, restore, start
+from .row_operators cimport Execution, Operator, pull, start
 
 
 @cython.final
@@ -96,12 +96,15 @@ cdef class AdaptiveScan(Operator):
         return start(self.narrow if self.is_narrow else self.ranked, execution)
 
     cdef int next(self, Execution execution) except -1:
+        cdef list frame = execution.frame
+        cdef Py_ssize_t at
         if not self.is_narrow:
             return pull(self.ranked, execution)
         if not pull(self.narrow, execution):
             return 0
-        restore(execution.frame, self.targets, pick(execution.frame, self.sources))
-        execution.frame[self.rank] = None
+        for at in range(len(self.sources)):
+            frame[<Py_ssize_t> self.targets[at]] = frame[<Py_ssize_t> self.sources[at]]
+        frame[self.rank] = None
         return 1
 
     cdef int finish(self) except -1:

@@ -1,4 +1,4 @@
-/* The kernels of vectors: sums over two arrays of floats, the rotation of RaBitQ, and the scan of its codes.
+/* The kernels of vectors: sums over two arrays of floats, the rotation of RaBitQ, and the bounds of its codes.
  *
  * Each exists for AVX2, for NEON and in plain C, and all give the same bytes. So an index that one processor has
  * written is valid on any other. The kernels of floats have one source, which fixes the order of all additions in 16
@@ -7,6 +7,7 @@
 #ifndef PHANTOMDB_DISTANCES_H
 #define PHANTOMDB_DISTANCES_H
 
+#include <float.h>
 #include <math.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -24,7 +25,25 @@ enum {
     TABLE_MAX = 127,    /* so the values for both halves add up in one byte */
     SHORT_BYTES = 256,  /* and those for so many bytes in 16 bits */
     AHEAD_BYTES = 4096, /* the processor's own prefetch stops at the end of each page */
+    LINE_BYTES = 64,
 };
+
+/* The floats that come with a code, for the residual r = vector - centre. A block has BLOCK_CODES of each kind, and
+ * then its codes. */
+enum {
+    SQUARE,                 /* <r, r> */
+    ALONG,                  /* <r, centre> */
+    SCALE,                  /* <r, w> is about SCALE * <signs, rotated w> */
+    STORED_FACTORS,
+    ERROR = STORED_FACTORS, /* the standard deviation of that estimate for |w| = 1; only in a block */
+    PACKED_FACTORS,
+};
+
+/* The bound of an entry is `constant` plus the products of the other terms with its factors. SCALE is multiplied by
+ * `scale + scale_by_sum * sum`, where `sum` is what the table has for the entry's code. */
+typedef struct {
+    float constant, square, along, error, scale, scale_by_sum;
+} terms_t;
 
 typedef float (*sum_kernel)(const float *a, const float *b, size_t count);
 
@@ -35,13 +54,33 @@ typedef struct {
     void (*hadamard)(float *values, const float *factors, size_t count);
     /* For each of the BLOCK_CODES codes of a block, the sum of what `table` has for its bytes. */
     void (*scan_block)(const uint8_t *block, const uint8_t *table, size_t code_bytes, uint32_t *sums);
+    /* The same as dot(a, b) and dot(a, a), in one pass. */
+    float (*dot_and_square)(const float *a, const float *b, size_t count, float *square);
+    /* Fills the table for a rotated query of `bits` coordinates, a multiple of 32. The query's product with the signs
+     * of a code is then about `first + step * sum`. */
+    void (*fill_table)(const float *rotated, size_t bits, uint8_t *table, float *step, float *first);
+    /* Computes the bounds of the first `count` entries of a block, and returns the least: see finish_bounds(). */
+    float (*bound_block)(const float *block, const uint8_t *table, size_t code_bytes, const terms_t *terms,
+                         uint32_t count, float *bounds);
 } kernels_t;
+
+static inline void prefetch_bytes(const void *start, size_t size) {
+    for (size_t at = 0; at < size; at += LINE_BYTES) __builtin_prefetch((const char *) start + at);
+}
 
 /* ---- floats */
 
 #define PRODUCT(x, y) ((x) * (y))
 #define SQUARED_DIFFERENCE(x, y) (((x) - (y)) * ((x) - (y)))
 #define ABSOLUTE_DIFFERENCE(x, y) fabsf((x) - (y))
+
+#define INLINE __attribute__((always_inline)) static inline /* so that it gets the instructions of its caller */
+
+INLINE float sum_of_lanes(float *lanes) {
+    for (int lane = 0; lane < 8; lane++) lanes[lane] += lanes[lane + 8];
+    for (int lane = 0; lane < 4; lane++) lanes[lane] += lanes[lane + 4];
+    return (lanes[0] + lanes[2]) + (lanes[1] + lanes[3]);
+}
 
 #define SUM_KERNEL(name, attributes, term)                                                                            \
     attributes static float name(const float *a, const float *b, size_t count) {                                      \
@@ -50,10 +89,20 @@ typedef struct {
         for (; at + LANES <= count; at += LANES)                                                                      \
             for (int lane = 0; lane < LANES; lane++) lanes[lane] += term(a[at + lane], b[at + lane]);                 \
         for (; at < count; at++) rest += term(a[at], b[at]);                                                          \
-        for (int lane = 0; lane < 8; lane++) lanes[lane] += lanes[lane + 8];                                          \
-        for (int lane = 0; lane < 4; lane++) lanes[lane] += lanes[lane + 4];                                          \
-        return (lanes[0] + lanes[2]) + (lanes[1] + lanes[3]) + rest;                                                  \
+        return sum_of_lanes(lanes) + rest;                                                                            \
     }
+
+INLINE float dot_and_square(const float *a, const float *b, size_t count, float *square) {
+    float products[LANES] = {0}, squares[LANES] = {0}, product_rest = 0, square_rest = 0;
+    size_t at = 0;
+    for (; at + LANES <= count; at += LANES)
+#pragma GCC unroll 2
+        for (int lane = 0; lane < LANES; lane++)
+            products[lane] += a[at + lane] * b[at + lane], squares[lane] += a[at + lane] * a[at + lane];
+    for (; at < count; at++) product_rest += a[at] * b[at], square_rest += a[at] * a[at];
+    *square = sum_of_lanes(squares) + square_rest;
+    return sum_of_lanes(products) + product_rest;
+}
 
 /* Each pass adds and subtracts the two halves and interleaves the results, so that all passes have one shape. */
 #define HADAMARD_KERNEL(name, attributes)                                                                             \
@@ -74,13 +123,94 @@ typedef struct {
         }                                                                                                             \
     }
 
+/* ---- bounds */
+
+/* For each four coordinates, the table has their product with each choice of signs, in steps above the least. */
+INLINE void fill_table(const float *restrict rotated, size_t bits, uint8_t *restrict table, float *step, float *first) {
+    static const float signs[4][16] = {{-1, 1, -1, 1, -1, 1, -1, 1, -1, 1, -1, 1, -1, 1, -1, 1},
+                                       {-1, -1, 1, 1, -1, -1, 1, 1, -1, -1, 1, 1, -1, -1, 1, 1},
+                                       {-1, -1, -1, -1, 1, 1, 1, 1, -1, -1, -1, -1, 1, 1, 1, 1},
+                                       {-1, -1, -1, -1, -1, -1, -1, -1, 1, 1, 1, 1, 1, 1, 1, 1}};
+    size_t groups = bits / 4;
+    float widths[groups], widest = 0, total = 0;
+    for (size_t group = 0; group < groups; group++) {
+        const float *four = rotated + 4 * group;
+        widths[group] = (fabsf(four[0]) + fabsf(four[1])) + (fabsf(four[2]) + fabsf(four[3]));
+    }
+    for (size_t group = 0; group < groups; group++)
+        widest = widths[group] > widest ? widths[group] : widest, total += widths[group];
+    *step = 2 * widest / TABLE_MAX, *first = -total;
+    if (!(widest > 1e-30f && total < INFINITY)) {
+        memset(table, 0, 16 * groups);
+        return;
+    }
+    float factor = 1 / *step;
+    for (size_t group = 0; group < groups; group++, rotated += 4, table += 16) {
+        int32_t steps[16];
+#pragma GCC unroll 1 /* unrolled, the loop would not become vector instructions */
+        for (int choice = 0; choice < 16; choice++) {
+            float product = (signs[0][choice] * rotated[0] + signs[1][choice] * rotated[1]) +
+                            (signs[2][choice] * rotated[2] + signs[3][choice] * rotated[3]);
+            steps[choice] = (int32_t) (product * factor + (widths[group] * factor + 0.5f));
+        }
+#pragma GCC unroll 1
+        for (int choice = 0; choice < 16; choice++) table[choice] = (uint8_t) steps[choice];
+    }
+}
+
+INLINE float least_bound(const float *bounds) {
+    float lanes[8];
+#pragma GCC unroll 1
+    for (int lane = 0; lane < 8; lane++) {
+        float a = bounds[lane] < bounds[lane + 8] ? bounds[lane] : bounds[lane + 8];
+        float b = bounds[lane + 16] < bounds[lane + 24] ? bounds[lane + 16] : bounds[lane + 24];
+        lanes[lane] = a < b ? a : b;
+    }
+    for (int lane = 0; lane < 4; lane++) lanes[lane] = lanes[lane] < lanes[lane + 4] ? lanes[lane] : lanes[lane + 4];
+    float a = lanes[0] < lanes[2] ? lanes[0] : lanes[2], b = lanes[1] < lanes[3] ? lanes[1] : lanes[3];
+    return a < b ? a : b;
+}
+
+/* Makes the first `count` bounds of a block finite, also where floats have overflowed, and all others infinite.
+ * Returns the least. */
+INLINE float finish_bounds(float *bounds, uint32_t count) {
+    for (int lane = 0; lane < BLOCK_CODES; lane++)
+        bounds[lane] = fabsf(bounds[lane]) <= FLT_MAX ? bounds[lane] : -FLT_MAX;
+    for (uint32_t lane = count; lane < BLOCK_CODES; lane++) bounds[lane] = INFINITY;
+    return least_bound(bounds);
+}
+
+INLINE float bounds_of(const float *restrict factors, const uint32_t *restrict sums, terms_t terms, uint32_t count,
+                       float *restrict bounds) {
+    for (int lane = 0; lane < BLOCK_CODES; lane++)
+        bounds[lane] = terms.constant + terms.square * factors[SQUARE * BLOCK_CODES + lane] +
+                       terms.along * factors[ALONG * BLOCK_CODES + lane] +
+                       terms.error * factors[ERROR * BLOCK_CODES + lane] +
+                       (terms.scale + terms.scale_by_sum * (int32_t) sums[lane]) * factors[SCALE * BLOCK_CODES + lane];
+    return finish_bounds(bounds, count);
+}
+
 #define KERNELS(set, attributes)                                                                                      \
     SUM_KERNEL(set##_dot, attributes, PRODUCT)                                                                        \
     SUM_KERNEL(set##_squared, attributes, SQUARED_DIFFERENCE)                                                         \
     SUM_KERNEL(set##_absolute, attributes, ABSOLUTE_DIFFERENCE)                                                       \
     HADAMARD_KERNEL(set##_hadamard, attributes)                                                                       \
-    static const kernels_t set##_kernels = {                                                                          \
-        #set, set##_dot, set##_squared, set##_absolute, set##_hadamard, set##_scan_block};
+    attributes static float set##_dot_and_square(const float *a, const float *b, size_t count, float *square) {       \
+        return dot_and_square(a, b, count, square);                                                                   \
+    }                                                                                                                 \
+    attributes static void set##_fill_table(const float *rotated, size_t bits, uint8_t *table, float *step,           \
+                                            float *first) {                                                           \
+        fill_table(rotated, bits, table, step, first);                                                                \
+    }                                                                                                                 \
+    attributes static float set##_bound_block(const float *block, const uint8_t *table, size_t code_bytes,            \
+                                              const terms_t *terms, uint32_t count, float *bounds) {                  \
+        uint32_t sums[BLOCK_CODES];                                                                                   \
+        prefetch_bytes((const char *) block + AHEAD_BYTES, PACKED_FACTORS * BLOCK_CODES * sizeof *block);             \
+        set##_scan_block((const uint8_t *) (block + PACKED_FACTORS * BLOCK_CODES), table, code_bytes, sums);          \
+        return bounds_of(block, sums, *terms, count, bounds);                                                         \
+    }                                                                                                                 \
+    static const kernels_t set##_kernels = {#set, set##_dot, set##_squared, set##_absolute, set##_hadamard,           \
+        set##_scan_block, set##_dot_and_square, set##_fill_table, set##_bound_block};
 
 /* ---- plain C */
 

@@ -14,7 +14,8 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset
 
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
-from .distances cimport BLOCK_CODES, best_kernels, kernels_t
+from .distances cimport (ALONG, BLOCK_CODES, ERROR, PACKED_FACTORS, SCALE, SQUARE, STORED_FACTORS, best_kernels,
+                         kernels_t)
 from .pieces cimport EntryBatch, batch_key, batch_value
 
 cdef enum:
@@ -60,21 +61,32 @@ cdef class Codec:
             return
         self.bits = max(LEAST_BITS, (dimensions + 31) // 32 * 32)
         self.span = 1 << (<object> self.bits).bit_length() - 1
-        self.value_bytes = 4 * STORED_FIGURES + self.bits // 8
-        self.block_bytes = BLOCK_CODES * (4 * PACKED_FIGURES + self.bits // 8)
-        self.factors, size = zeros(4 * ROUNDS * self.span), <float> (1 / sqrt(self.span))
+        self.value_bytes = 4 * STORED_FACTORS + self.bits // 8
+        self.block_bytes = BLOCK_CODES * (4 * PACKED_FACTORS + self.bits // 8)
+        self.flips, size = zeros(4 * ROUNDS * self.span), <float> (1 / sqrt(self.span))
         for at in range(ROUNDS * self.span):
-            (<float *> PyBytes_AS_STRING(self.factors))[at] = -size if random_bit(at) else size
+            (<float *> PyBytes_AS_STRING(self.flips))[at] = -size if random_bit(at) else size
 
     cdef void rotate(self, float *values) noexcept:
-        cdef const float *factors = <const float *> PyBytes_AS_STRING(self.factors)
+        cdef const float *flips = <const float *> PyBytes_AS_STRING(self.flips)
         cdef Py_ssize_t half = self.bits // 2, at, turn
         cdef float a, b, root = 0.70710678
         for turn in range(ROUNDS):
-            kernels.hadamard(values + turn % 2 * (self.bits - self.span), factors + turn * self.span, self.span)
+            kernels.hadamard(values + turn % 2 * (self.bits - self.span), flips + turn * self.span, self.span)
             for at in range(half if self.span < self.bits else 0):
                 a, b = values[at], values[half + at]
                 values[at], values[half + at] = (a + b) * root, (a - b) * root
+
+    cdef bytes rotated(self, bytes vectors, Py_ssize_t count):
+        """Each of `count` vectors after the rotation, with a float for each bit of a code."""
+        cdef const float *given = self.floats(vectors, count)
+        cdef bytes result = zeros(4 * self.bits * count)
+        cdef float *values = <float *> PyBytes_AS_STRING(result)
+        cdef Py_ssize_t at
+        for at in range(count if self.bits else 0):
+            memcpy(values + at * self.bits, given + at * self.dimensions, 4 * self.dimensions)
+            self.rotate(values + at * self.bits)
+        return result
 
     cdef const float *floats(self, bytes vectors, Py_ssize_t count) except NULL:
         """The elements of at least `count` vectors."""
@@ -101,22 +113,21 @@ cdef class Codec:
         if not self.bits:
             return vector[:self.value_bytes]
         cdef bytes value = zeros(self.value_bytes), work = zeros(8 * self.bits)
-        cdef float *figures = <float *> PyBytes_AS_STRING(value)
-        cdef uint8_t *signs = <uint8_t *> (figures + <int> STORED_FIGURES)
+        cdef float *factors = <float *> PyBytes_AS_STRING(value)
+        cdef uint8_t *signs = <uint8_t *> (factors + STORED_FACTORS)
         cdef float *residual = <float *> PyBytes_AS_STRING(work)
         cdef Py_ssize_t at
         for at in range(self.dimensions):
             residual[at] = point[at] - centre[at]
-        figures[<int> SQUARE] = kernels.dot(residual, residual, self.dimensions)
-        figures[<int> ALONG] = kernels.dot(residual, centre, self.dimensions)
-        if not figures[<int> SQUARE] + fabsf(figures[<int> ALONG]) < INFINITY:
-            figures[<int> SQUARE], figures[<int> ALONG] = INFINITY, 0   # NaN has other bytes on other processors
-        elif figures[<int> SQUARE] > 0:
+        factors[SQUARE] = kernels.dot(residual, residual, self.dimensions)
+        factors[ALONG] = kernels.dot(residual, centre, self.dimensions)
+        if not factors[SQUARE] + fabsf(factors[ALONG]) < INFINITY:
+            factors[SQUARE], factors[ALONG] = INFINITY, 0   # NaN has other bytes on other processors
+        elif factors[SQUARE] > 0:
             self.rotate(residual)
             for at in range(self.bits // 8):
                 signs[at] = signs_of(residual + 8 * at)
-            figures[<int> SCALE] = figures[<int> SQUARE] / kernels.absolute_distance(residual, residual + self.bits,
-                                                                                     self.bits)
+            factors[SCALE] = factors[SQUARE] / kernels.absolute_distance(residual, residual + self.bits, self.bits)
         return value
 
     def __call__(self, EntryBatch batch not None):
@@ -145,22 +156,22 @@ cdef class Codec:
 
 
 cdef inline void place(Codec codec, char *block, size_t lane, const char *value) noexcept nogil:
-    cdef float figures[<int> PACKED_FIGURES]
+    cdef float factors[PACKED_FACTORS]
     cdef Py_ssize_t at, bits = codec.bits
     cdef double scale
     if not bits:
         for at in range(codec.dimensions):
             memcpy(block + 4 * (at * BLOCK_CODES + lane), value + 4 * at, 4)
         return
-    memcpy(figures, value, 4 * STORED_FIGURES)
-    scale = figures[<int> SCALE]
-    figures[<int> ERROR] = <float> sqrt(fmax(bits * scale * scale - figures[<int> SQUARE], 0) / (bits - 1))
-    if figures[<int> SQUARE] == INFINITY:                   # it is too long to be estimated, so it is always read
-        figures[<int> SQUARE], figures[<int> ERROR] = 0, INFINITY
-    for at in range(<int> PACKED_FIGURES):
-        (<float *> block)[at * BLOCK_CODES + lane] = figures[at]
-    block += 4 * PACKED_FIGURES * BLOCK_CODES + lane
-    value += 4 * STORED_FIGURES
+    memcpy(factors, value, 4 * STORED_FACTORS)
+    scale = factors[SCALE]
+    factors[ERROR] = <float> sqrt(fmax(bits * scale * scale - factors[SQUARE], 0) / (bits - 1))
+    if factors[SQUARE] == INFINITY:                   # it is too long to be estimated, so it is always read
+        factors[SQUARE], factors[ERROR] = 0, INFINITY
+    for at in range(PACKED_FACTORS):
+        (<float *> block)[at * BLOCK_CODES + lane] = factors[at]
+    block += 4 * PACKED_FACTORS * BLOCK_CODES + lane
+    value += 4 * STORED_FACTORS
     for at in range(bits // 8):
         block[at * BLOCK_CODES] = value[at]
 

@@ -2,6 +2,7 @@
 
 from typing import Self, final
 
+from phantomdb.core._ext.search.vector_centres import Centres
 from phantomdb.core._ext.search.vector_codes import Codec, Piece
 
 @final
@@ -13,10 +14,9 @@ class Candidates:
     @property
     def entry_count(self) -> int:
         """The number of entries that have been added."""
-    def order_of(self, centres: bytes) -> list[int]:
-        """The numbers of the centres, the best for the query first."""
-    def add(self, centres: bytes, number: int, pieces: tuple[Piece, ...], weight: float) -> None:
-        """Adds the entries under a centre. Their bounds are multiplied by `weight`."""
+    def add(self, centres: Centres, numbers: list[int], lists: list[tuple[Piece, ...]], weight: float) -> None:
+        """Adds the entries under some centres: `lists` has the pieces for each number. Their bounds are multiplied
+        by `weight`."""
     def __iter__(self) -> Self: ...
     def __next__(self) -> tuple[float, bytes]:
         """(bound, row key). After StopIteration further lists may be added."""

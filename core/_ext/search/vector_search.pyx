@@ -16,16 +16,13 @@ from libc.stdint cimport int32_t, uint8_t, uint32_t
 from libc.string cimport memset
 
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
-from .distances cimport BLOCK_CODES, TABLE_BYTES, TABLE_MAX, best_kernels, kernels_t
-from .vector_codes cimport ALONG, ERROR, PACKED_FIGURES, SCALE, SQUARE, Codec, Piece
+from .distances cimport (AHEAD_BYTES, BLOCK_CODES, TABLE_BYTES, best_kernels, finish_bounds, kernels_t, least_bound,
+                         prefetch_bytes, terms_t)
+from .vector_centres cimport Centres
+from .vector_codes cimport Codec, Piece
 
 cdef const kernels_t *kernels = best_kernels()
 cdef float ROUNDING = 4e-6           # of the terms of a bound: it must not pass the value that the operator computes
-
-
-cdef struct Terms:                   # the bound of an entry is the sum of `constant` and these times its figures
-    float constant, square, along, error
-    float scale, scale_by_sum        # SCALE counts `scale + scale_by_sum * sum`, with the sum of the code in the table
 
 
 cdef struct Block:
@@ -38,9 +35,13 @@ cdef struct Block:
 cdef class _Table:
     """The query, as the entries under one centre need it."""
 
-    cdef Terms terms
+    cdef terms_t terms
     cdef bytes sums                  # TABLE_BYTES for each byte of a code
     cdef float weight
+
+
+cdef inline float *floats_of(bytes data) noexcept:
+    return <float *> PyBytes_AS_STRING(data)
 
 
 cdef inline bint is_before(const Block *a, const Block *b) noexcept nogil:
@@ -48,57 +49,13 @@ cdef inline bint is_before(const Block *a, const Block *b) noexcept nogil:
                                                                                and a.number < b.number)))
 
 
-cdef inline float least_of(const float *bounds) noexcept nogil:
-    """In steps that the compiler turns into vector instructions."""
-    cdef float lanes[8]
-    cdef float a, b
-    cdef int lane
-    for lane in range(8):
-        a = bounds[lane] if bounds[lane] < bounds[lane + 8] else bounds[lane + 8]
-        b = bounds[lane + 16] if bounds[lane + 16] < bounds[lane + 24] else bounds[lane + 24]
-        lanes[lane] = a if a < b else b
-    for lane in range(4):
-        lanes[lane] = lanes[lane] if lanes[lane] < lanes[lane + 4] else lanes[lane + 4]
-    a = lanes[0] if lanes[0] < lanes[2] else lanes[2]
-    b = lanes[1] if lanes[1] < lanes[3] else lanes[3]
-    return a if a < b else b
-
-
-cdef void fill_table(const float *rotated, Py_ssize_t bits, uint8_t *table, double *step, double *first) noexcept nogil:
-    """For each four coordinates, their product with each choice of signs, in steps above the least such product. So
-    the product with a whole code is `first + step * sum`."""
-    cdef float widest = 0, total = 0, width, factor
-    cdef float sums[16]
-    cdef Py_ssize_t group
-    cdef int choice
-    for group in range(bits // 4):
-        width = (fabsf(rotated[4 * group]) + fabsf(rotated[4 * group + 1])
-                 + fabsf(rotated[4 * group + 2]) + fabsf(rotated[4 * group + 3]))
-        widest, total = max(widest, width), total + width
-    step[0], first[0] = 2.0 * widest / TABLE_MAX, -total
-    if not 1e-30 < widest <= total < INFINITY:
-        memset(table, 0, 4 * bits)
-        return
-    factor = TABLE_MAX / widest
-    for group in range(bits // 4):
-        sums[0] = 0.5 - factor * (min(rotated[0], 0) + min(rotated[1], 0) + min(rotated[2], 0) + min(rotated[3], 0))
-        sums[1], sums[2] = sums[0] + factor * rotated[0], sums[0] + factor * rotated[1]
-        sums[3] = sums[1] + factor * rotated[1]
-        for choice in range(4):
-            sums[4 + choice] = sums[choice] + factor * rotated[2]
-        for choice in range(8):
-            sums[8 + choice] = sums[choice] + factor * rotated[3]
-        for choice in range(16):
-            table[choice] = <uint8_t> <int> sums[choice]
-        rotated, table = rotated + 4, table + 16
-
-
 @cython.final
 cdef class Candidates:
     """The entries of the lists that have been added, each once, the least bound first."""
 
     cdef Codec codec
-    cdef bytes query
+    cdef bytes query, rotated
+    cdef bytes work                  # a float for each bit of a code
     cdef bint is_product
     cdef double deviations
     cdef list pieces, tables         # a table for each piece
@@ -109,99 +66,89 @@ cdef class Candidates:
     def __cinit__(self, Codec codec not None, bytes query not None, bint is_product, double deviations):
         buffer_init(&self.heap, NULL, 0)
         buffer_init(&self.kept, NULL, 0)
-        codec.floats(query, 1)
         self.codec, self.query, self.is_product, self.deviations = codec, query, is_product, deviations
+        self.rotated, self.work = codec.rotated(query, 1), PyBytes_FromStringAndSize(NULL, 4 * codec.bits)
         self.pieces, self.tables = [], []
 
     def __dealloc__(self):
         buffer_free(&self.heap)
         buffer_free(&self.kept)
 
-    def order_of(self, bytes centres not None):
-        """The numbers of the centres, the best for the query first."""
-        cdef Py_ssize_t size = self.codec.dimensions, count = len(centres) // (4 * size), at
-        cdef const float *points = self.codec.floats(centres, count)
-        cdef const float *query = <const float *> PyBytes_AS_STRING(self.query)
-        values = [-kernels.dot(points + at * size, query, size) if self.is_product
-                  else kernels.squared_distance(points + at * size, query, size) for at in range(count)]
-        return sorted(range(count), key=values.__getitem__)
+    def add(self, Centres centres not None, list numbers not None, list lists not None, float weight):
+        """Adds the entries under some centres. Their bounds are multiplied by `weight`."""
+        cdef Py_ssize_t number
+        cdef tuple pieces
+        cdef Piece piece
+        if centres.codec is not self.codec:
+            raise ValueError("the centres are of another codec")
+        for number, pieces in zip(numbers, lists, strict=True):
+            if not 0 <= number < centres.count:
+                raise ValueError("there is no such centre")
+            if pieces:
+                piece = pieces[0]
+                prefetch_bytes(PyBytes_AS_STRING(piece.blocks), AHEAD_BYTES)    # it arrives while the table is made
+                table = self.table_for(centres, number, weight)
+                for piece in pieces:
+                    self.add_piece(piece, table)
 
-    def add(self, bytes centres not None, Py_ssize_t number, tuple pieces not None, float weight):
-        """Adds the entries under a centre. Their bounds are multiplied by `weight`."""
-        cdef const float *centre = self.codec.floats(centres, number + 1) + number * self.codec.dimensions
+    cdef int add_piece(self, Piece piece, _Table table) except -1:
+        cdef uint32_t block_count = (piece.count + BLOCK_CODES - 1) // BLOCK_CODES, at
         cdef float bounds[BLOCK_CODES]
         cdef Block block
-        cdef Piece piece
-        cdef uint32_t at
-        if not pieces:
-            return
-        cdef _Table table = self.table_for(centre, weight)
-        block.kept = -1
-        for piece in pieces:
-            if len(piece.blocks) != (piece.count + BLOCK_CODES - 1) // BLOCK_CODES * self.codec.block_bytes:
-                raise ValueError("the piece is of another codec")
-            block.piece = len(self.pieces)
-            self.pieces.append(piece)
-            self.tables.append(table)
-            self.entry_count += piece.count
-            for at in range((piece.count + BLOCK_CODES - 1) // BLOCK_CODES):
-                self.compute(piece, table, at, bounds)
-                block.number, block.least = at, least_of(bounds)
-                self.push(block)
+        if len(piece.blocks) != block_count * self.codec.block_bytes:
+            raise ValueError("the piece is of another codec")
+        block.piece, block.kept = len(self.pieces), -1
+        self.pieces.append(piece)
+        self.tables.append(table)
+        self.entry_count += piece.count
+        for at in range(block_count):
+            block.number, block.least = at, self.compute(piece, table, at, bounds)
+            self.push(block)
+        return 0
 
-    cdef _Table table_for(self, const float *centre, float weight):
+    cdef _Table table_for(self, Centres centres, Py_ssize_t number, float weight):
         cdef _Table table = _Table.__new__(_Table)
         cdef Py_ssize_t size = self.codec.dimensions, bits = self.codec.bits, at
         table.weight = weight
         if not bits:
             return table
-        cdef const float *query = <const float *> PyBytes_AS_STRING(self.query)
-        cdef bytes work = PyBytes_FromStringAndSize(NULL, 4 * bits)
-        cdef float *w = <float *> PyBytes_AS_STRING(work)
-        cdef double of_centre = kernels.dot(centre, centre, size), step, first, times, constant, slack
-        cdef float part
-        memset(w, 0, 4 * bits)
+        cdef const float *centre = floats_of(centres.points) + number * size
+        cdef const float *rotated_centre = floats_of(centres.rotated) + number * bits
+        cdef const float *query = floats_of(self.query)
+        cdef const float *rotated = floats_of(self.rotated)
+        cdef float *w = floats_of(self.work)
+        cdef float of_centre, part, step, first
+        cdef float origin = 0 if self.is_product else 1         # in centres: a distance is measured from the centre
         for at in range(size):
-            w[at] = query[at] if self.is_product else query[at] - centre[at]
-        constant = -kernels.dot(w, centre, size) if self.is_product else kernels.dot(w, w, size)
-        slack = ROUNDING * (sqrt(of_centre * kernels.dot(w, w, size)) if self.is_product else constant)
-        part = <float> (kernels.dot(w, centre, size) / of_centre) if of_centre > 0 else 0
-        for at in range(size):
-            w[at] -= part * centre[at]
-        times = -weight if self.is_product else -2 * weight
+            w[at] = query[at] - origin * centre[at]
+        cdef double along = kernels.dot_and_square(centre, w, size, &of_centre), square = kernels.dot(w, w, size)
+        cdef double constant = -along if self.is_product else square
+        cdef double slack = ROUNDING * (sqrt(of_centre * square) if self.is_product else square)
+        cdef double times = -weight if self.is_product else -2 * weight
+        part = <float> (along / of_centre) if of_centre > 0 else 0
+        for at in range(bits):
+            w[at] = rotated[at] - origin * rotated_centre[at] - part * rotated_centre[at]
+        table.sums = PyBytes_FromStringAndSize(NULL, TABLE_BYTES * bits // 8)
+        kernels.fill_table(w, bits, <uint8_t *> PyBytes_AS_STRING(table.sums), &step, &first)
         table.terms.constant = <float> (weight * (constant - slack))
         table.terms.square = 0 if self.is_product else weight * (1 - ROUNDING)
         table.terms.along = <float> (times * part)
-        table.terms.error = <float> (times * self.deviations * sqrt(kernels.dot(w, w, size)))
-        self.codec.rotate(w)
-        table.sums = PyBytes_FromStringAndSize(NULL, TABLE_BYTES * bits // 8)
-        fill_table(w, bits, <uint8_t *> PyBytes_AS_STRING(table.sums), &step, &first)
+        table.terms.error = <float> (times * self.deviations * sqrt(kernels.dot(w, w, bits)))
         table.terms.scale, table.terms.scale_by_sum = <float> (times * first), <float> (times * step)
         return table
 
-    cdef void compute(self, Piece piece, _Table table, uint32_t number, float *bounds) noexcept:
-        """The bounds of a block: finite for its entries, also where floats overflow, and infinite for unused lanes."""
-        cdef const float *figures = <const float *> (PyBytes_AS_STRING(piece.blocks) + number * self.codec.block_bytes)
-        cdef int32_t sums[BLOCK_CODES]
-        cdef Terms terms = table.terms
-        cdef uint32_t lane
-        if self.codec.bits:
-            kernels.scan_block(<const uint8_t *> (figures + PACKED_FIGURES * BLOCK_CODES),
-                               <const uint8_t *> PyBytes_AS_STRING(table.sums), self.codec.bits // 8, <uint32_t *> sums)
-            for lane in range(BLOCK_CODES):
-                bounds[lane] = (terms.constant + terms.square * figures[SQUARE * BLOCK_CODES + lane]
-                                + terms.along * figures[ALONG * BLOCK_CODES + lane]
-                                + terms.error * figures[ERROR * BLOCK_CODES + lane]
-                                + (terms.scale + terms.scale_by_sum * sums[lane]) * figures[SCALE * BLOCK_CODES + lane])
-        else:
-            self.compute_exactly(figures, table.weight, bounds)
-        for lane in range(BLOCK_CODES):
-            bounds[lane] = bounds[lane] if fabsf(bounds[lane]) <= <float> FLT_MAX else <float> -FLT_MAX
-        for lane in range(piece.count - number * BLOCK_CODES, BLOCK_CODES):
-            bounds[lane] = INFINITY
+    cdef float compute(self, Piece piece, _Table table, uint32_t number, float *bounds) noexcept:
+        """Computes the bounds of a block, and returns the least. Those of unused lanes are infinite."""
+        cdef const float *block = <const float *> (PyBytes_AS_STRING(piece.blocks) + number * self.codec.block_bytes)
+        cdef uint32_t count = piece.count - number * BLOCK_CODES
+        if not self.codec.bits:
+            self.compute_exactly(block, table.weight, bounds)
+            return finish_bounds(bounds, count)
+        return kernels.bound_block(block, <const uint8_t *> PyBytes_AS_STRING(table.sums), self.codec.bits // 8,
+                                   &table.terms, count, bounds)
 
     cdef void compute_exactly(self, const float *elements, float weight, float *bounds) noexcept:
-        cdef const float *query = <const float *> PyBytes_AS_STRING(self.query)
+        cdef const float *query = floats_of(self.query)
         cdef float totals[BLOCK_CODES]
         cdef float term, rounding = ROUNDING
         cdef Py_ssize_t at, lane
@@ -259,6 +206,6 @@ cdef class Candidates:
             best = lane if bounds[lane] < bounds[best] else best
         cdef double bound = -INFINITY if bounds[best] == -FLT_MAX else bounds[best]
         bounds[best] = INFINITY
-        top.least = least_of(bounds)
+        top.least = least_bound(bounds)
         self.replace_top(top)
         return bound, piece.row_key(top.number * BLOCK_CODES + best)

@@ -5,6 +5,7 @@ taken in that width, as pgvector takes them.
 """
 
 cimport cython
+from cpython.buffer cimport PyObject_CheckBuffer
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.conversion cimport PyOS_string_to_double
 from cpython.float cimport PyFloat_AS_DOUBLE, PyFloat_AsDouble
@@ -40,6 +41,16 @@ cdef inline bytes new_bytes(size_t size):
 
 cdef inline float *floats_of(bytes reals) noexcept:
     return <float *> PyBytes_AS_STRING(reals)
+
+
+cdef bytes narrowed(bytes doubles):
+    cdef Py_ssize_t count = len(doubles) // 8, at
+    cdef bytes reals = new_bytes(4 * count)
+    cdef const double *numbers = <const double *> PyBytes_AS_STRING(doubles)
+    cdef float *out = floats_of(reals)
+    for at in range(count):
+        out[at] = <float> numbers[at]
+    return reals
 
 
 cdef bytes swapped(bytes value, Py_ssize_t width):
@@ -209,7 +220,11 @@ cdef class VectorFormat:
     # ---------------------------------------------------------------- forms
 
     def of_numbers(self, items):
-        """The value for a list of numbers."""
+        """The value for a list of numbers, or for an array that has the buffer protocol."""
+        if PyObject_CheckBuffer(items):
+            view = memoryview(items)
+            if view.ndim == 1 and view.format in ("f", "d"):
+                return self.of_reals(view.tobytes() if view.format == "f" else narrowed(view.tobytes()))
         cdef list numbers = items if type(items) is list else list(items)
         cdef Py_ssize_t count = len(numbers), at
         cdef bytes reals = new_bytes(4 * count)
@@ -322,8 +337,9 @@ cdef class VectorFormat:
         a, b = self.reals(a), self.reals(b)
         cdef const float *x = floats_of(a)
         cdef const float *y = floats_of(b)
-        cdef double cosine = kernels.dot(x, y, count) / sqrt(<double> kernels.dot(x, x, count) *
-                                                             kernels.dot(y, y, count))
+        cdef float square
+        cdef double product = kernels.dot_and_square(x, y, count, &square)
+        cdef double cosine = product / sqrt(<double> square * kernels.dot(y, y, count))
         return 0.0 if cosine > 1 else 2.0 if cosine < -1 else fabs(1 - cosine)
 
     cpdef double norm(self, bytes value) except? -1:

@@ -1,7 +1,7 @@
 """The index method behind USING hnsw and USING ivfflat: short codes of vectors, in lists under centres.
 
     list entry   index | centre | row key    ->  the code of the row's vector (core/_ext/search/vector_codes.pyx)
-    pointer      index | POINTERS | row key  ->  centre, and the square of the vector's distance from it
+    pointer      index | POINTERS | row key  ->  centre, and the square of the vector's distance from the nearest
 
 A search computes a lower bound of the distance from each code in the nearest lists. The executor reads rows in the
 order of these bounds, until none is left that could be among the best.

@@ -9,12 +9,17 @@ and writers that add a set at the same time write different keys.
 
 from __future__ import annotations
 
+import math
 import struct
+from functools import cache
 from hashlib import blake2b
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
+from msgspec.structs import astuple
 
+from phantomdb.core._ext.search.vector_centres import Centres
+from phantomdb.core._ext.search.vector_codes import Codec
 from phantomdb.core.errors import CorruptionError
 
 if TYPE_CHECKING:
@@ -24,54 +29,66 @@ if TYPE_CHECKING:
 MARKS, SETS, POINTERS, LISTS = b"\1", b"\2", b"\3", b"\4"
 NAME_BYTES = 11
 _DUE_BYTES = 5
-_HEAD = struct.Struct("<IIIff")
+_HEAD = struct.Struct("<IIffff")
+
+codec_for = cache(Codec)  # the cache of pieces tells codecs apart by identity
 
 
-class CentreSet(Struct, frozen=True):
-    name: bytes
+class Clusters(Struct, frozen=True):
+    """Some centres, and what the sample that they come from says of them."""
+
     points: bytes  # the centres, one after the other
     count: int
-    probes: int  # the number of lists that have nearly all of a query's neighbours
     spread: float  # the mean squared distance of the sample from its centres
+    reach: float = math.inf  # a row with a greater squared distance from all centres goes into the first list
+    margin: float = 0.0  # nearly all neighbours of a query are in the lists with at most this gap: see Centres.gaps()
+
+
+class CentreSet(Clusters, frozen=True, kw_only=True):
+    name: bytes
     stretch: float  # of the squared Euclidean distance between neighbours, to stay below the squared one of the class
 
     @classmethod
-    def made(cls, due: int, points: bytes, count: int, probes: int, spread: float, stretch: float) -> CentreSet:
-        digest = blake2b(points, digest_size=NAME_BYTES - _DUE_BYTES).digest()
-        return cls(due.to_bytes(_DUE_BYTES) + digest, points, count, probes, spread, stretch)
+    def made(cls, due: int, clusters: Clusters, stretch: float) -> CentreSet:
+        digest = blake2b(clusters.points, digest_size=NAME_BYTES - _DUE_BYTES).digest()
+        return cls(*astuple(clusters), name=due.to_bytes(_DUE_BYTES) + digest, stretch=stretch)
 
     @classmethod
     def read(cls, name: bytes, value: bytes | None) -> CentreSet:
         """The inverse of stored(). Raises CorruptionError."""
         if value is not None and len(value) > _HEAD.size and len(name) == NAME_BYTES:
-            dimensions, count, probes, spread, stretch = _HEAD.unpack_from(value)
-            if len(value) == _HEAD.size + 4 * dimensions * count and 0 < probes <= count:
-                return cls(name, value[_HEAD.size :], count, probes, spread, stretch)
+            dimensions, count, margin, reach, spread, stretch = _HEAD.unpack_from(value)
+            if len(value) == _HEAD.size + 4 * dimensions * count and margin >= 0:
+                return cls(value[_HEAD.size :], count, spread, reach, margin, name=name, stretch=stretch)
         raise CorruptionError("the centres of an index of vectors cannot be read; run REINDEX")
 
     def stored(self) -> bytes:
-        dimensions = len(self.points) // (4 * self.count)
-        return _HEAD.pack(dimensions, self.count, self.probes, self.spread, self.stretch) + self.points
+        return _HEAD.pack(self.dimensions, self.count, self.margin, self.reach, self.spread, self.stretch) + self.points
+
+    @property
+    def dimensions(self) -> int:
+        return len(self.points) // (4 * self.count)
 
     @property
     def due(self) -> int:
         """The number of rows in the index at which the next set is made."""
         return int.from_bytes(self.name[:_DUE_BYTES])
 
-    def centre(self, number: int) -> bytes:
-        """The name of one of its centres."""
-        return self.name + number.to_bytes(2)
+
+def centre_name(set_name: bytes, number: int) -> bytes:
+    return set_name + number.to_bytes(2)
 
 
 class PackedSets(Struct, frozen=True):
-    """Sets as the cache of pieces holds them."""
+    """Sets as the cache of pieces holds them, each with its centres as searches need them."""
 
-    sets: tuple[CentreSet, ...]
+    sets: tuple[tuple[CentreSet, Centres], ...]
 
     @classmethod
     def of(cls, batch: EntryBatch) -> PackedSets:
-        return cls(tuple(map(CentreSet.read, batch.keys(), batch.values())))
+        sets = map(CentreSet.read, batch.keys(), batch.values())
+        return cls(tuple([(item, Centres(codec_for(item.dimensions), item.points, item.spread)) for item in sets]))
 
     @property
     def nbytes(self) -> int:
-        return sum(len(item.points) for item in self.sets)
+        return sum(centres.nbytes for _, centres in self.sets)

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import math
 import struct
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.indexes.operator_classes import OperatorClass
 from phantomdb.core.types.vectors.data_types import Halfvec, Vector
 from phantomdb.core.values import Type
 
+if TYPE_CHECKING:
+    from phantomdb.core.indexes.vectors.centres import CentreSet
+
 STRUCTURE = "vectors"
 _COSINE_ROUNDING = 1e-6  # the operator sums in 32 bits
+_OF_QUERY = 0.9  # a row's difference from the query may be a little less even than the centre's
 _OF_DIGIT = {ord(digit): struct.pack("<f", int(digit)).decode("latin-1") for digit in "01"}
 
 
@@ -40,12 +44,23 @@ class VectorClass(OperatorClass):
         """The least value of the operator for a bound between the points."""
         return math.sqrt(between_points) if between_points > 0 else 0.0
 
+    def stretch(self, centres: CentreSet, point: bytes) -> float:
+        """The factor for the bounds between a query's point and those of the rows under a set."""
+        return 1.0
+
 
 class Taxicab(VectorClass):
     """The distance is at least the Euclidean one. A set of centres knows how much more it is among its rows."""
 
     suffix, operator = "l1", "<+>"
     is_taxicab = True
+
+    def stretch(self, centres: CentreSet, point: bytes) -> float:
+        """If a few elements make up most of a query's difference from the rows, the two distances are closer."""
+        centre = centres.points[: len(point)]
+        square = Vector.values.squared_distance(point, centre)
+        ratio = Vector.values.l1_distance(point, centre) ** 2 / square if 0 < square < math.inf else math.inf
+        return min(centres.stretch, max(_OF_QUERY * ratio, 1.0))
 
 
 class Product(VectorClass):
@@ -66,7 +81,8 @@ class Cosine(VectorClass):
         return point if Vector.values.inner_product(point, point) else None
 
     def bound(self, between_points: float, query: Any) -> float:
-        return max(between_points / 2 - _COSINE_ROUNDING, 0.0)
+        distance = between_points / 2 - _COSINE_ROUNDING
+        return distance if distance > 0 else 0.0
 
 
 class Hamming(VectorClass):

@@ -12,12 +12,10 @@ import random
 import struct
 import time
 from collections.abc import Iterator, Sequence
-from functools import cache
 from threading import get_ident
 from typing import TYPE_CHECKING
 from zlib import crc32
 
-from phantomdb.core._ext.search.vector_codes import Codec
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_prefix, id_range
 from phantomdb.core.catalog.objects import Index, IndexState
@@ -25,7 +23,16 @@ from phantomdb.core.errors import CorruptionError
 from phantomdb.core.indexes.keys import OrderedKeys, Row, after
 from phantomdb.core.indexes.layout import IndexLayout, compiled
 from phantomdb.core.indexes.vectors import training
-from phantomdb.core.indexes.vectors.centres import LISTS, MARKS, NAME_BYTES, POINTERS, SETS, CentreSet
+from phantomdb.core.indexes.vectors.centres import (
+    LISTS,
+    MARKS,
+    NAME_BYTES,
+    POINTERS,
+    SETS,
+    CentreSet,
+    centre_name,
+    codec_for,
+)
 from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.stopping import check
@@ -44,8 +51,6 @@ TRAINING_S = 30.0
 CHECKED_ROWS = 4096
 FETCHED_ROWS = 256
 _POINTER = struct.Struct(f"<{NAME_BYTES}s2sf")
-
-codec_for = cache(Codec)  # the cache of pieces tells codecs apart by identity
 
 
 class VectorLayout(IndexLayout):
@@ -99,7 +104,9 @@ class VectorLayout(IndexLayout):
             centres, entries = made, {self._marks + made.name: b"", self._sets + made.name: made.stored()}
         self._newest = centres
         number, square = self._codec.nearest(centres.points, point)
-        centre = centres.centre(number)
+        if square > centres.reach:
+            number = 0  # no search would expect the row under its nearest centre, but each scans the first list
+        centre = centre_name(centres.name, number)
         entries[self._pointers + row_key] = _POINTER.pack(centres.name, centre[NAME_BYTES:], square)
         entries[self.keys.prefix_of([LISTS + centre]) + row_key] = self._codec.code(centres.points, number, point)
         return entries

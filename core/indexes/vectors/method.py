@@ -20,7 +20,6 @@ from phantomdb.core.indexes.vectors.centres import SETS
 from phantomdb.core.indexes.vectors.classes import CLASSES, STRUCTURE
 from phantomdb.core.indexes.vectors.entries import VectorLayout
 from phantomdb.core.indexes.vectors.ranking import nearest
-from phantomdb.core.indexes.vectors.training import MANY_ROWS
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.index_search import EntryReader
@@ -29,12 +28,13 @@ if TYPE_CHECKING:
     from phantomdb.core.indexes.keys import OrderedKeys
 
 CODE_COST = 0.01  # of scanning one code, in rows read in key order
+ALL_SCANNED = 200_000  # a search of so many rows may well scan all their codes
 # pgvector's options, with their least and greatest values. They tune structures that this index does not have.
 _OPTIONS = {"hnsw": {"m": (2, 100), "ef_construction": (4, 1000)}, "ivfflat": {"lists": (1, 32768)}}
 
 
 class Vectors(IndexMethod):
-    name = STRUCTURE
+    name, version = STRUCTURE, 2
     option_names = frozenset().union(*_OPTIONS.values())
     is_approximate = True
     extra_rows = 60.0
@@ -71,7 +71,7 @@ class Vectors(IndexMethod):
         return keys.prefix_of([SETS])
 
     def ranking_cost(self, row_count: float, conditions: Sequence[Condition]) -> float:
-        return SEARCH_COST + CODE_COST * min(row_count, MANY_ROWS + row_count / 10)
+        return SEARCH_COST + CODE_COST * min(row_count, ALL_SCANNED + row_count / 10)
 
     def ranked(
         self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], order: Search, searches: Sequence[Search]

@@ -1,14 +1,16 @@
 """The search: row keys by a lower bound of their distance.
 
-It begins with the nearest lists of each set, as many as the set asks for. A filter or a large LIMIT makes the executor
-take many rows, and their neighbourhood is wider, so further lists are added as it goes on; in the end all are. Such
-a list may have a row with a lower bound than the last, which then comes next.
+It begins with the lists whose gaps are within the margin of their set. These are few for a query amid a cluster, and
+many for one that is unlike all rows. A filter or a large LIMIT makes the executor take many rows, and their
+neighbourhood is wider, so further lists are added as it goes on; in the end all are. Such a list may have a row with a
+lower bound than the last, which then comes next.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core import context
@@ -16,19 +18,17 @@ from phantomdb.core._ext.search.pieces import pieces_of
 from phantomdb.core._ext.search.vector_search import Candidates
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.indexes.vectors.centres import LISTS, POINTERS, SETS, CentreSet, PackedSets
-from phantomdb.core.indexes.vectors.entries import codec_for
-from phantomdb.core.types.vectors.data_types import Vector
+from phantomdb.core.indexes.vectors.centres import LISTS, POINTERS, SETS, CentreSet, PackedSets, centre_name, codec_for
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.index_search import EntryReader
+    from phantomdb.core._ext.search.vector_centres import Centres
     from phantomdb.core.indexes.keys import OrderedKeys
     from phantomdb.core.indexes.vectors.classes import VectorClass
 
 DEVIATIONS = 1.9  # between an estimate and its bound, as RaBitQ's authors choose it
 USUAL_EF_SEARCH = 40
-CODES_PER_ROW = 160  # are scanned at least, for each row that is taken; that costs far less than to read the row
-MOST_STRANGENESS = 3.0  # by which the lists are multiplied for a query that is far from all centres
+CODES_PER_ROW = 80  # are scanned at least, for each row that is taken; that costs far less than to read the row
 FIRST_ROWS = 128  # are taken from the first lists. For each fourfold number of rows the lists are doubled.
 
 
@@ -48,17 +48,15 @@ def nearest(
         packed = pieces_of(reader, keys.prefix_of([SETS]), PackedSets.of, is_validated=False)
     else:
         packed = reader.group.common_pieces(PackedSets.of)
-    lists = [_Lists(centres, candidates, point) for piece in packed for centres in piece.sets]
+    sets = [pair for piece in packed for pair in piece.sets]
+    lists = [_Lists(keys, stored, centres, operator_class, point) for stored, centres in sets]
     bound_of, taken, limit = operator_class.bound, 0, FIRST_ROWS
     while lists:
         for item in lists:
-            while item.waiting and item.added < max(item.probes * effort, least_lists):
-                number = item.waiting.pop()
-                prefix = keys.prefix_of([LISTS + item.centres.centre(number)])
-                pieces = pieces_of(reader, prefix, codec, is_validated=False)
-                candidates.add(item.centres.points, number, pieces, item.centres.stretch)
-                item.added += 1
-        lists, effort = [item for item in lists if item.waiting], effort * math.sqrt(2)
+            numbers = item.take(max(math.ceil(item.probes * effort), least_lists))
+            pieces = [pieces_of(reader, item.prefixes[number], codec, False) for number in numbers]
+            candidates.add(item.centres, numbers, pieces, item.stretch)
+        lists, effort = [item for item in lists if item.added < item.centres.count], effort * math.sqrt(2)
         if lists and candidates.entry_count < CODES_PER_ROW * limit:
             continue
         for between_points, row_key in candidates:
@@ -70,18 +68,28 @@ def nearest(
 
 
 class _Lists:
-    """The lists of one set that a search has not added yet, the nearest last."""
+    """The lists of one set, in the order in which a search adds them. It begins with `probes` of them."""
 
-    __slots__ = ("added", "centres", "probes", "waiting")
+    __slots__ = ("added", "centres", "order", "prefixes", "probes", "stretch")
 
-    def __init__(self, centres: CentreSet, candidates: Candidates, point: bytes) -> None:
-        self.centres, self.added, self.probes, self.waiting = centres, 0, 1.0, [0]
-        if centres.count > 1:
-            self.waiting = candidates.order_of(centres.points)[::-1]
-            start = self.waiting[-1] * len(point)
-            square = Vector.values.squared_distance(point, centres.points[start : start + len(point)])
-            # The lists of a query that is unlike the sample are less sure.
-            self.probes = centres.probes * min(max(square / (centres.spread or math.inf), 1.0), MOST_STRANGENESS)
+    def __init__(
+        self, keys: OrderedKeys, stored: CentreSet, centres: Centres, operator_class: VectorClass, point: bytes
+    ) -> None:
+        self.centres, self.stretch, self.added = centres, operator_class.stretch(stored, point), 0
+        self.prefixes = _prefixes(keys, stored.name, stored.count)
+        self.order, self.probes = centres.order_for(point, operator_class.is_product, stored.margin)
+
+    def take(self, count: int) -> list[int]:
+        """The numbers of the lists that have to be added so that the nearest `count` are."""
+        numbers = self.order[self.added : count]
+        self.added += len(numbers)
+        return numbers
+
+
+@lru_cache(maxsize=256)
+def _prefixes(keys: OrderedKeys, name: bytes, count: int) -> list[bytes]:
+    """The prefix of each list of a set."""
+    return [keys.prefix_of([LISTS + centre_name(name, number)]) for number in range(count)]
 
 
 def _settings(reader: EntryReader) -> tuple[float, int]:

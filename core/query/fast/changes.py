@@ -44,7 +44,9 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
         return None
     program = prepared.change(statement, catalog)
     query = None if program.query is None else prepared.of(program.query, catalog)
-    fits = fitting((*program.values, program.expressions, () if query is None else (query.query.plan,)))
+    # Subqueries and the checks of policies would pass the parameters on to other executors.
+    only_cells = program.values if program.takes_many and program.row_checks is None else ()
+    fits = fitting((*program.values, program.expressions, () if query is None else (query.query.plan,)), only_cells)
     if fits is None:
         return None
     try:

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import datetime
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from decimal import Decimal
+from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.values.document import encode
@@ -46,9 +47,11 @@ _TOLD_BY_CLASS = frozenset(
 _CONVERTED = frozenset({list, tuple, dict, datetime.timedelta, bytearray, memoryview, Decimal})
 
 
-def fitting(tree: plan.Node | tuple[tuple[plan.Part, ...], ...]) -> ParameterTypes | None:
-    """The test for the parameters of a query, or of the parts of a change. None: one has a type that no value
-    tells."""
+def fitting(
+    tree: plan.Node | tuple[tuple[plan.Part, ...], ...], values: Iterable[Iterable[plan.Part]] = ()
+) -> ParameterTypes | None:
+    """The test for the parameters of a query, or of the parts of a change. None: one has a type that no value tells.
+    `values`: the rows of an INSERT's VALUES among the parts, if nothing else gets to see the parameters."""
     if isinstance(tree, plan.Node) and not facts(tree).traits & PARAMETER:
         return ParameterTypes(())
     types: dict[int, Type] = {}
@@ -67,9 +70,12 @@ def fitting(tree: plan.Node | tuple[tuple[plan.Part, ...], ...]) -> ParameterTyp
             free.update(item.index for item in _free_places(part) if isinstance(item, plan.Parameter))
     if any(type_.kind not in (*_TOLD_BY_CLASS, Kind.JSON, Kind.ARRAY) for type_ in types.values()):
         return None
+    as_arrays = Counter(index for row in values for cell in row if (index := _float_array_in(cell)) is not None)
     return ParameterTypes(
         [
-            _rule(types[index], uses[index] == free[index]) if index in types else (None, True, 0, None, None)
+            _rule(types[index], uses[index] == free[index], uses[index] == as_arrays[index])
+            if index in types
+            else (None, True, 0, None, None)
             for index in range(max(types, default=-1) + 1)
         ]
     )
@@ -86,9 +92,29 @@ def _free_places(part: object) -> list[plan.Expression]:
     return []
 
 
-def _rule(type_: Type, is_free: bool) -> Rule:
+def _float_array_in(cell: plan.Part) -> int | None:
+    """The parameter of a cell that only casts it to a type such as vector. A NumPy array can stay as it is there: to
+    make an object of each element would cost several times as much as to store the row."""
+    match cell:
+        case plan.Cast(argument=plan.Parameter() as parameter) if parameter.type == _DOUBLES:
+            if cell.type.list_type is not None and cell.type.data_type.takes_float_arrays:
+                return parameter.index
+    return None
+
+
+def _is_float_array(value: Any) -> bool:
+    kind = type(value)
+    if kind.__name__ != "ndarray" or kind.__module__ != "numpy":
+        return False
+    return bool(value.ndim == 1 and value.dtype.char in "fd" and value.dtype.isnative)
+
+
+def _rule(type_: Type, is_free: bool, keeps_arrays: bool) -> Rule:
     if type_.kind not in _TOLD_BY_CLASS:
-        return _Nothing, is_free, 0, None, _taker(type_, is_free)
+        take = _taker(type_, is_free)
+        if keeps_arrays:
+            return _Nothing, is_free, 0, None, lambda value: value if _is_float_array(value) else take(value)
+        return _Nothing, is_free, 0, None, take
     has_zone = {Kind.TIME: False, Kind.TIMESTAMP: False, Kind.TIMESTAMPTZ: True}.get(type_.kind)
     return (
         class_of(type_.kind) or type(None),

@@ -25,6 +25,7 @@ class _Vector(DataType):
     storage = Kind.BYTES
     is_canonical = False  # -0 equals 0
     list_type = array(DOUBLE)
+    takes_float_arrays = True
     values: ClassVar[VectorFormat]
 
     @classmethod

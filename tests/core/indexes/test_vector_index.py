@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random
 from collections.abc import Iterator
 from contextlib import closing
@@ -11,6 +12,7 @@ import numpy as np
 import pytest
 
 import phantomdb
+from phantomdb.core._ext.search.vector_search import Candidates
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.indexes.vectors import ranking, training
 from phantomdb.core.tables import work
@@ -32,6 +34,7 @@ def db() -> Iterator[phantomdb.Database]:
 def many_centres(monkeypatch: pytest.MonkeyPatch) -> None:
     """Small tables get what large ones get."""
     monkeypatch.setattr(training, "MANY_ROWS", 1000)
+    monkeypatch.setattr(training, "MOST_COST", math.inf)
     monkeypatch.setattr(ranking, "CODES_PER_ROW", 6)
 
 
@@ -47,6 +50,28 @@ def taken(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
 
     monkeypatch.setattr("phantomdb.core.indexes.vectors.method.nearest", noting)
     return row_keys
+
+
+@pytest.fixture
+def scanned(monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """For each search, the number of codes that it has scanned."""
+    counts: list[int] = []
+
+    class Counting:
+        def __init__(self, *arguments: Any) -> None:
+            self._real = Candidates(*arguments)
+            self.entry_count = 0
+            counts.append(0)
+
+        def add(self, *arguments: Any) -> None:
+            self._real.add(*arguments)
+            counts[-1] = self.entry_count = self._real.entry_count
+
+        def __iter__(self) -> Candidates:
+            return self._real
+
+    monkeypatch.setattr(ranking, "Candidates", Counting)
+    return counts
 
 
 def ids(db: Any, text: str, *parameters: object) -> list[int]:
@@ -69,6 +94,13 @@ def test_each_class_finds_the_nearest_and_reads_few_rows(
     assert len(taken) < 20 * (250 if kind == "l1" else 100)
 
 
+def test_the_taxicab_distance_finds_the_nearest_among_elements_of_any_size(db: phantomdb.Database) -> None:
+    vectors, index = np.random.default_rng(0).standard_t(2, (3030, 64)).astype("f4"), create(db, 64, "l1")
+    insert(db, vectors[30:])
+    db.sql(index)
+    assert recall(db, vectors[30:], vectors[:30], "l1") >= 0.98
+
+
 @pytest.mark.parametrize("dimensions", [1, 33, 480, 1536, pytest.param(16000, marks=pytest.mark.long)])
 def test_an_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, taken: list[bytes], dimensions: int) -> None:
     vectors = clustered(400 if dimensions > 2000 else 1500, dimensions) + 50  # a narrow cone
@@ -85,7 +117,9 @@ def test_an_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, taken:
 @pytest.mark.usefixtures("many_centres")
 @pytest.mark.parametrize("kind", ["l2", "cosine", "ip"])
 @pytest.mark.parametrize("is_grown", [False, True])
-def test_many_centres_find_the_nearest_also_under_a_filter(db: phantomdb.Database, kind: str, is_grown: bool) -> None:
+def test_many_centres_find_the_nearest_also_under_a_filter(
+    db: phantomdb.Database, scanned: list[int], kind: str, is_grown: bool
+) -> None:
     vectors = clustered(6030, 64)
     index = create(db, 64, kind)
     if is_grown:
@@ -93,9 +127,9 @@ def test_many_centres_find_the_nearest_also_under_a_filter(db: phantomdb.Databas
     insert(db, vectors[30:])
     if not is_grown:
         db.sql(index)
-    last = sets_of(db)[-1]
-    assert last.count > 2 * last.probes
-    for below in (100, 10, 1):
+    assert recall(db, vectors[30:], vectors[:30], kind) >= 0.97
+    assert sum(scanned) < 30 * 6000 * (0.75 if is_grown else 0.3)
+    for below in (10, 1):
         assert recall(db, vectors[30:], vectors[:30], kind, below) >= 0.97, below
     assert len(set(ids(db, f"SELECT id FROM item ORDER BY v {OPERATORS[kind]} ? LIMIT 900", vectors[0]))) == 900
     db.sql("DELETE FROM item WHERE kind > 0")
@@ -104,12 +138,64 @@ def test_many_centres_find_the_nearest_also_under_a_filter(db: phantomdb.Databas
 
 
 @pytest.mark.usefixtures("many_centres")
-def test_topics_that_drift_are_found(db: phantomdb.Database) -> None:
+@pytest.mark.parametrize(("kind", "is_scaled"), [("l2", False), ("cosine", False), ("ip", False), ("ip", True)])
+def test_topics_that_drift_are_found(db: phantomdb.Database, kind: str, is_scaled: bool) -> None:
     parts = [clustered(1010, 48, seed, topics=5) + seed for seed in range(6)]
-    db.sql(create(db, 48))
+    if is_scaled:
+        parts = [part / np.linalg.norm(part, axis=1, keepdims=True) for part in parts]
+    db.sql(create(db, 48, kind))
     vectors = np.concatenate([part[10:] for part in parts])
     insert(db, vectors)
-    assert recall(db, vectors, np.concatenate([part[:10] for part in parts])) >= 0.97
+    assert recall(db, vectors, np.concatenate([part[:10] for part in parts]), kind) >= 0.97
+
+
+@pytest.mark.usefixtures("many_centres")
+@pytest.mark.parametrize("kind", ["l2", "cosine", "ip"])
+def test_a_query_that_is_unlike_all_rows_scans_more_lists(
+    db: phantomdb.Database, scanned: list[int], kind: str
+) -> None:
+    vectors, index = clustered(6020, 64) - 1, create(db, 64, kind)
+    insert(db, vectors[20:])
+    db.sql(index)
+    assert recall(db, vectors[20:], vectors[:20], kind) >= 0.97
+    assert recall(db, vectors[20:], clustered(20, 64, seed=1) - 1, kind) >= 0.97
+    assert sum(scanned[20:]) > 2 * sum(scanned[:20])
+
+
+@pytest.mark.usefixtures("many_centres")
+@pytest.mark.parametrize("kind", OPERATORS)
+def test_many_centres_among_duplicates_and_extremes_give_the_rows_of_a_sort(db: phantomdb.Database, kind: str) -> None:
+    ones, index = np.ones(40), create(db, 40, kind)
+    odd = [ones * 0, ones * 3e38, ones * 1e-44, ones, -ones, np.eye(40)[0]]
+    insert(db, np.array(odd * 300))
+    text = "SELECT (v ? $1)::text FROM item ORDER BY v ? $1 LIMIT 30".replace("?", OPERATORS[kind])
+    queries = [odd[0], odd[3], odd[5], ones * 0.9, ones * 1e18]
+    expected = [ids(db, text, query) for query in queries]
+    db.sql(index)
+    assert sets_of(db)[-1].count > 3
+    assert [ids(db, text, query) for query in queries] == expected
+
+
+@pytest.mark.parametrize(("topics", "has_clusters"), [(30, True), (1, False)])
+def test_only_rows_that_form_clusters_get_many_centres(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, topics: int, has_clusters: bool
+) -> None:
+    monkeypatch.setattr(training, "MANY_ROWS", 1000)
+    index = create(db, 64)
+    insert(db, clustered(4000, 64, topics=topics))
+    db.sql(index)
+    assert [item.count > 1 for item in sets_of(db)] == [has_clusters]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["l2", "cosine", "ip"])
+def test_a_large_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, kind: str) -> None:
+    vectors = clustered(150_100, 96, topics=300)
+    db.sql(create(db, 96, kind))
+    insert(db, vectors[100:])
+    assert [item.count > 1 for item in sets_of(db)[-3:]] == [True] * 3
+    for below in (100, 10):
+        assert recall(db, vectors[100:], vectors[:100], kind, below) >= 0.98, below
 
 
 def test_rows_of_another_model_get_another_centre(db: phantomdb.Database, taken: list[bytes]) -> None:

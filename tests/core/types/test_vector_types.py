@@ -166,6 +166,34 @@ def test_the_db_api_takes_many_arrays(db: phantomdb.Database) -> None:
     assert cursor.execute("SELECT sum(v) FROM item").fetchall() == [([1, 1, 1],)]
 
 
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "INSERT INTO item (id, v) VALUES ($1, $2)",
+        "INSERT INTO item (id, v, h) VALUES ($1, $2, $2) ON CONFLICT (id) DO UPDATE SET v = excluded.v",
+        "INSERT INTO item (id, v) VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET v = $2",
+        "INSERT INTO item (id, v) VALUES ($1 + 0 * cardinality($2), $2)",
+    ],
+)
+def test_an_array_is_stored_or_refused_as_its_list_is(db: phantomdb.Database, statement: str) -> None:
+    def outcome(value: object) -> object:
+        db.sql("DELETE FROM item")
+        try:
+            db.sql(statement, [1, value])
+        except QueryError as error:
+            return error.sqlstate
+        return db.sql("SELECT v, h FROM item").fetchall()
+
+    numbers = np.array([0.1, -2, 3e-40, 4, 5, 6])
+    arrays = [numbers[:3].astype(code) for code in ("f8", "f4", "f2", ">f4", ">f8", "i4")]
+    arrays += [numbers[::2], numbers.astype("f4")[::-2], numbers, numbers.reshape(3, 2), numbers[:0]]
+    arrays += [np.array([1, 2, odd]) for odd in (np.nan, np.inf, 1e300, 1e5)]
+    arrays += [np.ma.array(numbers[:3], mask=[0, 1, 0]), np.array(1.0)]
+    for _ in range(2):  # a statement that is repeated takes a fast path
+        for array in arrays:
+            assert outcome(array) == outcome(array.tolist()), repr(array)
+
+
 @pytest.mark.parametrize("name", ["item.csv", "item.parquet", "item.jsonl"])
 def test_an_exported_file_is_loaded_again(db: phantomdb.Database, tmp_path: Path, name: str) -> None:
     db.sql("INSERT INTO item VALUES (1, '[1,2,0.1]', '[5]'), (2, NULL, NULL)")
