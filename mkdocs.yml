@@ -45,71 +45,71 @@ plugins:
             show_source: false
 
 nav:
-  - First steps:
+  - Getting started:
       - Overview: index.md
-      - guide.md
-      - sql.md
-      - ranges.md
-      - collations.md
-      - documents.md
-      - document-search.md
-      - collections.md
-      - graphql.md
-      - keys.md
-      - transactions.md
-      - locks.md
-      - status.md
+      - start/common-tasks.md
+      - start/status.md
       - changelog.md
-  - How-to:
-      - url.md
-      - testing.md
-      - copies.md
-      - clients.md
-      - workers.md
-      - subscriptions.md
-      - indexes.md
-      - columns.md
-      - files.md
-      - python.md
-      - sqlalchemy.md
-      - postgres.md
-      - applications.md
-      - spark*.md
-      - node.md
-      - access.md
-      - owners.md
+  - Data and queries:
+      - data/sql.md
+      - data/indexes.md
+      - data/ranges.md
+      - data/collations.md
+      - data/documents.md
+      - data/collections.md
+      - data/graphql.md
+      - data/key-value.md
+      - data/transactions.md
+      - data/locks.md
+      - data/text-search.md
+      - data/vectors.md
+      - data/document-search.md
+      - data/search-guarantees.md
+  - Guides:
+      - guides/clients.md
+      - guides/folder-url.md
+      - guides/testing.md
+      - guides/copies.md
+      - guides/web-apps.md
+      - guides/subscriptions.md
+      - guides/analytics.md
+      - guides/import-export.md
+      - guides/python-in-sql.md
+      - guides/sqlalchemy.md
+      - guides/postgresql.md
+      - guides/applications.md
+      - guides/spark.md
+      - guides/node.md
+      - guides/access.md
+      - guides/owners.md
       - examples/notes/README.md
-      - shell.md
-      - console.md
-      - frontends.md
-      - types.md
-  - Reference:
-      - api.md
-      - plugin.md
-      - statements.md
-      - functions.md
-      - extensions.md
-      - text-search.md
-      - vectors.md
-      - search-guarantees.md
-      - errors.md
-      - options.md
-      - protocol.md
-      - benchmarks.md
-      - conformance.md
-  - Operation:
-      - operations.md
-      - server.md
-      - monitoring.md
-      - cluster.md
-      - spread-tables.md
-      - spreading.md
+      - guides/shell.md
+      - guides/console.md
+  - Operations:
+      - operations/storage.md
+      - operations/server.md
+      - operations/monitoring.md
+      - operations/cluster.md
+      - operations/sharding.md
+      - operations/scaling.md
       - security.md
+  - Reference:
+      - reference/api.md
+      - reference/plugin.md
+      - reference/statements.md
+      - reference/functions.md
+      - reference/extensions.md
+      - reference/errors.md
+      - reference/options.md
+      - reference/protocol.md
+      - reference/benchmarks.md
+      - reference/conformance.md
   - Internals:
-      - architecture.md
-      - query.md
-      - consensus.md
-      - distributed-transactions.md
-      - Formats: [formats.md, formats-*.md]
+      - internals/architecture.md
+      - internals/queries.md
+      - internals/consensus.md
+      - internals/distributed-transactions.md
+      - Formats: [formats.md, internals/formats-*.md]
       - Decisions: [decisions/README.md, decisions/0*.md]
       - contributing.md
+      - Extending: [internals/adding-*.md]

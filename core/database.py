@@ -118,7 +118,7 @@ class Database(Resource):
 
     def transaction(self, *, isolation: Isolation = "serializable") -> Transaction:
         """Begins a transaction. It is strictly serializable unless `isolation` is "snapshot" or "read committed"
-        (docs/transactions.md)."""
+        (docs/data/transactions.md)."""
         return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use)
 
     def run(
@@ -149,9 +149,9 @@ class Database(Resource):
         role: AnyRole = Role.ADMIN,
         claims: Mapping[str, Any] | str | None = None,
     ) -> ProgramSession:
-        """A new session on the logical database `name`, with the rights of `role` (docs/access.md). Policies read
-        `claims`, a mapping or its JSON, as the setting request.jwt.claims. `user` is what current_user returns; by
-        default that is the role, if it is one of CREATE ROLE."""
+        """A new session on the logical database `name`, with the rights of `role` (docs/guides/access.md). Policies
+        read `claims`, a mapping or its JSON, as the setting request.jwt.claims. `user` is what current_user returns;
+        by default that is the role, if it is one of CREATE ROLE."""
         from phantomdb.core.query.sessions import methods
 
         role = role_named(role)
@@ -287,11 +287,11 @@ class Database(Resource):
         roles: Iterable[AnyRole] = (),
         version: str | None = None,
     ) -> None:
-        """Lets SQL and GraphQL call `function` until the database is closed (docs/python.md). Its annotations give the
-        types, unless `parameters` and `returns` do; one that returns an iterator gives a table. With `batches`, or
-        annotations of Arrow's arrays, it gets and returns arrays. Only the admin and `roles` may call it. An index
-        needs the `volatility` "immutable", and notices another `version`, by default a digest of the code. Raises
-        InvalidArgument."""
+        """Lets SQL and GraphQL call `function` until the database is closed (docs/guides/python-in-sql.md). Its
+        annotations give the types, unless `parameters` and `returns` do; one that returns an iterator gives a table.
+        With `batches`, or annotations of Arrow's arrays, it gets and returns arrays. Only the admin and `roles` may
+        call it. An index needs the `volatility` "immutable", and notices another `version`, by default a digest of the
+        code. Raises InvalidArgument."""
         from phantomdb.core.python_functions.registered import described_function
         from phantomdb.core.python_functions.registration import set_functions
 
@@ -335,8 +335,8 @@ class Database(Resource):
         return result
 
     def trace(self, provider: TracerProvider | None = None) -> None:
-        """From now on each statement off the fast paths is a span of OpenTelemetry (docs/monitoring.md). The default
-        `provider` is the program's global one."""
+        """From now on each statement off the fast paths is a span of OpenTelemetry (docs/operations/monitoring.md).
+        The default `provider` is the program's global one."""
         from phantomdb.core.activity.backends import Backends
 
         try:
@@ -372,7 +372,7 @@ class Database(Resource):
         self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
     ) -> Database:
         """An independent database with all that is committed here, in memory or in the new folder `path`. The two share
-        their table files, so the cost hardly depends on the size (docs/copies.md). `as_of` is a moment within
+        their table files, so the cost hardly depends on the size (docs/guides/copies.md). `as_of` is a moment within
         `retention_s`. The copy has this database's options, except for those given."""
         from phantomdb.core.storage.copying import copy_to_memory
 

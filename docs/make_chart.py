@@ -1,4 +1,4 @@
-"""Draws docs/peers.svg from the figures in docs/benchmarks.md: `python docs/make_chart.py`."""
+"""Draws docs/reference/peers.svg from the figures in docs/reference/benchmarks.md: `python docs/make_chart.py`."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def figure(page: str, heading: str, row: str, column: str) -> float:
 
 
 def chart() -> str:
-    page = (DOCS / "benchmarks.md").read_text("utf-8")
+    page = (DOCS / "reference" / "benchmarks.md").read_text("utf-8")
     speeds = [figure(page, *place) ** (-1 if place[0] == OF_TIMES else 1) for _, _, *place in BARS]
     unit, bottom = BARS_WIDTH / max(speeds), TOP + ROW * len(BARS)
     parts = [
@@ -67,4 +67,4 @@ def chart() -> str:
 
 
 if __name__ == "__main__":
-    (DOCS / "peers.svg").write_text(chart(), "utf-8")
+    (DOCS / "reference" / "peers.svg").write_text(chart(), "utf-8")

@@ -1,4 +1,4 @@
-"""Writes the last part of docs/documents.md from the tables of frontends/document: `python docs/make_documents.py`."""
+"""Writes the last part of docs/data/documents.md from frontends/document: `python docs/make_documents.py`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from phantomdb.frontends.document.stages import accumulators, windows
 from phantomdb.frontends.document.stages import compiler as stages
 from phantomdb.frontends.document.updates import operators
 
-PAGE = Path(__file__).with_name("documents.md")
+PAGE = Path(__file__).parent / "data" / "documents.md"
 MARK = "## What is there\n"
 INTRODUCTION = """
 Made by `python docs/make_documents.py` from the tables in `frontends/document`; `tests/docs/test_document_page.py`

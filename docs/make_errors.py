@@ -1,4 +1,4 @@
-"""Writes docs/errors.md from the classes of the errors: `python docs/make_errors.py`."""
+"""Writes docs/reference/errors.md from the classes of the errors: `python docs/make_errors.py`."""
 
 from __future__ import annotations
 
@@ -87,13 +87,13 @@ with phantomdb.open(":memory:") as db:
         assert (error.code, error.sqlstate, error.position) == ("undefined_table", "42P01", 15)
 ```
 
-[`phantomdb.dbapi`](sql.md#db-api) raises the classes of PEP 249. GraphQL reports errors in its response, with these
-codes and [some of its own](graphql.md#limits), such as `GRAPHQL_VALIDATION_FAILED`.
+[`phantomdb.dbapi`](../data/sql.md#db-api) raises the classes of PEP 249. GraphQL reports errors in its response, with
+these codes and [some of its own](../data/graphql.md#limits), such as `GRAPHQL_VALIDATION_FAILED`.
 
 ## The store and connections
 
-`path`, `offset` and `errno` are set where a file is involved. [Clients](clients.md#when-the-server-is-lost) says what
-to do when a server is lost.
+`path`, `offset` and `errno` are set where a file is involved. [Clients](../guides/clients.md#when-the-server-is-lost)
+says what to do when a server is lost.
 
 {OTHERS_TABLE}
 
@@ -129,10 +129,10 @@ an update without operators and `OverflowError` an integer beyond 64 bits in a d
 
 ## HTTP
 
-The [server](server.md) answers with the codes above, and refuses a request itself with these:
+The [server](../operations/server.md) answers with the codes above, and refuses a request itself with these:
 
 {HTTP_TABLE}
 """
 
 if __name__ == "__main__":
-    Path(__file__).with_name("errors.md").write_text(PAGE, "utf-8")
+    (Path(__file__).parent / "reference" / "errors.md").write_text(PAGE, "utf-8")

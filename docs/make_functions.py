@@ -1,4 +1,4 @@
-"""Writes docs/functions.md from the registry of core/functions: `python docs/make_functions.py`."""
+"""Writes docs/reference/functions.md from the registry of core/functions: `python docs/make_functions.py`."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ Where we are not PostgreSQL:
 - Numerics have PostgreSQL's digits after the point, zeros at the end among them. The vector executor keeps one number
   of digits for a column: quotients and averages have 16, or as many as the arguments where that is more, and texts of
   numerics without declared digits no zeros at their end. A primary key keeps no zeros of such a numeric either.
-  Queries that store or show these digits [take the row executor](columns.md#numerics).
+  Queries that store or show these digits [take the row executor](../guides/analytics.md#numerics).
 - Numerics are exact. What the vector executor cannot hold, such as NaN or more than 38 digits, it
-  [leaves to the row executor](columns.md#numerics).
+  [leaves to the row executor](../guides/analytics.md#numerics).
 - A date or timestamp is of the years 1 to 9999, or infinite; a time is before 24:00:00.
 - Regular expressions have PostgreSQL's syntax, and take the longest match at a place, or the shortest if their first
   quantifier is lazy. One that takes the shortest, or has a repeated group, takes the first alternative that fits. Where
@@ -174,4 +174,4 @@ def page() -> str:
 
 
 if __name__ == "__main__":
-    Path(__file__).with_name("functions.md").write_text(page(), "utf-8")
+    (Path(__file__).parent / "reference" / "functions.md").write_text(page(), "utf-8")

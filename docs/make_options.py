@@ -1,4 +1,4 @@
-"""Writes docs/options.md from the declarations of the options: `python docs/make_options.py`."""
+"""Writes docs/reference/options.md from the declarations of the options: `python docs/make_options.py`."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ Made by `python docs/make_options.py`; `tests/docs/test_docs.py` fails when it i
 
 ## A database
 
-Keyword arguments of `phantomdb.open`, and options of `phantomdb serve`. [operations.md](operations.md) says when to
-change which.
+Keyword arguments of `phantomdb.open`, and options of `phantomdb serve`. [storage.md](../operations/storage.md) says
+when to change which.
 
 - `partitions` is fixed when a database is made.
 - Options whose default is "as stored" belong to the data. Whoever names one changes it for good: later programs,
@@ -29,10 +29,10 @@ change which.
 {Options.table()}
 ## The server
 
-Options of `phantomdb serve`, and of `phantomdb.server.ServerOptions` for programs. [server.md](server.md#limits) says
-what clients see of them.
+Options of `phantomdb serve`, and of `phantomdb.server.ServerOptions` for programs.
+[server.md](../operations/server.md#limits) says what clients see of them.
 
 {ServerOptions.table()}"""
 
 if __name__ == "__main__":
-    Path(__file__).with_name("options.md").write_text(PAGE, "utf-8")
+    (Path(__file__).parent / "reference" / "options.md").write_text(PAGE, "utf-8")

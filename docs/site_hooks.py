@@ -17,7 +17,7 @@ OUTSIDE = {
     "CONTRIBUTING.md": "contributing.md",
     "SECURITY.md": "security.md",
     "LICENSE": "license.txt",
-    "clients/javascript/README.md": "node.md",
+    "clients/javascript/README.md": "guides/node.md",
     "tests/protocol/protocol.json": "protocol.json",
     "docs/examples/notes/index.html": "examples/notes/index.html.txt",
 }

@@ -1,7 +1,7 @@
 """Every error that a program can meet: of the store, of statements, of documents and of connections.
 
-Nearly each is a PhantomError with a stable `code`; docs/errors.md lists them. The classes are defined in the layers
-that raise them. Those that need PyMongo or the client are loaded when they are first asked for.
+Nearly each is a PhantomError with a stable `code`; docs/reference/errors.md lists them. The classes are defined in the
+layers that raise them. Those that need PyMongo or the client are loaded when they are first asked for.
 """
 
 from __future__ import annotations

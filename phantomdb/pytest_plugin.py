@@ -1,4 +1,4 @@
-"""Fixtures for pytest: seed a database once, and give each test a copy in memory (docs/testing.md).
+"""Fixtures for pytest: seed a database once, and give each test a copy in memory (docs/guides/testing.md).
 
     phantomdb_seed --copy()--> phantomdb_db --> phantomdb_engine, phantomdb_url, phantomdb_django
 

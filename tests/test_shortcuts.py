@@ -167,7 +167,7 @@ def test_an_unknown_value_of_the_switch_is_refused(tmp_path: Path, monkeypatch: 
 
 
 def test_the_manual_explains_every_reason() -> None:
-    page = (Path(__file__).parent.parent / "docs" / "query.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parent.parent / "docs" / "internals" / "queries.md").read_text(encoding="utf-8")
     assert [reason for reason in get_args(Reason) if f"`{reason}`" not in page] == []
 
 

@@ -1,4 +1,5 @@
-"""The groups that hold spread tables: docs/cluster.md. Each is one more replicated store, on some of the nodes.
+"""The groups that hold spread tables: docs/operations/cluster.md. Each is one more replicated store, on some of the
+nodes.
 
     the root's leader   view.py --> placement.py, balancer.py, orders.py --> map.py, a row of the root
     each node           the map --> keeper.py opens and removes replicas (folders.py, stores.py) --> reports.py

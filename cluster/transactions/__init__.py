@@ -1,1 +1,1 @@
-"""Transactions across the nodes of a cluster; docs/distributed-transactions.md describes the protocol."""
+"""Transactions across the nodes of a cluster; docs/internals/distributed-transactions.md describes the protocol."""

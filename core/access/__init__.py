@@ -1,4 +1,4 @@
-"""Who may read and change what: one set of rules for every language (docs/access.md).
+"""Who may read and change what: one set of rules for every language (docs/guides/access.md).
 
 rights.py      what a role may do in one catalog: its grants, and which policies apply to it
 guard.py       the pass over a bound plan: checks the rights, adds the policies (values.py)

@@ -1,4 +1,4 @@
-"""What runs now, who waits for whom, and what has run (docs/monitoring.md).
+"""What runs now, who waits for whom, and what has run (docs/operations/monitoring.md).
 
     Session --- Backend --- the Statement that runs     backends.py
                    |            '--> when it ends: figures, log, trace     history.py, texts.py, traces.py

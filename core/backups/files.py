@@ -1,4 +1,4 @@
-"""The names and bytes of an archive's files (docs/formats-backups.md).
+"""The names and bytes of an archive's files (docs/internals/formats-backups.md).
 
 A name ends with the size of the file, so a listing shows an upload that broke off.
 """

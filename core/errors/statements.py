@@ -39,7 +39,8 @@ class QueryError(PhantomError):
 
 
 class FeatureNotSupported(QueryError):
-    code, sqlstate, advice = "feature_not_supported", "0A000", "this is not supported; docs/statements.md lists what is"
+    code, sqlstate = "feature_not_supported", "0A000"
+    advice = "this is not supported; docs/reference/statements.md lists what is"
 
 
 # ---- the text

@@ -16,7 +16,7 @@ FIRST_BYTES = 8  # of a connection, which tell its protocol
 
 
 class Frontend(Protocol):
-    """One language. It may also have `routes(service)`, which adds routes to the server (docs/server.md)."""
+    """One language. It may also have `routes(service)`, which adds routes to the server (docs/operations/server.md)."""
 
     name: str
 

@@ -99,7 +99,7 @@ class Overload(PublicStruct, frozen=True):
     is_made_for_types: bool = False  # `python` gets the tuple of argument types and gives the function
     volatility: Volatility = Volatility.IMMUTABLE
     is_long: bool = False  # a call may take seconds, so it gets the statement's cancellation
-    summary: str = ""  # one line for docs/functions.md
+    summary: str = ""  # one line for docs/reference/functions.md
     # table functions with more than one column: their names and types
     columns: tuple[tuple[str, Type], ...] = ()
     # ... that depend on the argument types; resolve() puts them into `columns`; None: the types do not fit

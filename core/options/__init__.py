@@ -203,7 +203,7 @@ class Options(Declared):
                 near = get_close_matches(name, cls.__dataclass_fields__, 1)
                 raise TypeError(
                     f"open() got an unexpected keyword argument {name!r}; "
-                    + (f"did you mean {near[0]!r}?" if near else "docs/options.md lists the options")
+                    + (f"did you mean {near[0]!r}?" if near else "docs/reference/options.md lists the options")
                 )
         return cls(**values)
 

@@ -1,4 +1,5 @@
-"""Functions of the program in SQL: Database.create_function() and create_aggregate(). docs/python.md is the manual.
+"""Functions of the program in SQL: Database.create_function() and create_aggregate().
+docs/guides/python-in-sql.md is the manual.
 
 annotations.py     the types of a function, from its annotations
 versions.py        a digest of a function's code, for indexes

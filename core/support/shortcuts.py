@@ -1,6 +1,6 @@
 """The switch for all fast paths of a database, and the counters of the calls that took a slower way.
 
-Only the slower way counts, so a fast path pays nothing. docs/query.md describes the paths and the reasons.
+Only the slower way counts, so a fast path pays nothing. docs/internals/queries.md describes the paths and the reasons.
 """
 
 from __future__ import annotations

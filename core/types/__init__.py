@@ -6,7 +6,7 @@
 
 Storage, the executors and the Cython core know only the closed set of kinds. A data type stores its
 values as one of these kinds, most often as its canonical text, and "value" below always means that stored form. No
-method is called with NULL. docs/types.md shows how to add a type; registry.py finds them.
+method is called with NULL. docs/internals/adding-a-type.md shows how to add a type; registry.py finds them.
 """
 
 from __future__ import annotations

@@ -56,7 +56,7 @@ def load_model() -> Embed:
 
 def passages(manual: Path) -> Iterator[tuple[str, str, str]]:
     """(page, heading, text) for each paragraph outside of code. A long one is divided."""
-    for page in sorted(manual.glob("*.md")):
+    for page in sorted(manual.rglob("*.md")):
         heading = ""
         for paragraph in re.sub(r"(?ms)^```.*?^```", "", page.read_text("utf-8")).split("\n\n"):
             text = " ".join(re.sub(r"\[([^]]*)\]\([^)]*\)|\*\*|(?:\|-+)+\|", r"\1", paragraph).split())

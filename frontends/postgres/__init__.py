@@ -1,4 +1,4 @@
-"""PostgreSQL's protocol, version 3.0, over the SQL frontend (docs/postgres.md).
+"""PostgreSQL's protocol, version 3.0, over the SQL frontend (docs/guides/postgresql.md).
 
     frontend.py      the plug-in: first bytes, TLS
     conversation.py  one connection: cuts its bytes into messages
@@ -8,5 +8,5 @@
     fast_calls.py    statements that are answered without a thread (_ext/fast_queries.pyx)
     output.py        what goes to the client            messages.py  the fields of messages
 
-It is a plug-in: it imports only what docs/frontends.md lists.
+It is a plug-in: it imports only what docs/internals/adding-a-frontend.md lists.
 """

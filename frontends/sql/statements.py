@@ -1,6 +1,6 @@
 """SQL for a frontend that speaks a protocol: statements are described before they run, and have typed parameters.
 
-Other frontends get its classes from phantomdb.plugin.postgres (docs/frontends.md).
+Other frontends get its classes from phantomdb.plugin.postgres (docs/internals/adding-a-frontend.md).
 
     statements = Statements(session)
     (statement,) = statements.split("SELECT name FROM item WHERE id = $1")

@@ -1,4 +1,4 @@
-"""Databases in another process, by the API of phantomdb.open(). docs/protocol.md specifies what is sent.
+"""Databases in another process, by the API of phantomdb.open(). docs/reference/protocol.md specifies what is sent.
 
 All logic is coroutines that do no waiting of their own: a driver does it, by blocking (protocol/drivers.py) or in an
 event loop (awaited/driver.py). From the bottom up:

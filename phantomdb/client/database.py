@@ -45,8 +45,8 @@ T = TypeVar("T")
 
 def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
     """A database that any number of programs use at a time. `target` is its folder or the address of its servers,
-    phantomdb://[KEY@]host[:port][,host...][/name][?server=KEY]; see docs/clients.md. `key` is the API key, as in the
-    URL. Raises ConnectionLost, DatabaseLocked or Unauthorized."""
+    phantomdb://[KEY@]host[:port][,host...][/name][?server=KEY]; see docs/guides/clients.md. `key` is the API key, as in
+    the URL. Raises ConnectionLost, DatabaseLocked or Unauthorized."""
     return RemoteDatabase(target_of(target, key=key))
 
 

@@ -135,11 +135,12 @@ def connect(
     **options: Any,
 ) -> Connection:
     """Opens a connection to the database in a folder, with the options of phantomdb.open(), or to an open database.
-    `isolation` is a level of SQL, such as "read committed" (docs/transactions.md). `name` picks one of its databases
-    (CREATE DATABASE). Connections to one path share its options. ":memory:" is a database without files for one
-    connection; ":memory:a name" is shared by all connections that give the name, and gone when they are closed.
+    `isolation` is a level of SQL, such as "read committed" (docs/data/transactions.md). `name` picks one of its
+    databases (CREATE DATABASE). Connections to one path share its options. ":memory:" is a database without files for
+    one connection; ":memory:a name" is shared by all connections that give the name, and gone when they are closed.
 
-    phantomdb://host:8643/name, or `shared` with a folder, is a database that other programs use, too (docs/clients.md).
+    phantomdb://host:8643/name, or `shared` with a folder, is a database that other programs use, too
+    (docs/guides/clients.md).
     """
     from phantomdb.frontends.sql.settings import LEVELS
 

@@ -1,4 +1,5 @@
-"""The interface of frontends: all that a language or protocol over PhantomDB's rows may use (docs/frontends.md).
+"""The interface of frontends: all that a language or protocol over PhantomDB's rows may use
+(docs/internals/adding-a-frontend.md).
 
     from phantomdb.plugin.plans import Builder, plan
 

@@ -1,4 +1,4 @@
-"""What clients and servers share: the protocol of docs/protocol.md.
+"""What clients and servers share: the protocol of docs/reference/protocol.md.
 
 answers.py     the answers to calls, with named fields, and the state of a session
 values.py      values as bytes (MessagePack)

@@ -10,7 +10,7 @@ import sys
 import threading
 
 # With a thousand clients a full garbage collection stops everything for 0.1 s and finds next to nothing. Python's own
-# thresholds cause 7 of them while the clients connect, these cause 1 (docs/benchmarks.md, Subscriptions).
+# thresholds cause 7 of them while the clients connect, these cause 1 (docs/reference/benchmarks.md, Subscriptions).
 GARBAGE_THRESHOLDS = 10_000, 5, 5
 SWITCH_INTERVAL_STEP_S = 0.0001  # for each statement that runs
 SWITCH_INTERVAL_MAX_S = 0.005  # Python's own

@@ -1,4 +1,4 @@
-"""PhantomDB as a data source of Spark 4.2 and later (docs/spark.md).
+"""PhantomDB as a data source of Spark 4.2 and later (docs/guides/spark.md).
 
 phantomdb.spark.register(spark)
 items = spark.read.format("phantomdb").option("url", "grpc://127.0.0.1:8645").load("item")

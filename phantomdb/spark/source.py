@@ -47,7 +47,7 @@ _NAME = r'\s*("(?:[^"]|"")+"|[^\s".,;()]+)\s*'
 
 
 class PhantomSource(DataSource):
-    """docs/spark.md has its options."""
+    """docs/guides/spark.md has its options."""
 
     def __init__(self, options: MutableMapping[str, str]) -> None:
         """Spark may add options of its own, so only those are refused that look like ours."""

@@ -60,5 +60,5 @@ def test_a_program_runs_as_an_ordinary_user(
 
 
 def test_the_manual_lists_each_program_with_its_version() -> None:
-    page = (ROOT / "docs" / "applications.md").read_text()
+    page = (ROOT / "docs" / "guides" / "applications.md").read_text()
     assert [program.name for program in programs() if f"| {program.title} | {program.version} |" not in page] == []

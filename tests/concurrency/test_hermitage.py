@@ -4,7 +4,7 @@ Two or three sessions take turns on `test (id, value)` with the rows (1, 10) and
 gives and whether each commit goes through. `serializable` must refuse whatever no serial order allows; `snapshot` must
 refuse dirty and lost writes and may let write skew through, and `read committed` more, which is shown as well: a level
 that refused everything would pass otherwise. At `read committed` each commit goes through, and a write may wait for
-another transaction. docs/transactions.md has the table of results, and a test compares it.
+another transaction. docs/data/transactions.md has the table of results, and a test compares it.
 
 Each schedule runs with reads through the fast way (an index range or a key in one call), the row executor and the
 vector executor: what is read by each must be validated at commit, predicates that found nothing included.
@@ -331,7 +331,7 @@ def read_only_anomaly(stage: Stage) -> bool:
 
 NOWHERE, LOWEST, LOWER = (), ("read committed",), ("snapshot", "read committed")
 
-# name in the table of docs/transactions.md -> (schedule, the levels at which it happens)
+# name in the table of docs/data/transactions.md -> (schedule, the levels at which it happens)
 SCHEDULES: dict[str, tuple[Schedule, tuple[str, ...]]] = {
     "G0: dirty write": (dirty_write, NOWHERE),
     "G1a: aborted read": (aborted_read, NOWHERE),
@@ -383,8 +383,8 @@ def test_serializable_transactions_on_disjoint_rows_do_not_conflict(db: phantomd
 
 
 def test_the_manual_has_the_results_of_these_schedules() -> None:
-    """docs/transactions.md says what these tests show."""
-    text = (ROOT / "docs" / "transactions.md").read_text()
+    """docs/data/transactions.md says what these tests show."""
+    text = (ROOT / "docs" / "data" / "transactions.md").read_text()
     rows = {name: words for name, *words in re.findall(r"^\| (.+?) \| (\w+) \| (\w+) \| (\w+) \|$", text, re.MULTILINE)}
     assert rows == {
         name: ["allowed" if level in levels else "refused" for level in LEVELS]

@@ -21,6 +21,8 @@ MODULE = re.compile(r"`((?:[\w.]+/)*\w+\.(?:pyx|pxd|py))\b")
 FOLDER = re.compile(r"""(?:(?:open|connect|MongoClient)\("|phantomdb:///)(\w+)\"""")
 SOURCE_FOLDERS = "phantomdb", "core", "frontends", "cluster", "tests", "asv_bench", "docs"
 PATH = re.compile(rf"`((?:{'|'.join(SOURCE_FOLDERS)}|clients)/[\w./-]*)`")
+SOURCE_SUFFIXES = {".py", ".pyi", ".pyx", ".pxd", ".h", ".js", ".html", ".json"}
+PAGE_PATH = re.compile(r"(?<![\w/])docs/[\w/-]+\.md\b")
 TEST_NAME = re.compile(r"`(tests/[\w/]+\.py)(?:::(\w+))?`")
 
 
@@ -62,12 +64,16 @@ def test_each_page_has_folders_of_its_own() -> None:
 @pytest.mark.parametrize("name", ["errors", "options"])
 def test_made_page_is_up_to_date(name: str) -> None:
     made = runpy.run_path(str(ROOT / "docs" / f"make_{name}.py"))["PAGE"]
-    assert (ROOT / "docs" / f"{name}.md").read_text("utf-8") == made, f"make it again: python docs/make_{name}.py"
+    assert (ROOT / "docs" / "reference" / f"{name}.md").read_text("utf-8") == made, (
+        f"make it again: python docs/make_{name}.py"
+    )
 
 
 def test_the_chart_has_the_figures_of_the_benchmarks() -> None:
     chart = runpy.run_path(str(ROOT / "docs" / "make_chart.py"))["chart"]()
-    assert (ROOT / "docs" / "peers.svg").read_text("utf-8") == chart, "make it again: python docs/make_chart.py"
+    assert (ROOT / "docs" / "reference" / "peers.svg").read_text("utf-8") == chart, (
+        "make it again: python docs/make_chart.py"
+    )
 
 
 def test_changelog_and_node_client_have_this_version() -> None:
@@ -108,6 +114,17 @@ def test_named_paths_exist() -> None:
         if not any((ROOT / f"{path}{suffix}").exists() for suffix in ("", ".pyx"))
     }
     assert paths and not wrong, wrong
+
+
+def test_pages_that_the_source_names_exist() -> None:
+    """Comments and error messages send their readers to pages of the manual."""
+    files = [ROOT / "Makefile", ROOT / "pyproject.toml", *(ROOT / "clients/javascript/src").glob("*.ts")]
+    files += [
+        path for folder in SOURCE_FOLDERS for path in (ROOT / folder).rglob("*") if path.suffix in SOURCE_SUFFIXES
+    ]
+    named = [(file, page) for file in files for page in PAGE_PATH.findall(file.read_text("utf-8"))]
+    wrong = {f"{file.relative_to(ROOT)}: {page}" for file, page in named if not (ROOT / page).is_file()}
+    assert len(named) > 50 and not wrong, wrong
 
 
 def headings(page: Path) -> set[str]:
@@ -153,13 +170,13 @@ def test_named_tests_exist() -> None:
 
 
 def test_status_is_one_screen_and_leads_to_the_details() -> None:
-    lines = (ROOT / "docs" / "status.md").read_text("utf-8").splitlines()
+    lines = (ROOT / "docs" / "start" / "status.md").read_text("utf-8").splitlines()
     _, *rows = (line for line in lines if line.startswith("| "))
     assert len(lines) <= 25 and rows and all(".md" in row for row in rows)
 
 
 def test_types_are_read_as_their_page_says() -> None:
-    table = (ROOT / "docs" / "statements.md").read_text("utf-8").partition("## Types")[2]
+    table = (ROOT / "docs" / "reference" / "statements.md").read_text("utf-8").partition("## Types")[2]
     texts = {
         "date": "2024-05-01",
         "timestamp": "2024-05-01",

@@ -1,4 +1,4 @@
-"""docs/functions.md says what the registry has."""
+"""docs/reference/functions.md says what the registry has."""
 
 from __future__ import annotations
 
@@ -17,11 +17,13 @@ DOCS = ROOT / "docs"
 
 def test_page_is_up_to_date() -> None:
     made = runpy.run_path(str(DOCS / "make_functions.py"))["page"]()
-    assert (DOCS / "functions.md").read_text("utf-8") == made, "make it again: python docs/make_functions.py"
+    assert (DOCS / "reference" / "functions.md").read_text("utf-8") == made, (
+        "make it again: python docs/make_functions.py"
+    )
 
 
 def test_the_page_names_every_function_but_the_internal_ones() -> None:
-    page = (DOCS / "functions.md").read_text("utf-8").replace("\\|", "|")
+    page = (DOCS / "reference" / "functions.md").read_text("utf-8").replace("\\|", "|")
     left_out = {overload.name for overload in registry.all_overloads() if f"| `{overload.name}` |" not in page}
     assert "must be there" in left_out and "is not null" not in left_out
     assert left_out.isdisjoint(overload.name for overload in registry.all_overloads() if not overload.is_internal)

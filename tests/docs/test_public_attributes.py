@@ -16,7 +16,7 @@ from tests.support.paths import ROOT
 from tests.support.server.served import shared_database
 
 DOCS = ROOT / "docs"
-FOR_CONTRIBUTORS = {"architecture", "consensus", "formats", "formats-catalog", "protocol", "query", "status"}
+FOR_CONTRIBUTORS = {"architecture", "consensus", "formats", "formats-catalog", "protocol", "queries", "status"}
 
 PEP_249_CONNECTION = """
     close commit rollback cursor Warning Error InterfaceError DatabaseError DataError OperationalError IntegrityError
@@ -30,7 +30,9 @@ SNAPSHOT_INTERNALS = ["changed_since", "check_open", "engine"]
 
 def documented_names() -> set[str]:
     """The names that the manual and its examples have as `name`, .name or name(...)."""
-    pages = [page for page in DOCS.glob("*.md") if page.stem not in FOR_CONTRIBUTORS]
+    pages = [
+        page for page in DOCS.glob("*/*.md") if page.stem not in FOR_CONTRIBUTORS and page.parent.name != "decisions"
+    ]
     text = "\n".join(page.read_text("utf-8") for page in [*pages, *DOCS.glob("examples/**/*.py")])
     return set(re.findall(r"(?<=`)\w+(?=[`(=])|(?<=\.)\w+\b(?![./]\w)|(?<=\bdb\.)\w+|(?<=\btxn\.)\w+", text))
 

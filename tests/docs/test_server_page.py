@@ -1,4 +1,4 @@
-"""The lines of docs/server.md do what the page says they do."""
+"""The lines of docs/operations/server.md do what the page says they do."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import subprocess
 from tests.support.paths import ROOT
 from tests.support.server.served import served
 
-PAGE = ROOT / "docs" / "server.md"
+PAGE = ROOT / "docs" / "operations" / "server.md"
 END = "-- end of a command --"
 
 

@@ -1,4 +1,4 @@
-"""docs/workers.md with real processes: nothing is lost or done twice, and few tries are needed."""
+"""docs/guides/web-apps.md with real processes: nothing is lost or done twice, and few tries are needed."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ import phantomdb
 from tests.support.pages import PYTHON_BLOCK
 from tests.support.paths import ROOT, environment
 
-WEB, QUEUE = PYTHON_BLOCK.findall((ROOT / "docs" / "workers.md").read_text("utf-8"))
+WEB, QUEUE = PYTHON_BLOCK.findall((ROOT / "docs" / "guides" / "web-apps.md").read_text("utf-8"))
 WORKERS = 4
 # Each try adds a byte to a file.
 COUNTED = """

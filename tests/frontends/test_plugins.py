@@ -80,7 +80,7 @@ def test_broken_frontends_are_named_and_the_server_runs(tmp_path: Path, caplog: 
 
 
 def test_the_example_of_the_manual_orders_as_sql_does_and_names_what_is_missing() -> None:
-    page = (Path(__file__).parents[2] / "docs" / "frontends.md").read_text("utf-8")
+    page = (Path(__file__).parents[2] / "docs" / "internals" / "adding-a-frontend.md").read_text("utf-8")
     example: dict[str, Any] = {}
     exec(page.partition("```python")[2].partition("```")[0], example)
     with phantomdb.open(":memory:") as db:

@@ -40,7 +40,7 @@ READERS = ["to_tsquery", "plainto_tsquery", "phraseto_tsquery", "websearch_to_ts
 
 @cache
 def manual() -> str:
-    return "\n\n".join(page.read_text("utf-8") for page in sorted((ROOT / "docs").glob("*.md")))
+    return "\n\n".join(page.read_text("utf-8") for page in sorted((ROOT / "docs").rglob("*.md")))
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,4 @@
-/** Values as bytes and back: MessagePack, with the extension types of docs/protocol.md.
+/** Values as bytes and back: MessagePack, with the extension types of docs/reference/protocol.md.
  *
  * Types that JavaScript lacks are text, as in node-postgres: decimals, dates, times, UUIDs. Integers are numbers if
  * that is exact, otherwise bigint. */

@@ -1,4 +1,4 @@
-"""A search of one group and its answer, as MessagePack; docs/formats-spread.md describes them."""
+"""A search of one group and its answer, as MessagePack; docs/internals/formats-sharding.md describes them."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """A result as a data frame of pandas or polars.
 
 Arrow's own conversion to pandas makes floats of integers beside a NULL, which changes the last digits of large ids. So
-each column is converted by a rule for its type. docs/api.md has the table.
+each column is converted by a rule for its type. docs/reference/api.md has the table.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
     from phantomdb.core.storage.store import LocalStore
 
-# The keyspaces that mean nothing outside their cluster: docs/formats-spread.md.
+# The keyspaces that mean nothing outside their cluster: docs/internals/formats-sharding.md.
 OF_THE_CLUSTER: Final = b"hlmoprsx"
 
 

@@ -1,4 +1,4 @@
-"""The bytes between a coordinator and a participant; docs/formats-spread.md has their layout."""
+"""The bytes between a coordinator and a participant; docs/internals/formats-sharding.md has their layout."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A server as one of several that hold the same database: docs/cluster.md.
+"""A server as one of several that hold the same database: docs/operations/cluster.md.
 
 database_host.py opens the server's database, standalone or as a node
 served.py        closes and reopens it while the server runs

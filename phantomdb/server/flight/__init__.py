@@ -1,4 +1,4 @@
-"""Arrow Flight SQL (docs/spark.md). Only `serve --flight-port` loads this package.
+"""Arrow Flight SQL (docs/guides/spark.md). Only `serve --flight-port` loads this package.
 
 port.py        gRPC's side: which command goes where, and errors as its statuses
 calls.py       one call: its caller, its way through the admission, and its session

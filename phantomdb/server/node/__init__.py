@@ -1,4 +1,4 @@
-"""The database over ZeroMQ's protocol, for phantomdb.connect() and any other client: docs/protocol.md.
+"""The database over ZeroMQ's protocol, for phantomdb.connect() and any other client: docs/reference/protocol.md.
 
     loop.py    sockets and frames: one thread reads for all connections
     server_state.py  what the connections share

@@ -1,4 +1,4 @@
-"""The protocol of a plug-in (docs/frontends.md), with the admission added to it."""
+"""The protocol of a plug-in (docs/internals/adding-a-frontend.md), with the admission added to it."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ MEDIA_TYPE = "application/octet-stream"
 
 class Upload(msgspec.Struct, forbid_unknown_fields=True):
     """`table`: optionally with its schema. `file`: the file's name, whose extension may give the format. `dry_run`:
-    change nothing. The others describe the file where that cannot be detected (docs/files.md)."""
+    change nothing. The others describe the file where that cannot be detected (docs/guides/import-export.md)."""
 
     table: str
     file: str = ""

@@ -28,7 +28,7 @@ from phantomdb.testing.transactions.history import Key, Table, Transaction, pref
 from phantomdb.testing.transactions.node import SimulatedNode
 
 KEYS = 3  # in the root, and in each group
-READ_VALUE, READ_EXISTS, FOR_UPDATE = 1, 2, 8  # in a batch of reads (docs/formats-spread.md)
+READ_VALUE, READ_EXISTS, FOR_UPDATE = 1, 2, 8  # in a batch of reads (docs/internals/formats-sharding.md)
 
 
 def batch_of(keys: Iterable[Key], value: bytes | None = None) -> bytes:

@@ -1,4 +1,5 @@
-"""What people who run a cluster meet, with nodes in this process: docs/cluster.md, What failures look like."""
+"""What people who run a cluster meet, with nodes in this process: docs/operations/cluster.md,
+What failures look like."""
 
 from __future__ import annotations
 

@@ -344,7 +344,7 @@ def test_too_deep_nesting_is_refused() -> None:
 
 
 def test_the_page_has_every_tag() -> None:
-    page = (ROOT / "docs" / "formats-catalog.md").read_text("utf-8")
+    page = (ROOT / "docs" / "internals" / "formats-catalog.md").read_text("utf-8")
     for tag in ("t", "l", *(tag for tag, _, _ in codec._SCALARS.values())):
         assert f"`{tag}`" in page
 

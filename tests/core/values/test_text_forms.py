@@ -88,7 +88,7 @@ def test_text_functions_refuse_bits_and_zoned_times(sql: SqlSession) -> None:
 
 
 def test_the_stored_bytes_of_a_form_stay_the_same() -> None:
-    """As docs/formats-catalog.md has it; written by the first version with such types."""
+    """As docs/internals/formats-catalog.md has it; written by the first version with such types."""
     column = Column(2, "b", Type(Kind.TEXT, length=3, name="bit"))
     assert decode(bytes.fromhex(STORED), Column) == column and encode(column).hex() == STORED
     for type_ in (

@@ -31,7 +31,7 @@ CHANGES = [
 
 
 def applied(rows: list[Any], update: dict[str, Any]) -> list[Any]:
-    """What a client does, as docs/subscriptions.md says."""
+    """What a client does, as docs/guides/subscriptions.md says."""
     made = [] if update["isFirst"] else list(rows)
     for step in update["steps"]:
         if step["was"] is not None:

@@ -1,4 +1,4 @@
-"""The examples of docs/postgres.md run, in their order, against one server."""
+"""The examples of docs/guides/postgresql.md run, in their order, against one server."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 import phantomdb
 from tests.support.paths import ROOT
 
-PAGE = ROOT / "docs" / "postgres.md"
+PAGE = ROOT / "docs" / "guides" / "postgresql.md"
 BLOCK = re.compile(r"^```(sh|py|js)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 COMMANDS = {
     "sh": ["bash", "-eo", "pipefail", "-c"],

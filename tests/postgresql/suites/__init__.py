@@ -1,4 +1,5 @@
-"""Runs PostgreSQL's own tests on PostgreSQL and on `phantomdb serve`, and compares the answers (docs/conformance.md).
+"""Runs PostgreSQL's own tests on PostgreSQL and on `phantomdb serve`, and compares the answers
+(docs/reference/conformance.md).
 
 sources.py       fetches the tests; none of their files is kept in this repository
 servers.py       the servers                     link.py        a connection to one

@@ -184,7 +184,7 @@ def _ask_all(
 
 
 def _judge(sql: str, reference: Answer, shadow: Answer, ours: Answer) -> str:
-    """The kind of a verdict; docs/conformance.md explains each."""
+    """The kind of a verdict; docs/reference/conformance.md explains each."""
     if ours.state in (LOST, HANG) or (ours.state.startswith("XX") and ours.state != shadow.state):
         return BROKEN
     kind = _against(sql, reference, ours)

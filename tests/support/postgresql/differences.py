@@ -1,4 +1,5 @@
-"""What is known to differ from PostgreSQL, with the reason; docs/functions.md and docs/conformance.md tell users.
+"""What is known to differ from PostgreSQL, with the reason; docs/reference/functions.md and
+docs/reference/conformance.md tell users.
 
 Values: answers.py takes these as equal. What the vector executor computes has other zeros at the end of a numeric
 without declared digits, and quotients of quotients may have fewer digits; sums of floats depend on the order of

@@ -53,7 +53,7 @@ def java(source: Path, *arguments: str) -> list[str]:
 
 
 def test_the_example_for_jdbc_runs(both: Both, tmp_path: Path) -> None:
-    name, page = both.database("CREATE TABLE item (id serial PRIMARY KEY)"), ROOT / "docs" / "postgres.md"
+    name, page = both.database("CREATE TABLE item (id serial PRIMARY KEY)"), ROOT / "docs" / "guides" / "postgresql.md"
     text = page.read_text("utf-8").partition("```java\n")[2].partition("```")[0]
     (tmp_path / "Keys.java").write_text(text.replace("8643/main", f"{both.ours.port}/{name}"))
     assert java(tmp_path / "Keys.java") == ["id"]

@@ -72,7 +72,7 @@ def test_a_cached_call_runs_the_replaced_function() -> None:
     ],
 )
 def test_the_stored_bytes_stay_the_same(item: object, stored: str) -> None:
-    """As docs/formats-catalog.md has it; written by the first version with such objects."""
+    """As docs/internals/formats-catalog.md has it; written by the first version with such objects."""
     assert decode(bytes.fromhex(STORED[stored]), type(item)) == item and encode(item).hex() == STORED[stored]
 
 

@@ -210,7 +210,7 @@ def test_the_catalogs_describe_an_enumerated_type(sql: SqlSession) -> None:
 
 
 def test_the_stored_bytes_of_an_enumerated_column_stay_the_same() -> None:
-    """As docs/formats-catalog.md has it; written by the first version with enumerated types."""
+    """As docs/internals/formats-catalog.md has it; written by the first version with enumerated types."""
     stored = bytes.fromhex(STORED)
     column = Column(3, "now", enumerated(Enumeration(14, 2, "mood", ("sad", "ok", "happy"))), False)
     assert decode(stored, Column) == column and encode(column) == stored
