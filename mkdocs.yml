@@ -47,6 +47,7 @@ plugins:
 nav:
   - Getting started:
       - Overview: index.md
+      - start/tutorial.md
       - start/common-tasks.md
       - start/status.md
       - changelog.md
