@@ -48,7 +48,11 @@ nav:
   - Getting started:
       - Overview: index.md
       - start/tutorial.md
+      - start/concepts.md
       - start/common-tasks.md
+      - start/from-postgresql.md
+      - start/from-sqlite.md
+      - start/from-mongodb.md
       - start/status.md
       - changelog.md
   - Data and queries:
@@ -87,8 +91,13 @@ nav:
       - guides/shell.md
       - guides/console.md
   - Operations:
-      - operations/storage.md
+      - operations/checklist.md
+      - operations/deployment.md
       - operations/server.md
+      - operations/authentication.md
+      - operations/backups.md
+      - operations/upgrading.md
+      - operations/storage.md
       - operations/monitoring.md
       - operations/cluster.md
       - operations/sharding.md
@@ -110,6 +119,7 @@ nav:
       - internals/queries.md
       - internals/consensus.md
       - internals/distributed-transactions.md
+      - internals/console-code.md
       - Formats: [formats.md, internals/formats-*.md]
       - Decisions: [decisions/README.md, decisions/0*.md]
       - contributing.md

@@ -1,4 +1,4 @@
-"""The groups that hold spread tables: docs/operations/cluster.md. Each is one more replicated store, on some of the
+"""The groups that hold spread tables: docs/operations/sharding.md. Each is one more replicated store, on some of the
 nodes.
 
     the root's leader   view.py --> placement.py, balancer.py, orders.py --> map.py, a row of the root

@@ -16,7 +16,6 @@ from tests.support.server.console import Browser
 from tests.support.waiting import until
 
 PAGE = (ROOT / "docs" / "start" / "tutorial.md").read_text("utf-8")
-FILE_NAME = re.compile(r"(?:#|--|<!--) ([\w/]+\.\w+)")
 # HTTP, the node port and the peer port of each node; and the port of the web page.
 PORTS = [(8642, 8643, 8644), (8652, 8653, 8654), (8662, 8663, 8664), (8000,)]
 # The books whose buttons the tutorial has the reader click, before each listing of what the page shows.
@@ -77,9 +76,7 @@ def follow(page: str, terminal: Terminal, stack: ExitStack) -> int:
             click(browser, next(clicks), text)
             checked += 1
         elif language != "sh":  # the installation
-            path = terminal.folder / FILE_NAME.match(text)[1]
-            path.parent.mkdir(exist_ok=True)
-            path.write_text(text, "utf-8")
+            terminal.save(text)
     return checked
 
 

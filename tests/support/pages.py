@@ -37,10 +37,9 @@ def is_as_shown(printed: str, shown: str) -> bool:
 class Terminal:
     """One Bash in a folder, with this environment's `python` and `phantomdb`. close() kills all that it has started."""
 
-    def __init__(self, folder: Path, *programs: Path) -> None:
-        """`programs`: further folders for the PATH."""
+    def __init__(self, folder: Path) -> None:
         self.folder = folder
-        path = os.pathsep.join(map(str, [Path(sys.executable).parent, *programs, os.environ["PATH"]]))
+        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         self._bash = subprocess.Popen(
             ["bash"],
             stdin=subprocess.PIPE,
@@ -51,6 +50,12 @@ class Terminal:
             env=environment() | {"PATH": path, "PYTHONUNBUFFERED": "1", "no_proxy": "*"},
             start_new_session=True,
         )
+
+    def save(self, block: str) -> None:
+        """Saves a block of code under the name in its first line, which is a comment."""
+        path = self.folder / block.split()[1]
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(block, "utf-8")
 
     def run(self, command: str, lines_min: int = 0) -> str:
         """Returns what the command prints. For one that goes to the background, it waits for `lines_min` lines."""
