@@ -30,7 +30,7 @@ def commands(block: str) -> list[tuple[str, str]]:
 
 def is_as_shown(printed: str, shown: str) -> bool:
     """Compares output, apart from its padding. Three dots stand for the part of a line that differs from run to run."""
-    printed, shown = (re.sub(r" +", " ", text).replace(" \n", "\n").strip() for text in (printed, shown))
+    printed, shown = (re.sub(r"[ \t]+", " ", text).replace(" \n", "\n").strip() for text in (printed, shown))
     return bool(re.fullmatch(".*".join(map(re.escape, shown.split("..."))), printed))
 
 
