@@ -27,22 +27,7 @@ markdown_extensions:
   - pymdownx.highlight
   - pymdownx.superfences
 
-plugins:
-  - search
-  - mkdocstrings:
-      handlers:
-        python:
-          options:
-            docstring_style: null
-            heading_level: 3
-            members_order: source
-            filters: ["!^_"]
-            show_bases: false
-            show_if_no_docstring: true
-            show_root_full_path: false
-            show_root_heading: true
-            show_signature_annotations: true
-            show_source: false
+plugins: [search]
 
 nav:
   - Getting started:

@@ -1,4 +1,4 @@
-"""Writes the stubs of phantomdb/plugin, for type checkers and the manual: `python docs/make_plugin.py`."""
+"""Writes the stubs of phantomdb/plugin, for type checkers: `python docs/make_plugin.py`."""
 
 from __future__ import annotations
 

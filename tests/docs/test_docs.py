@@ -69,6 +69,14 @@ def test_made_page_is_up_to_date(name: str) -> None:
     )
 
 
+@pytest.mark.parametrize("name", ["api", "plugin"])
+def test_reference_has_the_docstrings_of_today(name: str) -> None:
+    path = ROOT / "docs" / "reference" / f"{name}.md"
+    made = runpy.run_path(str(ROOT / "docs" / "make_reference.py"))["page"](path)
+    assert made.count("\n### ") > 10
+    assert path.read_text("utf-8") == made, "make it again: python docs/make_reference.py"
+
+
 def test_the_chart_has_the_figures_of_the_benchmarks() -> None:
     chart = runpy.run_path(str(ROOT / "docs" / "make_chart.py"))["chart"]()
     assert (ROOT / "docs" / "reference" / "peers.svg").read_text("utf-8") == chart, (

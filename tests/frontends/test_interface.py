@@ -32,7 +32,7 @@ def test_each_published_name_exists_and_is_in_the_stub_and_the_manual(topic: str
     assert not [name for name in module.__all__ if not hasattr(module, name)]
     assert not hasattr(module, "unpublished")
     assert (MAKER["FOLDER"] / f"{topic}.pyi").read_text("utf-8") == MAKER["stub"](topic), "run docs/make_plugin.py"
-    assert f"::: phantomdb.plugin.{topic}\n" in (ROOT / "docs" / "reference" / "plugin.md").read_text("utf-8")
+    assert f"`phantomdb.plugin.{topic}`" in (ROOT / "docs" / "reference" / "plugin.md").read_text("utf-8")
     assert f"| `{topic}` |" in (ROOT / "docs" / "internals" / "adding-a-frontend.md").read_text("utf-8")
 
 
