@@ -32,5 +32,6 @@ class ScoredRows(Iterator[tuple[float, bytes]]):
         normalization: int,
         weights: tuple[float, ...] | None,
     ) -> ScoredRows:
-        """The scores are what `rank` gives for tsvectors as in Rows.matching(); infinite for an empty one."""
+        """The scores are what `rank` gives for the tsvector of each row, with only those of the lexemes of `terms`,
+        which are sorted, whose sets have the row; infinite for an empty one. OverflowError: it would be too long."""
     def __next__(self) -> tuple[float, bytes]: ...

@@ -105,11 +105,11 @@ cdef class ScoredRows:
     @staticmethod
     def by_rank(Rows among not None, list terms not None, rank, query, normalization, weights):
         cdef ScoredRows scored = ScoredRows((), among)
-        cdef TermVectors vectors = TermVectors(terms)
+        cdef TermVectors vectors = TermVectors(terms, among)
         cdef dict known = {}         # most rows have one of the lexemes once, so their tsvectors repeat
         cdef size_t at
         for at in range(among.count):
-            vector = vectors.of(among.items[at])
+            vector = vectors.of(at)
             if (score := known.get(vector)) is None:
                 score = rank(vector, query, normalization, weights) if vectors.count else INFINITY
                 if len(known) < KNOWN_RANKS_MAX:

@@ -17,6 +17,7 @@ cdef struct Posting:
 cdef class Postings:
     cdef Posting *items              # in one block with the bytes that they point to
     cdef size_t count
+    cdef dict list_starts            # of several lists: the first item of each, by the end of its lexeme
     cdef readonly size_t nbytes
 
 # Returns a piece without items, with room for `count` of them and for `size` bytes at `data`.

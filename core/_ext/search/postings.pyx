@@ -12,7 +12,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from libc.stdint cimport UINT32_MAX, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
-from libc.string cimport memchr, memcpy
+from libc.string cimport memchr, memcmp, memcpy
 
 from ..storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from ..text_search.tsvector cimport (POSITION_MAX, WEIGHT_SHIFT, Entry, Vector, entry_at, length_of, open_vector,
@@ -23,6 +23,7 @@ from .pieces cimport EntryBatch, batch_key, batch_value
 
 cdef enum:
     STACK_BYTES = 256
+    LIST_START_BYTES = 120           # of the objects that tell where a list begins in a piece
     POSITIONS_MAX = 255              # that to_tsvector() keeps of one lexeme
 
 
@@ -166,8 +167,9 @@ cdef Postings packed(EntryBatch batch, bint has_lexemes):
     cdef const uint8_t *key
     cdef const uint8_t *p
     cdef const uint8_t *end
+    cdef const uint8_t *ending = NULL
     cdef uint8_t *data
-    cdef size_t entry, at, key_size, size, room = 0
+    cdef size_t entry, at, key_size, size, ending_size = 0, room = 0
     cdef uint64_t number, count
     cdef uint32_t position
     cdef bint has_count
@@ -177,11 +179,17 @@ cdef Postings packed(EntryBatch batch, bint has_lexemes):
         batch_value(batch, entry, &size)
         room += key_size + 2 * (size - (size > 0))
     cdef Postings piece = new_postings(batch.count, room, &data)
+    if has_lexemes:
+        piece.list_starts = {}
     for entry in range(batch.count):
         key = <const uint8_t *> batch_key(batch, entry, &key_size)
         if has_lexemes:
             if (p := <const uint8_t *> memchr(key, 0, key_size)) == NULL:
                 damaged()
+            if ending == NULL or <size_t> (p - key) != ending_size or memcmp(key, ending, ending_size) != 0:
+                ending, ending_size = key, p - key
+                piece.list_starts[key[:ending_size].replace(b"\1\2", b"\1")] = entry    # keys escape the byte 1
+                piece.nbytes += LIST_START_BYTES + ending_size
             key_size -= p + 1 - key
             key = p + 1
         posting = piece.items + entry

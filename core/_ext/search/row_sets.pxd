@@ -14,14 +14,23 @@ cdef class Rows:
     cdef size_t count
     cdef tuple owners                # what keeps the postings alive
 
+# Returns a set without rows, and with room for so many.
+cdef Rows new_rows(size_t room, tuple owners)
+
+cdef struct Link:                    # one of the entries of a row
+    Hit hit
+    size_t term
+    const Link *next
+
 cdef class TermVectors:
-    cdef tuple terms
+    cdef tuple lexemes
     cdef Entry *entries
-    cdef size_t *places              # in the rows of each term
+    cdef Link *links
+    cdef const Link **first_links    # of each row
     cdef Py_ssize_t count            # of the lexemes in the latest tsvector
 
-    # The part of a row's tsvector that has these lexemes. Rows must be asked for in order. Raises OverflowError.
-    cdef bytes of(self, Hit row)
+    # The part of the tsvector of the row at this place that has the lexemes. Raises OverflowError.
+    cdef bytes of(self, size_t place)
 
 # Returns the first place from `at` on whose row is not before `wanted`.
 cdef inline size_t seek(const Hit *items, size_t at, size_t count, Hit wanted) noexcept nogil:

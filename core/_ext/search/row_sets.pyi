@@ -14,15 +14,15 @@ class Rows:
     def __and__(self, other: Rows, /) -> Rows: ...
     def __or__(self, other: Rows, /) -> Rows: ...
     def __sub__(self, other: Rows, /) -> Rows: ...
-    def matching(self, terms: list[tuple[bytes, Rows]], query: bytes) -> Rows:
-        """The rows whose tsvectors match the query. A row's tsvector has those of the lexemes of `terms`,
-        which are sorted, whose sets have the row, with the positions there. OverflowError: it would be too long."""
 
 @final
 class TermVectors: ...
 
 def rows_of(pieces: tuple[Postings, ...]) -> Rows:
     """The rows of one list."""
+
+def lists_of(pieces: tuple[Postings, ...]) -> dict[bytes, Rows]:
+    """The rows of each list in the pieces of pack_lists(), by what its lexeme has behind their common prefix."""
 
 def merged(pieces: tuple[Postings, ...], is_sorted: bool, weights: int) -> Rows:
     """The rows of one list, or unless `is_sorted` of several, as if they were of one lexeme. Only the positions count

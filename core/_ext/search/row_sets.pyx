@@ -10,8 +10,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memcpy, memset
 
-from ..text_search.tsquery cimport VectorMatcher
-from ..text_search.tsvector cimport POSITION_MAX, WEIGHT_SHIFT, Entry, open_vector, vector_of
+from ..text_search.tsvector cimport POSITION_MAX, WEIGHT_SHIFT, Entry, vector_of
 from .postings cimport Posting, Postings, compare_rows, new_postings
 
 
@@ -83,47 +82,52 @@ cdef class Rows:
         either.count = out - either.items + other.count - its
         return either
 
-    def matching(self, list terms not None, bytes query not None):
-        cdef VectorMatcher matcher = VectorMatcher.__new__(VectorMatcher, query)
-        cdef TermVectors vectors = TermVectors(terms)
-        cdef Rows found = new_rows(self.count, self.owners)
-        cdef bytes vector
-        cdef size_t at
-        for at in range(self.count):
-            vector = vectors.of(self.items[at])
-            open_vector(&matcher.vector, vector)
-            found.items[found.count] = self.items[at]
-            found.count += matcher.evaluate()
-        return found
-
 
 @cython.final
 cdef class TermVectors:
-    """Puts tsvectors together from the lists of some lexemes. `terms`: (lexeme, its rows), sorted."""
+    """Puts the tsvectors of the rows `among` together from the lists of some lexemes. `terms`: (lexeme, its rows),
+    sorted. A prefix may stand for thousands of them, so each list is read once, and not searched for each row."""
 
-    def __cinit__(self, list terms not None):
-        self.terms = tuple([(<bytes?> lexeme, <Rows?> rows) for lexeme, rows in terms])
-        self.entries = <Entry *> allocated(len(terms) * (sizeof(Entry) + sizeof(size_t)))
-        self.places = <size_t *> (self.entries + len(terms))
-        memset(self.places, 0, len(terms) * sizeof(size_t))
+    def __cinit__(self, list terms not None, Rows among not None):
+        cdef size_t room = 0, term, at, place
+        cdef Rows rows
+        cdef int order
+        self.lexemes = tuple([<bytes?> lexeme for lexeme, _ in terms])
+        for _, listed in terms:
+            room += min((<Rows?> listed).count, among.count)
+        self.entries = <Entry *> allocated(len(terms) * sizeof(Entry))
+        self.first_links = <const Link **> allocated(among.count * sizeof(Link *))
+        memset(self.first_links, 0, among.count * sizeof(Link *))
+        self.links = <Link *> allocated(room * sizeof(Link))
+        cdef Link *link = self.links
+        for term in reversed(range(len(terms))):
+            rows, at, place = terms[term][1], 0, 0
+            while at < rows.count and place < among.count:
+                order = compare_rows(rows.items[at], among.items[place])
+                if order < 0:
+                    at = seek(rows.items, at + 1, rows.count, among.items[place])
+                elif order > 0:
+                    place = seek(among.items, place + 1, among.count, rows.items[at])
+                else:
+                    link.hit, link.term, link.next = rows.items[at], term, self.first_links[place]
+                    self.first_links[place] = link
+                    link, at, place = link + 1, at + 1, place + 1
 
     def __dealloc__(self):
         free(self.entries)
+        free(self.links)
+        free(self.first_links)
 
-    cdef bytes of(self, Hit row):
-        cdef size_t *place = self.places
+    cdef bytes of(self, size_t place):
+        cdef const Link *link = self.first_links[place]
         cdef bytes lexeme
-        cdef Rows rows
-        cdef Hit hit
         self.count = 0
-        for term in self.terms:
-            lexeme, rows = <tuple> term
-            place[0] = seek(rows.items, place[0], rows.count, row)
-            if place[0] < rows.count and compare_rows(hit := rows.items[place[0]], row) == 0:
-                self.entries[self.count] = Entry(<const uint8_t *> lexeme, len(lexeme), hit.key + hit.key_size,
-                                                 hit.position_count)
-                self.count += 1
-            place += 1
+        while link != NULL:
+            lexeme = self.lexemes[link.term]
+            self.entries[self.count] = Entry(<const uint8_t *> lexeme, len(lexeme), link.hit.key + link.hit.key_size,
+                                             link.hit.position_count)
+            self.count += 1
+            link = link.next
         return vector_of(self.entries, self.count)
 
 
@@ -156,6 +160,22 @@ cpdef Rows rows_of(tuple pieces):
         out += piece.count
     rows.count = count
     return rows
+
+
+def lists_of(tuple pieces not None):
+    cdef Rows given = rows_of(pieces), rows
+    cdef dict starts = {}, lists = {}
+    cdef size_t start, stop = 0
+    cdef Postings piece
+    for piece in pieces:
+        for ending, start in piece.list_starts.items():
+            starts.setdefault(ending, stop + start)          # a list may go on in the next piece
+        stop += piece.count
+    for ending, start in reversed(starts.items()):
+        lists[ending] = rows = new_rows(stop - start, given.owners)
+        memcpy(rows.items, given.items + start, (stop - start) * sizeof(Hit))
+        rows.count, stop = stop - start, start
+    return lists
 
 
 cdef int by_row(const void *one, const void *other) noexcept nogil:

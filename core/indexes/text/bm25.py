@@ -158,7 +158,7 @@ class Bm25(LexemeMethod):
         among = _matching(reader, keys, own, searches, {number: field})
         if among is None:
             return Ranking(ranked(terms), 0.0)
-        if any(search.condition.part == own.text_count + number for search in searches):
+        if own.text_count == 1 or any(search.condition.part == own.text_count + number for search in searches):
             return Ranking(ranked(terms, among), None)
         # of the other rows that match, some have NULL as their text, and so as their score
         return Ranking(ranked(terms, among & union([term.rows for term in terms])), 0.0)

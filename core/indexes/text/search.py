@@ -10,32 +10,24 @@ A serializable transaction has read the lists that it asks for. A score also rea
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.search.bm25 import ScoredRows, ScoredTerm
 from phantomdb.core._ext.search.pieces import pieces_of
 from phantomdb.core._ext.search.postings import list_prefix, pack_list, pack_lists, pack_totals, sum_of
-from phantomdb.core._ext.search.row_sets import Rows, merged, rows_of
-from phantomdb.core.errors.statements import ProgramLimitExceeded
+from phantomdb.core._ext.search.row_sets import Rows, lists_of, merged, rows_of
+from phantomdb.core._ext.search.text_matches import matching_rows
 from phantomdb.core.text_search import queries
-from phantomdb.core.text_search.queries import NOT, OR, PHRASE, Item, Operator, Term
+from phantomdb.core.text_search.queries import NOT, Operator, Term
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.index_search import EntryReader
+    from phantomdb.core._ext.search.postings import Postings
     from phantomdb.core.indexes.spread.messages import Counts
 
 K1, B = 1.2, 0.75  # the usual parameters of BM25
 NO_ROWS = rows_of(())
-_UNCHECKED_ITEMS = 16  # a longer query may take long enough for somebody to cancel it
-
-
-class _Found(NamedTuple):
-    """The rows that may match a part of a query: `rows`, or all others. Without a phrase all of them do."""
-
-    rows: Rows
-    is_complement: bool = False
-    has_negation: bool = False
-    has_phrase: bool = False
+_UNCHECKED_LISTS = 16  # a search of more may take long enough for somebody to cancel it
 
 
 class Field:
@@ -52,45 +44,31 @@ class Field:
         """The rows that have the lexeme, as a Term of a query says. The empty one: all whose text is not NULL."""
         if (rows := self._lists.get((lexeme, weights, is_prefix))) is not None:
             return rows
-        prefix = list_prefix(self._prefix, lexeme)
         if is_prefix:
-            rows = merged(pieces_of(self._reader, prefix[:-1], pack_lists), False, weights)
+            rows = merged(self._pieces_from(lexeme), False, weights)
         else:
-            pieces = pieces_of(self._reader, prefix, pack_list)
+            if len(self._lists) > _UNCHECKED_LISTS:
+                self._check()
+            pieces = pieces_of(self._reader, list_prefix(self._prefix, lexeme), pack_list)
             rows = merged(pieces, True, weights) if weights else rows_of(pieces)
         self._lists[lexeme, weights, is_prefix] = rows
         return rows
 
+    def lists_from(self, beginning: bytes) -> dict[bytes, Rows]:
+        """The rows of each lexeme that begins so."""
+        return {beginning + ending: rows for ending, rows in lists_of(self._pieces_from(beginning)).items()}
+
+    def _pieces_from(self, beginning: bytes) -> tuple[Postings, ...]:
+        self._check()
+        return pieces_of(self._reader, list_prefix(self._prefix, beginning)[:-1], pack_lists)
+
+    def _check(self) -> None:
+        if self._reader.check is not None:
+            self._reader.check()
+
     def matching(self, query: bytes) -> Rows:
         """The rows whose tsvectors match a stored tsquery."""
-        items = queries.items(query)
-        stack: list[_Found] = []
-        for item in items:
-            if isinstance(item, Term):
-                stack.append(_Found(self.rows(*item)))
-            elif item.kind == NOT:
-                stack.append(_negation(stack.pop()))
-            else:
-                stack.append(_combination(item, stack.pop(), stack.pop()))
-                if len(items) > _UNCHECKED_ITEMS and self._reader.check is not None:
-                    self._reader.check()
-        if not stack:
-            return NO_ROWS
-        rows, is_complement, _, has_phrase = stack[0]
-        if is_complement:
-            rows = self.rows(b"") - rows
-        return self._by_positions(rows, items) if has_phrase and rows else rows
-
-    def _by_positions(self, rows: Rows, items: Sequence[Item]) -> Rows:
-        """Those of the rows that match. The test is that of `@@`, on tsvectors that have only the query's terms. Each
-        term gets a lexeme of its own there, since its list has seen to weights and prefixes."""
-        terms = dict.fromkeys([item for item in items if isinstance(item, Term)])
-        names = {term: Term(b"%05d" % number) for number, term in enumerate(terms)}
-        query = queries.stored([names[item] if isinstance(item, Term) else item for item in items])
-        try:
-            return rows.matching([(name.lexeme, self.rows(*term)) for term, name in names.items()], query)
-        except OverflowError:
-            raise ProgramLimitExceeded("the prefixes of a tsquery with a phrase match too many words") from None
+        return matching_rows(query, self.rows, self._reader.check)
 
     def term(self, lexeme: bytes, boost: float = 1.0, weights: int = 0, is_prefix: bool = False) -> ScoredTerm:
         """For ranked(). All lexemes with a prefix count as one. The entries must have been written with lengths."""
@@ -133,25 +111,6 @@ def union(sets: Sequence[Rows]) -> Rows:
         return sets[0] if sets else NO_ROWS
     middle = len(sets) // 2
     return union(sets[:middle]) | union(sets[middle:])
-
-
-def _negation(found: _Found) -> _Found:
-    if found.has_phrase:  # a row with all its words may still lack the phrase
-        return _Found(NO_ROWS, True, True, True)
-    return _Found(found.rows, not found.is_complement, True)
-
-
-def _combination(operator: Operator, one: _Found, other: _Found) -> _Found:
-    is_phrase, is_union = operator.kind == PHRASE, operator.kind == OR
-    has_negation = one.has_negation or other.has_negation
-    has_phrase = is_phrase or one.has_phrase or other.has_phrase
-    if is_phrase and has_negation:  # there it is about one position, and says nothing of the row
-        one, other = (_Found(NO_ROWS, True) if found.has_negation else found for found in (one, other))
-    if one.is_complement == other.is_complement:
-        rows = one.rows | other.rows if is_union != one.is_complement else one.rows & other.rows
-        return _Found(rows, one.is_complement, has_negation, has_phrase)
-    wanted, unwanted = (other.rows, one.rows) if one.is_complement else (one.rows, other.rows)
-    return _Found(unwanted - wanted if is_union else wanted - unwanted, is_union, has_negation, has_phrase)
 
 
 def _unless_negated(operator: Operator, operands: list[list[Term]]) -> list[Term]:

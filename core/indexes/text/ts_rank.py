@@ -31,8 +31,6 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.search.row_sets import Rows
     from phantomdb.core.indexes.text.search import Field
 
-MOST_TERMS = 64  # each is looked for in each row, which for more costs as much as reading the row
-
 
 def ordering(parts: Sequence[plan.Expression], value: plan.Expression, sources: Sources) -> Condition | None:
     """If `value` is minus the rank of an indexed tsvector: that call, with the last arguments of ranked()."""
@@ -55,13 +53,26 @@ def ordering(parts: Sequence[plan.Expression], value: plan.Expression, sources: 
 def ranked(
     field: Field, among: Rows, name: str, query: bytes, normalization: int, given: Sequence[float | None] | None = None
 ) -> Iterator[tuple[float, bytes]]:
-    """(a bound of minus the rank, row key), ascending. A query with a prefix gets no bounds, and all its rows are read:
-    the list of a prefix does not tell its lexemes apart."""
-    terms = [item for item in queries.items(query) if isinstance(item, queries.Term)]
-    if len(terms) <= MOST_TERMS and not any(term.is_prefix for term in terms):
-        lists = [(lexeme, field.rows(lexeme)) for lexeme in sorted({term.lexeme for term in terms})]
-        # An error here could tell of a hidden row. The executor raises it again for a row that is visible.
-        with suppress(ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed, ProgramLimitExceeded):
-            weights = None if given is None else checked_weights(given)
-            return ScoredRows.by_rank(among, lists, RANKS[name], query, normalization, weights)
+    """(a bound of minus the rank, row key), ascending."""
+    lists = sorted(_lists(field, query).items())
+    # An error here could tell of a hidden row. The executor raises it again for a row that is visible.
+    with suppress(ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed, OverflowError, ProgramLimitExceeded):
+        weights = None if given is None else checked_weights(given)
+        return ScoredRows.by_rank(among, lists, RANKS[name], query, normalization, weights)
     return ((-math.inf, row_key) for row_key in among)
+
+
+def _lists(field: Field, query: bytes) -> dict[bytes, Rows]:
+    """The rows of each lexeme that a term of the query stands for."""
+    terms = {(item.lexeme, not item.is_prefix) for item in queries.items(query) if isinstance(item, queries.Term)}
+    lists: dict[bytes, Rows] = {}
+    prefix = None
+    for lexeme, is_whole in sorted(terms):  # so a prefix comes just before the terms that it includes
+        if prefix is not None and lexeme.startswith(prefix):
+            continue
+        if is_whole:
+            lists[lexeme] = field.rows(lexeme)
+        else:
+            prefix = lexeme
+            lists |= field.lists_from(prefix)
+    return lists

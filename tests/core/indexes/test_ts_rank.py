@@ -45,6 +45,8 @@ def test_random_queries_give_the_best_of_a_sort(docs: phantomdb.Database, functi
         "SELECT -ts_rank(v, 'tea | cup')::float8 r FROM doc WHERE v @@ 'tea | cup' ORDER BY r",
         "SELECT ts_rank_cd(v, q) r FROM doc, to_tsquery('tea | cup') q WHERE q @@ v ORDER BY r DESC",
         "SELECT ts_rank(v, q) r FROM websearch_to_tsquery('tea or cup') q JOIN doc ON v @@ q ORDER BY r DESC",
+        "SELECT ts_rank(v, q) r FROM doc, to_tsquery('te:* | tea:* | teapot | cup:*A') q WHERE v @@ q ORDER BY r DESC",
+        "SELECT ts_rank_cd(v, 'te:* & s:*') r FROM doc WHERE v @@ 'te:* & s:*' ORDER BY r DESC",
         (
             "SELECT rank() OVER (ORDER BY ts_rank(v, q) DESC) FROM doc, to_tsquery('tea | cup') q WHERE v @@ q "
             "ORDER BY ts_rank(v, q) DESC"
@@ -55,6 +57,17 @@ def test_only_the_best_rows_are_read(docs: phantomdb.Database, select: str) -> N
     assert column(docs, f"{select} LIMIT 3") == column(docs, select)[:3]
     (scan,) = [line for line in column(docs, f"EXPLAIN ANALYZE {select} LIMIT 3") if "Scan on doc" in line]
     assert re.findall(r"rows=(\d+)", scan)[-1] == "3"
+
+
+def test_a_prefix_may_stand_for_many_lexemes_in_many_pieces(docs: phantomdb.Database) -> None:
+    vector = "format('x:%s x%s:2 %s%s:3,%s %3$s:9', id % 9 + 1, id % 700, $1::text, id % 5, id % 4 + 3)"
+    docs.sql(f"UPDATE doc SET v = {vector}::tsvector WHERE id >= 5000", ["x\1"])  # keys escape this character
+    docs.sql("UPDATE doc SET v = v || ?::tsvector WHERE id % 1000 = 7", ["x\1a:4A x\2:5B x699:7"])
+    select = "SELECT id, ts_rank(v, $1::tsquery) FROM doc WHERE v @@ $1::tsquery ORDER BY 2 DESC, id"
+    for query in ("x:*", "x\1:* & x6:*", "x\1:* | x\1a | x\2"):
+        assert docs.sql(f"{select} LIMIT 5", [query]).fetchall() == docs.sql(select, [query]).fetchall()[:5]
+        (scan,) = [line for line in column(docs, f"EXPLAIN ANALYZE {select} LIMIT 5", [query]) if "Scan on doc" in line]
+        assert int(re.findall(r"rows=(\d+)", scan)[-1]) < 100
 
 
 def test_without_a_match_the_nulls_come_first(docs: phantomdb.Database) -> None:
