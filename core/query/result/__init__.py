@@ -152,8 +152,12 @@ class Result(ResultFields):
         return objects_of(cls, self.names, self.types, self._all())
 
     def __iter__(self) -> Iterator[Row]:
-        while (row := self.fetchone()) is not None:
+        while self._rows is None and (row := self.fetchone()) is not None:
             yield row
+        rows = self._rows or ()
+        while (at := self._at) < len(rows):  # as fetchone() does, but without two calls for each row
+            self._at = at + 1
+            yield rows[at]
 
     def __len__(self) -> int:
         if self._rows is None and self._source is not None and self.row_count >= 0:
