@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Iterable
 from functools import cache, cached_property
-from importlib.resources import files
+from pathlib import Path
 
 from phantomdb.core._ext.text_search.analyzer import Analyzer
 from phantomdb.core.errors.statements import ProgramLimitExceeded, UndefinedObject
@@ -24,6 +24,7 @@ LANGUAGES = tuple(
 NAMES = (SIMPLE, *LANGUAGES)
 _ALGORITHMS = {"dutch": "dutch_porter"}  # Snowball has given the name "dutch" to another algorithm
 _WITH_ENGLISH = frozenset({"hindi", "russian"})  # their words in ASCII are taken for English
+_STOP_WORDS = Path(__file__).with_name("stop_words")  # importlib.resources would import tempfile, zipfile and more
 _STEMMED_BYTES_MAX = 1000
 _ANALYSIS_VERSION = 1  # of the parser and the stop words
 
@@ -38,7 +39,7 @@ class Dictionary:
 
     @cached_property
     def stop_words(self) -> frozenset[str]:
-        listing = files(__package__) / "stop_words" / f"{self.language}.txt"
+        listing = _STOP_WORDS / f"{self.language}.txt"
         return frozenset(listing.read_text("utf-8").split() if listing.is_file() else ())
 
     def stem(self, word: str) -> str:
