@@ -15,6 +15,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
+from phantomdb.core import context
 from phantomdb.core.errors.statements import SyntaxFailure
 from phantomdb.core.text_search.configurations import Configuration
 from phantomdb.core.text_search.queries import (
@@ -37,6 +38,7 @@ _OPERATOR = re.compile(r"\s*+(?:([&|)])|<(-|[0-9]++)>(?=.)|\Z)", re.DOTALL)
 _WEB_OPERAND = re.compile(r'[\s!&|()<]*+(?:(-)|"([^"]*+)"?|(.[^\s!&|()<":]*+)|)', re.DOTALL)
 _WEB_OPERATOR = re.compile(r"[\s!&|()<]*+(?:([oO][rR](?![-\w])(?=.\s*+\S))|(\Z)|)", re.DOTALL)
 _OPERATORS = {"!": Operator(NOT), "&": Operator(AND), "|": Operator(OR)}
+_CHECKED_TOKENS = 1024  # between two calls of the check that cancels a statement
 
 
 class _Operand(NamedTuple):
@@ -93,7 +95,9 @@ def _web_tokens(text: str) -> Iterator[_Token]:
 
 def _in_postfix(tokens: Iterable[_Token]) -> Iterator[_Operand | Operator]:
     levels: list[list[Operator]] = [[]]  # the operators that wait, in each open parenthesis
-    for token in tokens:
+    for count, token in enumerate(tokens, 1):
+        if count % _CHECKED_TOKENS == 0:
+            context.current().check()
         waiting = levels[-1]
         if isinstance(token, _Operand):
             yield token
@@ -152,7 +156,9 @@ def _words(configuration: Configuration, operand: _Operand, kind: int = PHRASE) 
     """The lexemes of an operand, joined by one kind of operator."""
     found: list[Item] = []
     previous = 0
-    for lexeme, position in configuration.lexemes(operand.text):
+    for count, (lexeme, position) in enumerate(configuration.lexemes(operand.text), 1):
+        if count % _CHECKED_TOKENS == 0:
+            context.current().check()
         found.append(Term(lexeme, operand.weights, operand.is_prefix))
         if previous:
             found.append(Operator(kind, position - previous if kind == PHRASE else 0))

@@ -1,10 +1,12 @@
-"""ts_rank() and ts_rank_cd(), which SQL calls for a row, and an index for its entries."""
+"""`@@`, ts_rank() and ts_rank_cd(), which SQL calls for a row; an index calls the ranks for its entries."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from phantomdb.core import context
+from phantomdb.core._ext.text_search import tsquery
 from phantomdb.core._ext.text_search.ranks import DEFAULT_WEIGHTS, Ranker
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
@@ -15,7 +17,14 @@ from phantomdb.core.errors.statements import (
 
 Weights = tuple[float, ...]
 Rank = Callable[[bytes, bytes, int, Weights | None], float]  # of a tsvector, a tsquery and a normalization
-_RANKER = Ranker(lambda: context.current().check())
+
+
+def _check() -> None:
+    context.current().check()
+
+
+_RANKER = Ranker(_check)
+matches = partial(tsquery.matches, _check)  # (a tsvector, a tsquery)
 
 
 def _by_covers(vector: bytes, query: bytes, normalization: int = 0, weights: Weights | None = None) -> float:

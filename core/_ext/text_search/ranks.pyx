@@ -28,6 +28,7 @@ cdef enum:
 cdef enum:
     NEAR_MAX = 100                   # positions that are further apart count almost nothing
     STEPS_BETWEEN_CHECKS = 1 << 20
+    UNCHECKED_ITEMS = 256            # of a query; with more, each rank begins with a check
     OCCURRENCES_MAX = 1 << 22        # about 200 MB
 
 DEFAULT_WEIGHTS = (0.1, 0.2, 0.4, 1.0)           # of D, C, B and A
@@ -204,6 +205,8 @@ cdef class Ranker:
         open_query(&asked, query)
         if not (opened.count and asked.count):
             return 0.0
+        if asked.count > UNCHECKED_ITEMS:
+            self._check()
         of_weight[0], of_weight[1], of_weight[2], of_weight[3] = weights or DEFAULT_WEIGHTS
         cdef Lexeme *lexemes = <Lexeme *> PyMem_Malloc(asked.count * sizeof(Lexeme))
         if lexemes == NULL:
@@ -253,6 +256,8 @@ cdef class Ranker:
         cdef Py_ssize_t steps = 0
         open_vector(&opened, vector)
         of_weight[0], of_weight[1], of_weight[2], of_weight[3] = weights or DEFAULT_WEIGHTS
+        if matcher.query.count > UNCHECKED_ITEMS:
+            self._check()
         found.collect(&opened, matcher)
         if not found.count:
             return 0.0

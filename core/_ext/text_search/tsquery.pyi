@@ -1,5 +1,6 @@
 """Whether a tsquery matches."""
 
+from collections.abc import Callable
 from typing import Self, final
 
 class Matcher:
@@ -15,5 +16,5 @@ class WindowMatcher(Matcher):
     def holds(self, first: int, last: int) -> bool:
         """Whether the words from `first` to `last` match the query."""
 
-def matches(vector: bytes, query: bytes) -> bool:
-    """vector @@ query"""
+def matches(check: Callable[[], None], vector: bytes, query: bytes) -> bool:
+    """vector @@ query. For a long query it first calls `check`, which may raise."""

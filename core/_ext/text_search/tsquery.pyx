@@ -22,6 +22,7 @@ cdef enum:
     ALL_WEIGHTS = 15
     IS_PREFIX = 16
     IS_IN_PHRASE = 32
+    UNCHECKED_ITEMS = 256            # with more, the rows between two checks of the executor may take long
 
 
 cdef int open_query(Query *query, bytes stored) except -1:
@@ -227,8 +228,10 @@ cdef class WindowMatcher(Matcher):
         return 0
 
 
-def matches(bytes vector not None, bytes query not None):
-    """vector @@ query"""
+def matches(check, bytes vector not None, bytes query not None):
+    """vector @@ query. For a long query it first calls `check`, which may raise."""
     cdef VectorMatcher matcher = VectorMatcher.__new__(VectorMatcher, query)
+    if matcher.query.count > UNCHECKED_ITEMS:
+        check()
     open_vector(&matcher.vector, vector)
     return matcher.evaluate()

@@ -14,13 +14,13 @@ from typing import Any
 from phantomdb.core import context
 from phantomdb.core._ext.text_search.analyzer import lower
 from phantomdb.core._ext.text_search.parser import tokens as split
-from phantomdb.core._ext.text_search.tsquery import matches
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObject
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register, resolve, scalar
 from phantomdb.core.text_search import query_syntax, tokens
 from phantomdb.core.text_search.configurations import Configuration, bare_name, configuration, dictionary
 from phantomdb.core.text_search.oids import PARSER, PARSER_OID
+from phantomdb.core.text_search.ranks import matches
 from phantomdb.core.types.text_search.types import REGCONFIG, REGDICTIONARY, TSQUERY, TSVECTOR, UNACCENT
 from phantomdb.core.values import BOOL, INT, JSON, JSON_TEXT, OID, TEXT, Type, array
 from phantomdb.core.values.json import read_json, scalar_text, write_json
@@ -72,13 +72,13 @@ def _remembered(read: Callable[[Configuration, str], bytes]) -> Callable[[str, s
 _plain_query = _remembered(query_syntax.plainto_tsquery)
 
 _define("to_tsvector", (TEXT,), TSVECTOR, _to_tsvector, "the lexemes of a text, with their positions")
-_define("plainto_tsquery", (TEXT,), TSQUERY, _plain_query, "a query for all words of a text")
+_define("plainto_tsquery", (TEXT,), TSQUERY, _plain_query, "a query for all words of a text", is_long=True)
 for _read, _summary in (
     (query_syntax.to_tsquery, "a query of words that are joined by &, |, ! and <->"),
     (query_syntax.phraseto_tsquery, "a query for the words of a text in their order"),
     (query_syntax.websearch_to_tsquery, 'a query of any text: words, "phrases", or, -word'),
 ):
-    _define(_read.__name__, (TEXT,), TSQUERY, _remembered(_read), _summary)
+    _define(_read.__name__, (TEXT,), TSQUERY, _remembered(_read), _summary, is_long=True)
 for _right, _query in ((TSQUERY, lambda query: query), (TEXT, lambda text: _plain_query(default_name(), text))):
     scalar(
         "@@",
@@ -88,6 +88,7 @@ for _right, _query in ((TSQUERY, lambda query: query), (TEXT, lambda text: _plai
         None,
         "whether a text matches a query, by the default configuration",
         volatility=Volatility.STABLE,
+        is_long=True,
     )
 scalar(
     "get_current_ts_config",

@@ -7,7 +7,6 @@ from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.text_search import tsvector
-from phantomdb.core._ext.text_search.tsquery import matches
 from phantomdb.core.errors.statements import (
     EmptyString,
     NullValueNotAllowed,
@@ -16,7 +15,7 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Overload, register, scalar
 from phantomdb.core.text_search import queries, vectors
 from phantomdb.core.text_search.queries import AND, NOT, OR, Operator
-from phantomdb.core.text_search.ranks import RANKS, Rank, checked_weights
+from phantomdb.core.text_search.ranks import RANKS, Rank, checked_weights, matches
 from phantomdb.core.text_search.vectors import POSITION_MAX, WEIGHT_SHIFT, WEIGHTS, weight_named
 from phantomdb.core.types.text_search.types import TSQUERY, TSVECTOR
 from phantomdb.core.values import BOOL, INT, REAL, SMALLINT, TEXT, Type, array
@@ -41,7 +40,9 @@ def _weighted(rank: Rank, given: Sequence[float | None], vector: bytes, query: b
 
 
 for _name in ("@@", "@@@"):
-    _define(_name, (TSVECTOR, TSQUERY), BOOL, matches, "whether a vector matches a query", commutator=_name)
+    _define(
+        _name, (TSVECTOR, TSQUERY), BOOL, matches, "whether a vector matches a query", commutator=_name, is_long=True
+    )
     _define(
         _name,
         (TSQUERY, TSVECTOR),
@@ -49,6 +50,7 @@ for _name in ("@@", "@@@"):
         lambda query, vector: matches(vector, query),
         "whether a vector matches a query",
         commutator=_name,
+        is_long=True,
     )
 for _name, _summary in (
     ("ts_rank", "how well a vector matches a query, by the frequency of its lexemes"),
@@ -56,7 +58,14 @@ for _name, _summary in (
 ):
     for _first, _rank in (((), RANKS[_name]), ((array(REAL),), partial(_weighted, RANKS[_name]))):
         _define(
-            _name, (*_first, TSVECTOR, TSQUERY, INT), REAL, _rank, _summary, optional=1, operation=Operation.TEXT_RANK
+            _name,
+            (*_first, TSVECTOR, TSQUERY, INT),
+            REAL,
+            _rank,
+            _summary,
+            optional=1,
+            operation=Operation.TEXT_RANK,
+            is_long=True,
         )
 
 
