@@ -4,6 +4,7 @@ tags @> ?                  Condition(0, "@>", (?,))
 ? <@ tags                  the same: the indexed value is always on the left
 'a' = ANY (tags)           Condition(0, "has element", ('a',))
 name LIKE ? ESCAPE '!'     Condition(0, "like", (?, '!'))
+(tags @> ?) = true         as the first; so is IS TRUE
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from msgspec import Struct
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.terms import Sources, is_fixed, is_stored, stored_form, widened
 from phantomdb.core.plans import plan
+from phantomdb.core.values import Kind
 
 
 class Condition(Struct, frozen=True):
@@ -31,7 +33,8 @@ def conditions_on(
     parts: Sequence[plan.Expression], conditions: Sequence[plan.Expression], sources: Sources
 ) -> Iterator[Condition]:
     """Those of a scan's conditions that are about one of the indexed expressions."""
-    for call in conditions:
+    for whole in conditions:
+        call = affirmed(whole)
         if not isinstance(call, plan.Call) or len(call.arguments) < 2:
             continue
         first, *others = call.arguments
@@ -43,4 +46,24 @@ def conditions_on(
             if not is_stored(side, sources) or not all(is_fixed(argument, sources) for argument in arguments):
                 continue
             forms = stored_form(side, sources), stored_form(widened(side), sources)
-            yield from (Condition(at, operator, arguments, call) for at, part in enumerate(parts) if part in forms)
+            yield from (Condition(at, operator, arguments, whole) for at, part in enumerate(parts) if part in forms)
+
+
+def affirmed(condition: plan.Expression) -> plan.Expression:
+    """The test inside `test = true` or `test IS TRUE`, as query builders write it: both choose the same rows."""
+    while (sides := compared_test(condition)) is not None and sides[1] == plan.TRUE:
+        condition = sides[0]
+    return condition
+
+
+def compared_test(condition: plan.Expression) -> tuple[plan.Call, plan.Expression] | None:
+    """(a call that gives a boolean, the value that the condition wants it to have); None: it has another form."""
+    match condition:
+        case plan.Call(operation=Operation.IS_TRUE, arguments=(plan.Call() as test,)):
+            return test, plan.TRUE
+        case plan.Call(
+            operation=Operation.EQUAL | Operation.NOT_DISTINCT,
+            arguments=(plan.Call() as test, value) | (value, plan.Call() as test),
+        ) if test.type.kind is Kind.BOOL:
+            return test, value
+    return None

@@ -3,6 +3,7 @@
     WHERE status = $1       an index WHERE status = 'pending' serves only some values, as does the index of a partition
     WHERE status = $1       an index on status pays for 'failed', but not for 'done', which nearly all rows have
     to_tsvector($1, body)   an index on to_tsvector('english', body) serves only that language
+    (words @@ $2) = $1      an index serves if the parameter is true
     $1 IS NULL OR id = $1   an index serves if the parameter has a value, whichever that is
 
 In a variant these parameters are constants, so it is planned like a statement that has them in its text. For the last
@@ -18,6 +19,7 @@ from phantomdb.core._ext.rows.row_expressions import Constant, EvaluationContext
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.access import Figures
+from phantomdb.core.indexes.conditions import compared_test
 from phantomdb.core.indexes.implication import Premises, is_told_by_equality
 from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.indexes.terms import Choice, is_stored, stored_form, terms
@@ -38,8 +40,18 @@ def deciding_parameters(
 ) -> set[Deciding]:
     """The parameters that decide how the table is best read."""
     optional = {index for condition in conditions for index in _tested_for_null(condition)}
-    by_value = _by_value(table, scan, conditions, figures) | _in_indexed_expressions(table, scan, conditions)
+    compared = _compared_tests(table, conditions)
+    by_value = _by_value(table, scan, conditions, figures)
+    by_value |= _in_indexed_expressions(table, scan, [*conditions, *(test for test, _ in compared)])
+    by_value |= {index for _, value in compared for index in _parameters(value)}
     return {(index, False) for index in optional} | {(index, True) for index in by_value}
+
+
+def _compared_tests(table: Table, conditions: Sequence[plan.Expression]) -> list[tuple[plan.Call, plan.Expression]]:
+    """The parts of the form `test = value`, if the table has an index that may search for a test."""
+    if all(index.is_ordered for index in table.indexes):
+        return []
+    return [sides for condition in conditions for branch in branches(condition) if (sides := compared_test(branch))]
 
 
 def _tested_for_null(condition: plan.Expression) -> list[int]:

@@ -22,6 +22,10 @@ SEARCHES = [
     "FROM page WHERE site = 1 AND words @@ to_tsquery($1) ORDER BY id DESC LIMIT 10",
     "FROM alert JOIN page ON words @@ query WHERE name = $1",
     "FROM search($1)",
+    "FROM page WHERE (words @@ to_tsquery($1)) = true",
+    "FROM page WHERE true = (words @@ to_tsquery($1)) ORDER BY ts_rank(words, to_tsquery($1)) DESC LIMIT 10",
+    "FROM page WHERE to_tsvector($2::regconfig, body) @@ plainto_tsquery($1) = true",
+    "FROM page WHERE (words @@ to_tsquery($1)) IS TRUE OR (words @@ 'absent') IS NOT DISTINCT FROM true",
 ]
 
 
@@ -49,6 +53,18 @@ def test_a_search_uses_an_index(db: phantomdb.Database, search: str) -> None:
     assert db.sql(f"SELECT id {search}", values).fetchall() == [(777,)]
     shown = "\n".join(line for (line,) in db.sql(f"EXPLAIN SELECT id {search}", values))
     assert "index search_" in shown, shown
+
+
+def test_a_search_that_is_compared_with_a_parameter_uses_the_index_if_that_is_true(db: phantomdb.Database) -> None:
+    search = "SELECT count(*) FROM page WHERE (words @@ 'topic7') = ?"
+    for wanted, count in [(True, 1), (False, 2999), (None, 0)] * 2:
+        assert db.sql(search, [wanted]).scalar() == count
+        assert ("index search_" in str(db.sql(f"EXPLAIN {search}", [wanted]).fetchall())) == bool(wanted)
+
+
+@pytest.mark.parametrize(("test", "count"), [("= false", 2999), ("IS NOT TRUE", 2999), ("= (id > 7)", 6)])
+def test_another_comparison_of_a_search_is_no_search(db: phantomdb.Database, test: str, count: int) -> None:
+    assert db.sql(f"SELECT count(*) FROM page WHERE (words @@ 'topic7') {test}").scalar() == count
 
 
 def test_a_language_that_is_a_parameter_uses_only_its_own_index(db: phantomdb.Database) -> None:
