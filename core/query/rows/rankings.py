@@ -14,12 +14,13 @@ unfilled. The true value is computed above them, and so never for a row that a p
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.best_rows import BestRows
+from phantomdb.core._ext.rows.ranked_rounds import RankedRounds
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import Operation
@@ -40,9 +41,10 @@ from phantomdb.core.query.rows.parts import (
     Preparer,
     RankedBy,
 )
-from phantomdb.core.values import DOUBLE, Kind
+from phantomdb.core.values import BIGINT, DOUBLE, Kind
 
 _ONE_ROW = plan.Values((), ((),))
+_MOST_FIRST_ROWS = 1 << 30  # of a first round; a LIMIT may be too large for the integers of an operator
 _NOT_INLINED = VOLATILE | ROUTINE | SUBQUERY  # these must be computed once
 
 
@@ -54,17 +56,61 @@ def cheapest(
 ) -> PhysicalNode:
     """The sort below `limit`, over a ranked scan if there is one and that is cheaper. `sort` plans a sort."""
     assert isinstance(limit.input, plan.Sort)
-    rewriter = _Rewriter(preparer, limit, row_count)
-    ranked = rewriter.sort(limit.input)
     plain = sort(limit.input)
-    if ranked is None:
+    return _if_cheaper(preparer, _Rewriter(preparer, limit, row_count), limit.input, sort, plain) or plain
+
+
+def in_rounds(
+    preparer: Preparer,
+    limit: plan.Limit,
+    row_count: float,
+    sort: Callable[[plan.Sort], PhysicalNode],
+    keys: Sequence[plan.Column],
+) -> PhysicalNode:
+    """cheapest() for SKIP LOCKED, which may need any number of rows: the ranking is repeated for more whenever its rows
+    are used up. `row_count`: of the first round. `keys`: of the rows that are to be locked."""
+    assert isinstance(limit.input, plan.Sort)
+    plain = sort(limit.input)
+    if facts(limit.input).traits & VOLATILE:  # each round must see the same rows
         return plain
+    count, first_count = plan.extra_column(BIGINT, "count"), int(min(row_count, _MOST_FIRST_ROWS))
+    rewriter = _Rewriter(preparer, replace(limit, count=count, offset=None), first_count, needs_key=True)
+    if (ranked := _if_cheaper(preparer, rewriter, limit.input, sort, plain)) is None:
+        return plain
+
+    def make(assembly: Assembly) -> Operator:
+        slot = assembly.block([count])
+        return RankedRounds(assembly.operator(ranked), slot, first_count, assembly.slots_of(keys))
+
+    return PhysicalNode(
+        "Rounds",
+        make,
+        ranked.columns,
+        ranked.rows,
+        ranked.cost,
+        [ranked],
+        lambda: {"First Round": f"{first_count} rows"},
+        ranked.order,
+        ranked.fixed,
+    )
+
+
+def _if_cheaper(
+    preparer: Preparer,
+    rewriter: _Rewriter,
+    node: plan.Sort,
+    sort: Callable[[plan.Sort], PhysicalNode],
+    plain: PhysicalNode,
+) -> PhysicalNode | None:
+    """The sort over a ranked scan; None: there is none, or `plain` is cheaper."""
+    if (ranked := rewriter.sort(node)) is None:
+        return None
     preparer.has_ranking = True
     try:
         other = preparer.undivided(lambda: sort(ranked))
     except NotForRows:
-        return plain
-    return other if other.cost < plain.cost + plain.rows * rewriter.value_cost else plain
+        return None
+    return other if other.cost < plain.cost + plain.rows * rewriter.value_cost else None
 
 
 def best(preparer: Preparer, node: Best, number: Callable[[Any, bool], int | None]) -> PhysicalNode:
@@ -89,10 +135,11 @@ def best(preparer: Preparer, node: Best, number: Callable[[Any, bool], int | Non
 
 class _Rewriter:
     """Follows the first key of a sort down to a scan, and rebuilds the plan on its way back. Each method takes a node
-    and that key in terms of the node's outputs, and returns None if no index can rank the rows."""
+    and that key in terms of the node's outputs, and returns None if no index can rank the rows. `needs_key`: only a
+    scan that gives the keys of its rows will do."""
 
-    def __init__(self, preparer: Preparer, limit: plan.Limit, row_count: float) -> None:
-        self._preparer, self._limit, self._row_count = preparer, limit, row_count
+    def __init__(self, preparer: Preparer, limit: plan.Limit, row_count: float, *, needs_key: bool = False) -> None:
+        self._preparer, self._limit, self._row_count, self._needs_key = preparer, limit, row_count, needs_key
         self._rank, self._worst = plan.extra_column(DOUBLE, "rank"), plan.extra_column(DOUBLE, "worst")
         self._own = facts(limit.input).created
         self._keeps_ties = limit.with_ties
@@ -146,6 +193,8 @@ class _Rewriter:
         if not isinstance(table, Table) or not facts(value).columns & self._own <= facts(node).created:
             return None
         sources = {item.column.id: item.source for item in node.columns}
+        if self._needs_key and plan.ROW_KEY not in sources.values():
+            return None
         orders = []
         for index in table.indexes:
             if index.serves_reads and not index.is_ordered:

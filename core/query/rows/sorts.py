@@ -35,6 +35,7 @@ from phantomdb.core.values import Kind
 from phantomdb.core.values.ordering import compared_by
 
 ASSUMED_COUNT = 50.0  # of a LIMIT or OFFSET that is a parameter or a column
+SPARE_ROWS = 8  # that a ranking for SKIP LOCKED takes beyond its LIMIT at first, for those that others have locked
 
 
 def sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> PhysicalNode:
@@ -149,16 +150,21 @@ def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
 def _ranked(preparer: Preparer, node: plan.Limit, row_count: float) -> PhysicalNode:
     from phantomdb.core.query.rows import rankings
 
-    if isinstance(lock := node.input, plan.Lock):
-        from phantomdb.core.query.rows.locks import locked
+    if not isinstance(lock := node.input, plan.Lock):
+        return rankings.cheapest(preparer, node, row_count, partial(sort, preparer, row_count=row_count))
+    from phantomdb.core.query.rows.locks import locked
 
-        return locked(preparer, lock, _ranked(preparer, replace(node, input=lock.input), row_count))
-    return rankings.cheapest(preparer, node, row_count, partial(sort, preparer, row_count=row_count))
+    below = replace(node, input=lock.input)
+    if all(row.wait is not plan.LockWait.SKIP for row in lock.rows):
+        return locked(preparer, lock, _ranked(preparer, below, row_count))
+    row_count += SPARE_ROWS
+    sorting, keys = partial(sort, preparer, row_count=row_count), [row.key for row in lock.rows]
+    return locked(preparer, lock, rankings.in_rounds(preparer, below, row_count, sorting, keys))
 
 
 def _may_be_ranked(node: plan.Node) -> bool:
-    """Whether the node sorts as ORDER BY a distance or a score does. SKIP LOCKED may need any number of rows."""
-    if isinstance(node, plan.Lock) and all(row.wait is not plan.LockWait.SKIP for row in node.rows):
+    """Whether the node sorts as ORDER BY a distance or a score does."""
+    if isinstance(node, plan.Lock):
         node = node.input
     if not isinstance(node, plan.Sort) or not node.keys:
         return False

@@ -48,6 +48,7 @@ def used(monkeypatch: pytest.MonkeyPatch) -> Callable[[], set[str]]:
         "DECLARE c CURSOR FOR {}; FETCH 5 FROM c",
         "{} FOR UPDATE",
         "{} FOR SHARE NOWAIT",
+        "{} FOR UPDATE SKIP LOCKED",
         "UPDATE doc SET body = 'rare rare', v = '[900,900,900]' WHERE id IN ({}) RETURNING id",
         "UPDATE doc SET note = 'x' FROM ({}) best WHERE best.id = doc.id RETURNING doc.id",
         "WITH gone AS (DELETE FROM doc WHERE id IN ({}) RETURNING id) SELECT * FROM gone",
@@ -91,6 +92,39 @@ def test_only_the_best_rows_are_locked(docs: phantomdb.Database) -> None:
     with docs.session() as one, docs.session() as other:
         locked = column(one, f"BEGIN; {nearest} 3 FOR UPDATE")
         assert locked + column(other, f"{nearest} 3 FOR UPDATE SKIP LOCKED") == column(docs, f"{nearest} 6")
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "source"),
+    [
+        ("vectors", "v <-> '[90,80,70]'", "doc, (VALUES (1), (2), (3)) copies (n)"),
+        ("bm25", "body <@> 'leaf spoon'", "doc"),
+    ],
+)
+def test_skip_locked_ranks_on_until_its_limit_is_filled(
+    docs: phantomdb.Database, used: Callable, name: str, value: str, source: str
+) -> None:
+    ranking = f"SELECT id FROM {source} ORDER BY {value}, id"
+    everyone = column(docs, ranking)
+    with docs.session() as one, docs.session() as other:
+        for locked in (everyone[:90:2], everyone[:-3]):
+            one.sql("BEGIN")
+            one.sql("SELECT id FROM doc WHERE id = ANY (?::int[]) FOR UPDATE", [locked])
+            held, _ = set(locked), used()
+            free = [key for key in everyone if key not in held]
+            assert column(other, f"BEGIN; {ranking} LIMIT 14 OFFSET 1 FOR UPDATE SKIP LOCKED") == free[1:15]
+            assert used() == {name}
+            left = column(one, "SELECT id FROM doc WHERE id = ANY (?::int[]) FOR UPDATE SKIP LOCKED", [free[:40]])
+            assert set(left) == set(free[:40]) - set(free[:15])
+            one.sql("ROLLBACK")
+            other.sql("ROLLBACK")
+
+
+def test_skip_locked_ranks_for_each_outer_row(docs: phantomdb.Database, used: Callable) -> None:
+    select = """SELECT n, id FROM (VALUES (10), (10), (60)) given (n),
+        LATERAL (SELECT id FROM doc ORDER BY v <-> ARRAY[n, n, n]::vector, id LIMIT 2 {}) best"""
+    expected, _ = docs.sql(select.format("")).fetchall(), used()
+    assert docs.sql(select.format("FOR UPDATE SKIP LOCKED")).fetchall() == expected and used() == {"vectors"}
 
 
 def test_a_change_finds_each_row_once(docs: phantomdb.Database, used: Callable) -> None:
