@@ -12,7 +12,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.indexes.registry": "method_of",
         "phantomdb.core.indexes.spread.asking": "InGroups",
         "phantomdb.core.indexes.text.analyzers": """
-        LUCENE_ANALYZERS, TEXT_LANGUAGES, analyzer, text_analyzer, without_diacritics""",
+        LUCENE_ANALYZERS, TEXT_LANGUAGES, analyzer, lower_case, text_analyzer, without_diacritics""",
         "phantomdb.core.indexes.text.documents": "OTHER_PATHS, TextField, TextMapping, key_word",
         "phantomdb.core.indexes.text.paths": "TextLists",
         "phantomdb.core.indexes.text.selections": "AllOf, AnyOf, Selection, Word",

@@ -11,6 +11,7 @@ from phantomdb.core.indexes.text.analyzers import (
     LUCENE_ANALYZERS,
     TEXT_LANGUAGES,
     analyzer,
+    lower_case,
     text_analyzer,
     without_diacritics,
 )
@@ -40,6 +41,7 @@ __all__ = [
     "Word",
     "analyzer",
     "key_word",
+    "lower_case",
     "method_of",
     "text_analyzer",
     "vector_at",

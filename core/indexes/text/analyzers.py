@@ -42,12 +42,12 @@ _DIACRITICS = re.compile(r"[\u0300-\u036f]")
 _ELIDING = ("catalan", "french", "irish", "italian")
 _ELISION = re.compile(r"^\w{1,6}'")
 _CONTRACTION = re.compile(r"(?:n't|'(?:d|ll|m|re|s|ve))$")
-# Lucene's analyzers without a language: the pattern of a word, and what becomes of its case.
-_PLAIN: dict[str, tuple[str, Callable[[str], str]]] = {
-    "standard": (_STANDARD, str.lower),
-    "simple": (f"{_LETTER}+", str.lower),
-    "whitespace": (r"\S+", str),
-    "keyword": (r"(?s).+", str),
+# Lucene's analyzers without a language: the pattern of a word, and whether its case counts.
+_PLAIN = {
+    "standard": (_STANDARD, False),
+    "simple": (f"{_LETTER}+", False),
+    "whitespace": (r"\S+", True),
+    "keyword": (r"(?s).+", True),
 }
 LUCENE_ANALYZERS = tuple([f"lucene.{name}" for name in (*_PLAIN, *LANGUAGES)])
 ANALYZERS = frozenset(LUCENE_ANALYZERS) | {f"{rules}.{name}" for rules in ("mongodb", "postgresql") for name in NAMES}
@@ -61,7 +61,10 @@ def analyzer(name: str) -> Analyzer:
         return configuration(language).lexemes
     if rules == "mongodb":
         return text_analyzer(language, keeps_case=False, keeps_diacritics=False)
-    return _analyzer(*_PLAIN.get(language) or (_STANDARD, partial(_lucene_stem, language)))
+    if language not in _PLAIN:
+        return _analyzer(_STANDARD, partial(_lucene_stem, language))
+    pattern, keeps_case = _PLAIN[language]
+    return _analyzer(pattern, str if keeps_case else lower_case)
 
 
 @cache
@@ -70,13 +73,18 @@ def text_analyzer(language: str, *, keeps_case: bool, keeps_diacritics: bool) ->
     dictionary, is_english = configuration(language).dictionary, language == "english"
 
     def stem(word: str) -> str:
-        lower = word.lower()
+        lower = lower_case(word)
         if (_CONTRACTION.sub("", lower) if is_english else lower) in dictionary.stop_words:
             return ""
         stemmed = dictionary.stem(word if keeps_case else lower)
         return stemmed if keeps_diacritics else without_diacritics(stemmed)
 
     return _analyzer(f"[^{_BREAKS}]+" if is_english else f"[^{_BREAKS}']+", stem)
+
+
+def lower_case(text: str) -> str:
+    """str.lower() makes of the Turkish capital "İ" an "i" with a second dot, which nobody types."""
+    return text.lower().replace("i\u0307", "i")
 
 
 def without_diacritics(text: str) -> str:
@@ -91,7 +99,7 @@ def shortened(name: bytes) -> bytes:
 
 
 def _lucene_stem(language: str, word: str) -> str:
-    word = word.lower().replace("\u2019", "'")
+    word = lower_case(word).replace("\u2019", "'")
     return configuration(language).dictionary.stem(_ELISION.sub("", word) if language in _ELIDING else word)
 
 

@@ -130,6 +130,7 @@ def _scalars(value: object, steps: Sequence[str]) -> Iterator[object]:
 
 class DocumentTexts(IndexMethod):
     name, option_names = "document_texts", LABELS | {"mapping"}
+    version = 2
     searches_in_groups = has_counts = ranks_exactly = True
 
     def check(self, index: Index, table: Table) -> None:

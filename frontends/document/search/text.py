@@ -89,7 +89,7 @@ class TextSearch:
 
     def _folded(self, text: str) -> str:
         """A text as phrases are compared. To Unicode and MongoDB, ` and ^ are diacritics, too."""
-        text = text if self._query.keeps_case else text.lower()
+        text = text if self._query.keeps_case else search.lower_case(text)
         return (
             text if self._query.keeps_diacritics else search.without_diacritics(text).replace("`", "").replace("^", "")
         )

@@ -36,6 +36,16 @@ def found(note: Any, *arguments: Any, **options: Any) -> list[int]:
     return sorted(scores(note, {"$search": clause(*arguments, **options)}, kind="searchScore"))
 
 
+@pytest.mark.parametrize("analyzer", ["lucene.standard", "lucene.simple", "lucene.english", "lucene.turkish"])
+def test_a_capital_i_with_a_dot_is_found_as_an_i(note: Any, analyzer: str) -> None:
+    note.update_search_index("default", {"analyzer": analyzer, **DYNAMIC["definition"]})
+    note.create_index([("body", "text")], default_language="turkish")
+    note.insert_many([{"_id": 4, "body": "İstanbul İÇİN"}, {"_id": 5, "body": "istanbul için"}])
+    for word in ("istanbul", "İstanbul", "İSTANBUL"):
+        assert found(note, word) == [4, 5]
+        assert note.count_documents({"$text": {"$search": f'"{word}"', "$diacriticSensitive": True}}) == 2
+
+
 def test_search_indexes_are_listed_updated_and_dropped_apart_from_others(note: Any) -> None:
     assert note.create_search_index(DYNAMIC) == "default"
     note.drop_indexes()
