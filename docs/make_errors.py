@@ -125,7 +125,7 @@ MongoDB's number for its case, such as 40324 for an unknown stage.
 
 Python's own classes report mistakes in a call: `TypeError` an argument of the wrong type; as in PyMongo, `ValueError`
 an update without operators and `OverflowError` an integer beyond 64 bits in a document; by `connect`,
-`UnicodeEncodeError` a text with a lone surrogate.
+`UnicodeEncodeError` a text with a lone surrogate, which in a process is `BadValue` in documents and 22021 in SQL.
 
 ## HTTP
 

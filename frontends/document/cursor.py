@@ -21,6 +21,7 @@ from phantomdb.frontends.document.errors import (
     CommandNotSupported,
     CommandNotSupportedOnView,
     OperationNotSupportedInTransaction,
+    check_text,
 )
 from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
@@ -72,6 +73,9 @@ def sort_pairs(key: SortArgument, direction: Any = None) -> list[tuple[str, Any]
                     pairs.append((name, order))
                 case _:
                     raise TypeError(f"names, or pairs of a name and a direction, are expected, not {item!r}")
+    for name, _ in pairs:
+        if isinstance(name, str):
+            check_text(name)
     return pairs
 
 

@@ -238,8 +238,22 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
+def invalid_text(error: UnicodeEncodeError) -> BadValue:
+    """For a str with half a surrogate pair, which UTF-8 cannot encode."""
+    near = error.object[max(0, error.start - 20) : error.end + 20]
+    return BadValue(f"half a surrogate pair is not a character; remove it from the text {near!a:.200}")
+
+
+def check_text(text: str) -> None:
+    """For a text that is encoded only later, or only for some documents. Raises as invalid_text() says."""
+    try:
+        text.encode()
+    except UnicodeEncodeError as error:
+        raise invalid_text(error) from None
+
+
 def of_some_depth(function: Callable[P, T]) -> Callable[P, T]:
-    """Decorates a function that reads nested input: BadValue if it is too deep."""
+    """Decorates a function that reads nested input: BadValue if it is too deep, or as by invalid_text()."""
 
     @wraps(function)
     def limited(*arguments: P.args, **named: P.kwargs) -> T:
@@ -247,5 +261,7 @@ def of_some_depth(function: Callable[P, T]) -> Callable[P, T]:
             return function(*arguments, **named)
         except RecursionError:
             raise BadValue("this is nested too deep") from None
+        except UnicodeEncodeError as error:
+            raise invalid_text(error) from None
 
     return limited

@@ -23,6 +23,7 @@ from uuid import UUID
 from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp
 
 from phantomdb.frontends.document.collation import current as current_collation
+from phantomdb.frontends.document.errors import invalid_text
 from phantomdb.plugin.documents import DECIMAL_CONTEXT, InvalidDocument, decode_document, encode_document, write_regex
 from phantomdb.plugin.errors import CorruptionError
 from phantomdb.plugin.values import Interval, own_value
@@ -79,13 +80,19 @@ _UNCHANGED = frozenset({type(None), bool, float, str, bytes})
 
 def encode(value: object) -> bytes:
     """A value as core stores it. InvalidDocument: a document cannot hold its class; OverflowError: an int over 64
-    bits."""
-    return encode_document(value, True)
+    bits; BadValue: a text is not valid Unicode."""
+    try:
+        return encode_document(value, True)
+    except UnicodeEncodeError as error:
+        raise invalid_text(error) from None
 
 
 def pack(document: Document | list[Any]) -> bytes:
     """A document for decode(), without any loss: moments of SQL tables have microseconds."""
-    return encode_document(document)
+    try:
+        return encode_document(document)
+    except UnicodeEncodeError as error:
+        raise invalid_text(error) from None
 
 
 def decode_value(data: bytes) -> Any:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.calls.limits import check_of
-from phantomdb.frontends.document.errors import CommandNotSupportedOnView
+from phantomdb.frontends.document.errors import CommandNotSupportedOnView, invalid_text
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.storage.names import create, find, table_in
 from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
@@ -153,7 +153,7 @@ class CollectionRunner:
             core.engine.figures.note(table.id, documents.changed_count)
             return result
 
-        return core.backend.run(core, "documents", f"{self.name}.write", core.run, run)
+        return self._run(core, "write", run)
 
     def define(
         self,
@@ -171,7 +171,13 @@ class CollectionRunner:
                 table = create(core, rows, self.name)
             return None if table is None else work(core, rows, table)
 
-        return core.backend.run(core, "documents", f"{self.name}.define", core.run, run)
+        return self._run(core, "define", run)
+
+    def _run(self, core: Session, what: str, run: Callable[[RowTransaction], T]) -> T:
+        try:
+            return core.backend.run(core, "documents", f"{self.name}.{what}", core.run, run)
+        except UnicodeEncodeError as error:
+            raise invalid_text(error) from None
 
     # ---------------------------------------------------------------- the fast path
 

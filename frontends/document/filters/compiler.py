@@ -20,7 +20,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from phantomdb.frontends.document import collation, values
-from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
+from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, is_true
 from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
 from phantomdb.frontends.document.filters.text import TextQuery, text_query, uses_text, without_text
@@ -95,6 +95,7 @@ def compile_filter(
     if len(filter_) == 1 and collation.current() is None:
         ((name, value),) = filter_.items()
         if type(value) in PLAIN and type(name) is str and name[:1] != "$":
+            check_text(name)
             return Filter(
                 ("eq", tuple(name.split(".")), values.encode(value)),
                 (Conjunct(name, "eq", value),),
@@ -188,6 +189,7 @@ class _Reader:
     def member(self, name: str, value: Any, depth: int) -> Tree | None:
         if not isinstance(name, str):
             raise TypeError(f"a name in a filter must be str, not {type(name).__name__}")
+        check_text(name)
         if not name.startswith("$"):
             return self.predicate(tuple(name.split(".")), value, depth)
         if name in ("$and", "$or", "$nor"):

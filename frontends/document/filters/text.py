@@ -11,7 +11,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from phantomdb.frontends.document.errors import BadValue, ExpressionError, TypeMismatch
+from phantomdb.frontends.document.errors import BadValue, ExpressionError, TypeMismatch, check_text
 from phantomdb.frontends.document.values import type_name
 from phantomdb.plugin import search
 
@@ -43,6 +43,7 @@ def text_query(argument: object) -> TextQuery:
     language = argument.get("$language")
     if language is not None and language.lower() not in search.TEXT_LANGUAGES:
         raise BadValue(f'unsupported language: "{language}"; there are {", ".join(search.TEXT_LANGUAGES)}')
+    check_text(argument["$search"])
     pieces = _PIECE.findall(argument["$search"])
     wanted = " ".join([piece for piece in pieces if piece[0] != "-"])
     denied = " ".join([piece[1:] for piece in pieces if piece[0] == "-"])

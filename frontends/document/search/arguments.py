@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Mapping
 
-from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, TypeMismatch
+from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, TypeMismatch, check_text
 from phantomdb.frontends.document.values import Document, is_number, number_of
 
 
@@ -31,6 +31,7 @@ def members(what: str, value: object, required: Collection[str], optional: Colle
 def text_of(what: str, value: object) -> str:
     if not isinstance(value, str) or not value or "\0" in value:
         raise TypeMismatch(f"{what} must be a string that is not empty, not {value!r:.60}")
+    check_text(value)
     return value
 
 

@@ -17,7 +17,7 @@ from operator import and_
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.frontends.document.commands.arguments import integer, one_of
-from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
+from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text
 from phantomdb.frontends.document.indexes.labels import SEARCH
 from phantomdb.frontends.document.scores import SEARCH_SCORE, scored
 from phantomdb.frontends.document.search.arguments import factor, members, one_or_more, text_of
@@ -126,6 +126,7 @@ def _words(name: str, argument: object, boost: float) -> _Operator:
     named, patterns = list[str](), list[str]()
     for path in one_or_more(options["path"]):
         if isinstance(path, str):
+            check_text(path)
             named.append(path)
         else:
             pattern = text_of("wildcard", members(f"{name}: path", path, ["wildcard"])["wildcard"])
