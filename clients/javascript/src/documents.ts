@@ -35,6 +35,13 @@ export interface IndexOptions {
   partialFilterExpression?: Filter;
   expireAfterSeconds?: number;
 }
+export interface SearchIndexDescription {
+  /** "default" unless given. */
+  name?: string;
+  /** For `$search` unless given. */
+  type?: "search" | "vectorSearch";
+  definition: Record<string, unknown>;
+}
 export interface InsertOneResult { acknowledged: boolean; insertedId: unknown }
 export interface InsertManyResult { acknowledged: boolean; insertedIds: unknown[] }
 export interface UpdateResult {
@@ -207,6 +214,23 @@ export class Collection<D extends object = Record<string, any>> {
 
   dropIndex(name: string): Promise<void> {
     return this.call("drop_index", [name]);
+  }
+
+  /** Gives the name of the index when it is ready. */
+  createSearchIndex(description: SearchIndexDescription): Promise<string> {
+    return this.call("create_search_index", [named(description)]);
+  }
+
+  updateSearchIndex(name: string, definition: Record<string, unknown>): Promise<void> {
+    return this.call("update_search_index", [name, definition]);
+  }
+
+  dropSearchIndex(name: string): Promise<void> {
+    return this.call("drop_search_index", [name]);
+  }
+
+  listSearchIndexes(name?: string): Cursor<Record<string, any>> {
+    return this.aggregate([{ $listSearchIndexes: { name } }]);
   }
 
   drop(): Promise<void> {

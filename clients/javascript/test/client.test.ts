@@ -98,6 +98,21 @@ test("documents", async () => {
   await assert.rejects(people.insertOne({ _id: "b" }), { code: "document_duplicate_key", number: 11000 });
 });
 
+test("a search index is created, listed, updated and dropped", async () => {
+  const drinks = db.collection("drink");
+  await drinks.insertOne({ _id: 1, name: "Green teas" });
+  const definition = { mappings: { dynamic: true } };
+  const found = () => drinks.aggregate([{ $search: { text: { query: "tea", path: "name" } } }]).toArray();
+  assert.equal(await drinks.createSearchIndex({ definition, name: undefined }), "default");
+  assert.deepEqual(await found(), []);
+  await drinks.updateSearchIndex("default", { ...definition, analyzer: "lucene.english" });
+  assert.deepEqual(await found(), [{ _id: 1, name: "Green teas" }]);
+  assert.deepEqual((await drinks.listSearchIndexes().toArray()).map((index) => index.name), ["default"]);
+  assert.deepEqual(await drinks.listSearchIndexes("other").toArray(), []);
+  await drinks.dropSearchIndex("default");
+  assert.deepEqual(await drinks.listSearchIndexes().toArray(), []);
+});
+
 test("undefined in a document is null, so a filter keeps its condition", async () => {
   const users = db.collection("user");
   await users.insertMany([{ _id: 1, token: "a", address: { city: "b" } }]);

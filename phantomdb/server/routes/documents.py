@@ -144,6 +144,10 @@ METHODS = {
     "delete_many": Method(_FILTER, _deleted),
     "create_index": Method({"keys": str | dict[str, Any], "unique?": bool}, _as("name")),
     "drop_index": Method({"index_or_name": str}, lambda _: {}),
+    "list_search_indexes": Method({"name?": str}),
+    "create_search_index": Method({"model": dict[str, Any]}, _as("name")),
+    "update_search_index": Method({"name": str, "definition": dict[str, Any]}, lambda _: {}),
+    "drop_search_index": Method({"name": str}, lambda _: {}),
     "drop": Method({}, lambda _: {}),
 }
 

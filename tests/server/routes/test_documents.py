@@ -57,6 +57,21 @@ def test_each_call_of_a_collection_has_a_route(client: Client) -> None:
     assert found == {"documents": [{"_id": 6}, {"_id": 3}], "next": None, "truncated": False}
 
 
+def test_a_search_index_is_created_listed_updated_and_dropped(client: Client) -> None:
+    call(client, "drink/insert_one", document={"_id": 1, "name": "Green teas"})
+    search = [{"$search": {"index": "names", "text": {"query": "tea", "path": "name"}}}, {"$project": {"_id": 1}}]
+    model = {"name": "names", "definition": {"mappings": {"dynamic": True}}}
+    assert call(client, "drink/create_search_index", model=model) == {"name": "names"}
+    assert call(client, "drink/aggregate", pipeline=search)["documents"] == []
+    english = {"analyzer": "lucene.english", **model["definition"]}
+    assert call(client, "drink/update_search_index", name="names", definition=english) == {}
+    assert call(client, "drink/aggregate", pipeline=search)["documents"] == [{"_id": 1}]
+    assert [one["latestDefinition"] for one in call(client, "drink/list_search_indexes")["documents"]] == [english]
+    call(client, "drink/create_search_index", 422, model={"unknown": 1})
+    assert call(client, "drink/drop_search_index", name="names") == {}
+    assert call(client, "drink/list_search_indexes", name="names")["documents"] == []
+
+
 def test_documents_are_paged_and_found_by_id(client: Client) -> None:
     call(client, "letter/insert_many", documents=[{"_id": letter} for letter in "abcde"])
     answer = client.get("/collections/letter", params={"filter": '{"_id": {"$gt": "a"}}', "limit": 3}).json()
