@@ -46,7 +46,6 @@ DIRECTIVES = {
     "initializedcheck": CHECKED,
     "embedsignature": True,
     "auto_pickle": False,  # much code for each class; one that is copied asks for it
-    "freethreading_compatible": True,  # no correctness rests on the GIL; locks are explicit
 }
 # What the generated code cannot avoid is silenced; everything else that -Wall finds is ours to mend.
 COMPILE = [
