@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import FeatureNotSupported
@@ -45,4 +46,8 @@ def notify(session: SessionState, rows: RowTransaction, channel: str, payload: s
 
     if not session.may_write:
         session.require(Role.WRITER, "send notifications")
-    messages.write(rows.transaction.core, session.name, channel, payload, session.backend.number)
+    write = partial(messages.write, rows.transaction.core, session.name, channel, payload, session.backend.number)
+    if session.earlier_view is None:
+        write()
+    else:
+        session.earlier_view.later.append(write)

@@ -13,8 +13,10 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.query_executor import QueryExecutor, Row
 from phantomdb.core.query.result import Result
+from phantomdb.core.query.sessions.earlier_view import StatementStart, each_since
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_writer import Unfinished
@@ -39,6 +41,7 @@ class Executor(QueryExecutor):
             return attempt()
         from phantomdb.core.query.changes import locking
 
+        self.session.require_read_write("SELECT FOR UPDATE", partial(_locked_tables, query), rows.catalog)
         has_calls = traits & (EFFECTS | MODIFIES) == EFFECTS
         if has_calls and self.session.reports_conflicts_early and self.session.has_begun:  # they are made once
             return locking.run_once(self.session, rows, attempt)
@@ -81,11 +84,16 @@ class Executor(QueryExecutor):
     ) -> Result:
         """Runs a change. For the last three arguments see ChangeProgram.run()."""
         rows.write_to(program.table, program.reach.fences)
+        session, start = self.session, self.session.statement_start
+        has_late_calls = program.is_late or program.late is not None
+        in_turn = partial(each_since, session, start or StatementStart.of(rows)) if has_late_calls else None
+        session.statement_start = None
         try:
-            result = program.result(program.run(self, rows, parameters, source, unfinished, readers))
+            result = program.result(program.run(self, rows, parameters, source, unfinished, readers, in_turn))
         finally:
-            self.session.sequence_values.update(rows.sequences.noted())
-        self.session.engine.figures.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
+            session.statement_start = start
+            session.sequence_values.update(rows.sequences.noted())
+        session.engine.figures.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result
 
     def source_of(self, statement: plan.Change) -> plan.Query:
@@ -93,6 +101,10 @@ class Executor(QueryExecutor):
         query = self.program(statement, self.session.catalog).query
         assert query is not None
         return query
+
+
+def _locked_tables(query: plan.Query) -> list[int]:
+    return [row.table for part in walk(query.plan) if isinstance(part, plan.Lock) for row in part.rows]
 
 
 def _as_it_runs(change: plan.Change) -> plan.Statement:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from msgspec import Struct
@@ -33,6 +34,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import LOCKS, MODIFIES, RECORD, ROUTINE, SUBQUERY, facts, has_guarded_subquery
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.result import TO_STORE, Result, RowStream, result_of
+from phantomdb.core.query.sessions.earlier_view import StatementStart, since
 from phantomdb.core.support.budgets import charged_to, current_budget
 
 if TYPE_CHECKING:
@@ -195,6 +197,9 @@ class QueryExecutor:
     ) -> list[Row] | None:
         """Runs the query in the row executor; None: use the vector executor. FeatureNotSupported: the session allows
         only the row executor, which cannot run it."""
+        if prepared.writes_beside_calls and self.session.statement_start is None:
+            run = partial(self._by_rows, prepared, rows, parameters, is_stored=is_stored)
+            return since(self.session, StatementStart.of(rows), run)
         cancellation, only = self.session.cancellation, self.session.only_executor
         check = None if cancellation is None else cancellation.check
         core, is_own = rows.transaction.core, self.profiles is not None

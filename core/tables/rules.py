@@ -145,21 +145,29 @@ class TableRules(RowRules):
         writes = set(layout.positions.values() if is_whole else positions)
         reads: set[int] = set()
 
-        def concerns(expression: StoredExpression | None, position: int | None = None) -> bool:
+        def concerns(expression: StoredExpression | None, *, is_due: bool) -> bool:
             inputs = {layout.positions[number] for number in columns_of(expression and expression.bound)}
-            is_concerned = event != "DELETE" and (is_whole or position in writes or not writes.isdisjoint(inputs))
+            is_concerned = event != "DELETE" and (is_whole or is_due or not writes.isdisjoint(inputs))
             reads.update(inputs if is_concerned else ())
             return is_concerned
 
         def changing(inputs: Iterable[int]) -> bool:
             return is_whole or not writes.isdisjoint(inputs)
 
-        generated = [item for item in layout.generated if concerns(table.columns[item[0]].generated, item[0])]
+        generated = [
+            item for item in layout.generated if concerns(table.columns[item[0]].generated, is_due=item[0] in writes)
+        ]
         writes.update(position for position, _ in generated)
-        conditions = {check.name: check.condition for check in table.checks}
-        checks = [item for item in layout.checks if concerns(conditions[item[0]])]
+        # A stored row may break what is NOT VALID. Each update tests such a check; the database's own work does not.
+        tested = {check.name: check for check in table.checks if check.is_valid or self._fires_triggers}
+        checks = [
+            item
+            for item in layout.checks
+            if (check := tested.get(item[0])) and concerns(check.condition, is_due=not check.is_valid)
+        ]
         moves = changing(layout.key_positions)
         parents = [key for key in self.parents if changing(key.child_positions) or (moves and key.is_deferrable)]
+        parents = [key for key in parents if key.key.is_valid or self._fires_triggers]
         has_children = event == "UPDATE" or (event == "INSERT") is is_of_move  # in a move, the insert sees to them
         if table.skips_foreign_keys:
             parents, has_children = [], False

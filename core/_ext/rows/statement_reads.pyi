@@ -1,9 +1,12 @@
 """The reads of a statement that changes or locks rows while its query is still running."""
 
-from typing import final
+from collections.abc import Callable
+from typing import TypeVar, final
 
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+
+_T = TypeVar("_T")
 
 @final
 class EarlierWrites:
@@ -12,6 +15,12 @@ class EarlierWrites:
     def begin(self, core: TransactionCore) -> None: ...
     def is_written_since(self, core: TransactionCore, key: bytes) -> bool:
         """Whether the transaction has put or deleted the key, one of the whole store, since begin()."""
+
+    def call_as_of(self, core: TransactionCore, mark: int, call: Callable[[], _T]) -> _T:
+        """Calls `call` while the transaction does not see what it has written since `mark`, and cannot write."""
+
+    def call_with_all(self, core: TransactionCore, call: Callable[[], _T]) -> _T:
+        """Inside call_as_of(): calls `call` with all writes in sight."""
 
 @final
 class EarlierRows(Operator):

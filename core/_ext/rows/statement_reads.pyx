@@ -2,7 +2,8 @@
 
 All parts of a statement see the tables as they were when it began. While a scan reads, the transaction's write set is
 exchanged for a view that shares the index of the writes, and counts those of the statement as rolled back. Nothing may
-write below such a scan, so subqueries and users' functions stand above it (core/query/rows/changes.py).
+write below such a scan, so subqueries and users' functions stand above it (core/query/rows/changes.py). A STABLE
+function has such a view for the time of its call (core/query/sessions/earlier_view.py).
 """
 cimport cython
 from libc.stdint cimport uint64_t
@@ -14,9 +15,10 @@ from ..storage.cursors.cursor cimport Cursor, VersionRef
 from ..storage.cursors.gaps cimport Gaps, gaps_free
 from ..storage.hashing cimport key_hash
 from ..storage.status cimport raise_status
-from ..storage.transactions.transaction cimport TransactionCore
-from ..storage.transactions.write_set cimport (WRITE_SET_LINEAR_OPERATIONS, Undone, WriteSet, write_set_count,
-                                               write_set_cursor, write_set_get, write_set_mark)
+from ..storage.transactions.transaction cimport TransactionCore, is_holding
+from ..storage.transactions.write_set cimport (WRITE_SET_LINEAR_OPERATIONS, WRITE_SET_OPERATION_BYTES, Undone,
+                                               WriteSet, write_set_count, write_set_cursor, write_set_get,
+                                               write_set_mark)
 from .row_operators cimport Execution, Operator, pull, start
 
 
@@ -27,6 +29,7 @@ cdef class EarlierWrites:
     cdef WriteSet view               # owns `undone` and `gaps`, and borrows the rest
     cdef uint64_t mark
     cdef bint has_writes
+    cdef WriteSet *all_writes        # during call_as_of()
 
     def __dealloc__(self):
         free(self.view.undone)
@@ -49,6 +52,28 @@ cdef class EarlierWrites:
         if status < 0:
             raise_status(status)
         return status == 1 and version.ts > self.mark
+
+    def call_as_of(self, TransactionCore core not None, uint64_t mark, call):
+        core.require_open()
+        if is_holding(core) and core.writes.runs != NULL:    # a read settles the writes, and must find all
+            return call()
+        self.mark, self.has_writes = mark, True
+        self.follow(core.writes)
+        self.all_writes, core.writes = core.writes, &self.view
+        try:
+            return call()
+        finally:
+            core.writes, self.all_writes = self.all_writes, NULL
+
+    def call_with_all(self, TransactionCore core not None, call):
+        if core.writes != &self.view:
+            return call()
+        core.writes = self.all_writes
+        try:
+            return call()
+        finally:
+            self.follow(self.all_writes)
+            core.writes = &self.view
 
     cdef int follow(self, WriteSet *writes) except -1:
         """Points the view at the present memory of `writes`."""
@@ -75,6 +100,9 @@ cdef class EarlierWrites:
         self.view.undone, self.view.undone_count, self.view.gaps = undone, count + 1, gaps
         # only reads by the index skip what is undone
         self.view.operation_count = max(writes.operation_count, <uint64_t> WRITE_SET_LINEAR_OPERATIONS + 1)
+        # it is full, so that a write is refused and cannot reach the borrowed memory
+        self.view.limit_bytes = self.view.payload_size + self.view.operation_count * WRITE_SET_OPERATION_BYTES
+        self.view.folder = NULL
         return 0
 
 

@@ -191,7 +191,8 @@ class _Compiler:
         for clause, expressions in zip(statement.clauses, early, strict=True):
             condition, *values = self.over_items(expressions)
             clauses.append(Clause(clause.is_matched, condition, self.merging(clause), tuple(values)))
-        return self.program(RowMerge(self.rules, clauses), key=0)
+        has_late_calls = any(facts(expression).traits & WRITES for some in early for expression in some)
+        return self.program(RowMerge(self.rules, clauses, has_late_calls=has_late_calls), key=0)
 
     def merging(self, clause: plan.MergeClause) -> Operation | None:
         if clause.action is plan.MergeAction.NOTHING:

@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
+from phantomdb.core import context
 from phantomdb.core._ext.rows.row_changes import require_unchanged, set_checks
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core.errors.statements import CardinalityViolation
+from phantomdb.core.query.sessions.earlier_view import StatementStart, since
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.tables.rules import TableRules
+
+T = TypeVar("T")
 
 
 class Clause(NamedTuple):
@@ -26,10 +31,11 @@ class Clause(NamedTuple):
 
 
 class RowMerge:
-    """Source rows begin with the row key of their match, or None. Expressions read them, followed by the tail."""
+    """Source rows begin with the row key of their match, or None. Expressions read them, followed by the tail.
+    `has_late_calls`: they call functions that may change rows."""
 
-    def __init__(self, rules: TableRules, clauses: Sequence[Clause]) -> None:
-        self._rules, self._clauses = rules, clauses
+    def __init__(self, rules: TableRules, clauses: Sequence[Clause], *, has_late_calls: bool) -> None:
+        self._rules, self._clauses, self._has_late_calls = rules, clauses, has_late_calls
 
     def run(
         self,
@@ -46,17 +52,14 @@ class RowMerge:
         touched, count, mark = set[bytes](), 0, core.mark()
         operations = [clause.operation for clause in self._clauses if clause.operation is not None]
         writer.announce_all(sorted(operations, key=lambda item: ("INSERT", "UPDATE", "DELETE").index(item.event)))
+        caller, start = context.caller() if self._has_late_calls else None, StatementStart(mark, rows.catalog)
+
+        def computed(compute: Callable[..., T], *arguments: object) -> T:
+            return compute(*arguments) if caller is None else since(caller[0], start, partial(compute, *arguments))
+
         for row in source:
             row_key, whole = row[0], (*row, *tail)
-            clause = next(
-                (
-                    clause
-                    for clause in self._clauses
-                    if clause.is_matched is (row_key is not None)
-                    and (clause.condition is None or clause.condition(whole) is True)
-                ),
-                None,
-            )
+            clause = computed(self._clause_for, whole)
             if clause is None or (operation := clause.operation) is None:
                 continue
             if row_key in touched:
@@ -65,7 +68,7 @@ class RowMerge:
                 )
             if checks and row_key is not None and (old := rows.get(self._rules.layout, row_key)) is not None:
                 checks[0][1](operation.event.lower(), False, old)  # only policies check a MERGE
-            (values,) = computed_rows((whole,), clause.values)
+            (values,) = computed(computed_rows, (whole,), clause.values)
             if operation.event == "UPDATE":
                 require_unchanged(writer, row_key, mark)
             if row_key is None:
@@ -81,3 +84,11 @@ class RowMerge:
         if unfinished is None:
             finish(writer)
         return count
+
+    def _clause_for(self, row: tuple[Any, ...]) -> Clause | None:
+        for clause in self._clauses:
+            if clause.is_matched is (row[0] is not None) and (
+                clause.condition is None or clause.condition(row) is True
+            ):
+                return clause
+        return None

@@ -102,10 +102,12 @@ class ChangeProgram(Struct, frozen=True):
         source: list[Row] | None = None,
         unfinished: Unfinished | None = None,
         readers: Sequence[ReadSubquery] | None = None,
+        in_turn: Callable[[Iterable[Row]], Iterable[Row]] | None = None,
     ) -> int | list[Row]:
         """Changes rows, and returns their number or the rows of RETURNING. `source`: the result of the query, if the
         caller has it. `unfinished`: see RowChange.run(). `readers`: of the subqueries; without them these are
-        computed first, so that they see none of the changes. After an error the caller rolls back to a mark."""
+        computed first, so that they see none of the changes. `in_turn`: wraps the source rows, which may be computed
+        between the writes. After an error the caller rolls back to a mark."""
         tail = tuple(parameters)
         if self.subqueries:
             if readers is None:
@@ -114,8 +116,9 @@ class ChangeProgram(Struct, frozen=True):
         checks = self._checks(tail, lambda query, values: executor.rows_of(query, rows, values))
 
         def write(source_rows: Iterable[Row]) -> int | list[Row]:
+            shaped = self.shaped(source_rows, tail)
             return self.change.run(
-                rows.transaction.core, rows, self.shaped(source_rows, tail), tail, checks, unfinished
+                rows.transaction.core, rows, shaped if in_turn is None else in_turn(shaped), tail, checks, unfinished
             )
 
         if self.query is None:

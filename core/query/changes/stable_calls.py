@@ -1,10 +1,9 @@
 """STABLE functions see the tables as they were when the statement began, so their calls precede its first change.
 
     INSERT INTO t (id) VALUES (1), (2)      n DEFAULT f()       ->  INSERT INTO t (id, n) VALUES (1, f()), (2, f())
-    VALUES (volatile()), (f())                                  ->  VALUES (volatile()), ((SELECT f()))
 
-The row writer computes a default when the turn of its row has come. Given values are computed earlier; but beside a
-function that may change rows, only the subqueries of VALUES are.
+The row writer computes a default when the turn of its row has come. Given values are computed earlier, or else without
+the statement's writes in sight (sessions/earlier_view.py).
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ def with_early_calls(statement: plan.Change, catalog: Catalog) -> plan.Change:
     defaults = stable_defaults(catalog, statement.table)
     match statement:
         case plan.Insert(source=plan.Values() as values):
-            return _of_values(statement, values, defaults, catalog)
+            return _of_values(statement, values, defaults)
         case plan.Insert() if defaults:
             return replace(statement, assignments=_completed(statement.assignments, defaults))
         case plan.Update() if defaults:
@@ -64,27 +63,23 @@ def with_early_calls(statement: plan.Change, catalog: Catalog) -> plan.Change:
     return statement
 
 
-def _of_values(statement: plan.Insert, values: plan.Values, defaults: _Defaults, catalog: Catalog) -> plan.Insert:
+def _of_values(statement: plan.Insert, values: plan.Values, defaults: _Defaults) -> plan.Insert:
     writes = any(facts(cell).traits & WRITES for row in values.rows for cell in row)
-    if not writes and (not defaults or len(values.rows) == 1):
+    if not defaults or (not writes and len(values.rows) == 1):
         return statement
-
-    def early(cell: plan.Expression) -> plan.Expression:
-        return _as_subquery(cell) if writes and _is_stable_call(cell, catalog) else cell
-
     of_column = {item.expression: defaults[item.target] for item in statement.assignments if item.target in defaults}
     rows = tuple(
         [
             tuple(
                 [
-                    early(of_column.get(column, cell) if isinstance(cell, plan.Default) else cell)
+                    of_column.get(column, cell) if isinstance(cell, plan.Default) else cell
                     for column, cell in zip(values.columns, row, strict=True)
                 ]
             )
             for row in values.rows
         ]
     )
-    assignments = _completed(statement.assignments, {number: early(default) for number, default in defaults.items()})
+    assignments = _completed(statement.assignments, defaults)
     return replace(statement, source=replace(values, rows=rows), assignments=assignments)
 
 
@@ -112,14 +107,4 @@ def _is_stable_call(expression: plan.Expression, catalog: Catalog) -> bool:
         isinstance(function := catalog.get(plan.called_routine(part) or 0), Function)
         and function.volatility == "stable"
         for part in walk(expression)
-    )
-
-
-def _as_subquery(value: plan.Expression) -> plan.Subquery:
-    column = plan.extra_column(value.type)
-    return plan.Subquery(
-        value.type,
-        plan.SubqueryKind.SCALAR,
-        plan.Project(plan.Values((), ((),)), (plan.Item(column, value),)),
-        (column,),
     )

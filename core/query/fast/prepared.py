@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from phantomdb.core._ext.rows.plan_runs import PreparedRun
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import BATCHES, RECORD, SCORES, facts, traits_of
+from phantomdb.core.plans.facts import BATCHES, MODIFIES, RECORD, ROUTINE, SCORES, WRITES, facts, traits_of
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.rows import executor
 from phantomdb.core.query.rows.executor import RowPlan
@@ -59,7 +59,9 @@ class PreparedQuery(PreparedRun):
 
     def __init__(self, engine: QueryEngine, query: plan.Query, catalog: Catalog) -> None:
         self._engine, self.catalog, self.source = engine, catalog, query
-        self.query = optimize(_with_indexes(query, catalog) if facts(query.plan).traits & SCORES else query)
+        traits = facts(query.plan).traits
+        self.query = optimize(_with_indexes(query, catalog) if traits & SCORES else query)
+        self.writes_beside_calls = bool(traits & ROUTINE and traits & (WRITES | MODIFIES))
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self._forced: RowPlan | None = None
         self._dividing: tuple[RowPlan | None, list[Any]] = None, []  # dividing_plan(), and its last parameters

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import partial
 from threading import local
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import ref
@@ -18,6 +19,7 @@ from phantomdb.core import context
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
 from phantomdb.core.catalog.signatures import instance_of
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
+from phantomdb.core.query.sessions.earlier_view import EarlierView, Viewing
 
 if TYPE_CHECKING:
     from random import Random
@@ -33,15 +35,18 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class CallingSession(Protocol):
+class CallingSession(Viewing, Protocol):
     """What routines need of a Session."""
 
     is_read_only: bool
+    is_call_read_only: bool
     settings: dict[str, str]
     trigger_depth: int
     volatile_steps: int
     transition: Changes
 
+    @property
+    def is_transaction_read_only(self) -> bool: ...
     @property
     def search_path(self) -> tuple[str, ...]: ...
     @search_path.setter
@@ -142,19 +147,24 @@ class SessionRoutines:
     def run(self, called: Function, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None) -> Any:
         """The function need not be in the catalog. FeatureNotSupported: it changes rows, though it may not."""
         session, rows = self._running()
+        call = partial(session.interpreter().call, called, arguments, columns)
+        if (view := session.earlier_view) is not None:
+            call = partial(view.with_all_writes, call) if called.volatility == "volatile" else call
+        elif (start := session.statement_start) and called.volatility == "stable" and start.has_writes_to_hide(rows):
+            call = partial(EarlierView(rows.transaction.core, start.mark).run, session, call)
         was_read_only = session.is_read_only
-        session.is_read_only = was_read_only or not may_write
+        if not (was_read_only or may_write):
+            session.is_call_read_only, session.is_read_only = not session.is_transaction_read_only, True
         try:
-            return session.nested(
-                rows, lambda: session.interpreter().call(called, arguments, columns), is_enclosed=not may_write
-            )
+            return session.nested(rows, call, is_enclosed=not may_write)
         except ReadOnlyTransaction:
-            if was_read_only or may_write:
+            if was_read_only or not session.is_call_read_only:
                 raise
             why = f"it is {called.volatility.upper()}" if called.volatility != "volatile" else "not in this query"
             raise FeatureNotSupported(f"function {called.name} may not change rows: {why}") from None
         finally:
-            session.is_read_only = was_read_only
+            if not was_read_only:
+                session.is_read_only = session.is_call_read_only = False
 
 
 class DetachedRoutines:

@@ -40,6 +40,7 @@ from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries
 from phantomdb.core.query.repetition import Repetition, StaleRows
 from phantomdb.core.query.sessions.definitions import DefiningSession
+from phantomdb.core.query.sessions.earlier_view import StatementStart, since
 from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDemand
 from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
 from phantomdb.core.query.sessions.state import OpenDatabase, Savepoint
@@ -196,6 +197,7 @@ class Session(DefiningSession):
             self.is_read_only = True
         self._transaction, self.all_rows, self._owns_transaction = rows.transaction, rows, False
         self.is_enclosed = self.is_enclosed or is_enclosed
+        start, self.statement_start = self.statement_start, None
         self.depth += 1
         try:
             if self.depth == 1:
@@ -204,6 +206,7 @@ class Session(DefiningSession):
             return self._with_free_stack(function)
         finally:
             self.depth -= 1
+            self.statement_start = start
             self._transaction, self.all_rows, self._owns_transaction, self.is_enclosed, self.is_read_only = before
 
     def _with_free_stack(self, function: Callable[[], T]) -> T:
@@ -258,17 +261,22 @@ class Session(DefiningSession):
         transaction, _ = self._require()
         if transaction.isolation == isolation:
             return
-        if (
-            not self._owns_transaction
-            or self._savepoints
-            or transaction.core.write_count
-            or (not transaction.core.refresh())
-        ):
-            raise InvalidTransactionState("the isolation level must be set before the first query of the transaction")
+        if not self._is_untouched():
+            error = InvalidTransactionState("the isolation level must be set before the first query of the transaction")
+            error.sqlstate = "25001"  # as in PostgreSQL; the class and its code are those of earlier releases
+            raise error
         self._open(isolation, False)
         if transaction.holder.held:
             transaction.holder.hand_over(self._require()[0].holder)
         transaction.rollback()
+
+    def is_before_first_query(self) -> bool:
+        """Whether the transaction of BEGIN has not read or written yet, and no query is running."""
+        return self.has_begun and self.cancellation is None and self._is_untouched()
+
+    def _is_untouched(self) -> bool:
+        core = self._require()[0].core
+        return self._owns_transaction and not self._savepoints and not core.write_count and core.refresh()
 
     def join(self, transaction: KeyTransaction) -> None:
         """Joins an open transaction of the program. Its owner commits it, not this session."""
@@ -668,6 +676,11 @@ class Session(DefiningSession):
     def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
         """now(), current_user and the like, for the duration of a statement."""
         return statement_context.use(self._context(rows.unguarded))
+
+    def computed(self, rows: RowTransaction, compute: Callable[[], T]) -> T:
+        """Computes an expression of a routine as a statement of its own, as far as its STABLE functions can tell."""
+        with self.context(rows):
+            return since(self, StatementStart.of(rows), compute)
 
     def _context(self, rows: RowTransaction) -> statement_context.StatementContext:
         engine = self.engine

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import TYPE_CHECKING, Literal, NamedTuple, NoReturn, Protocol
 
@@ -20,6 +20,7 @@ from phantomdb.core.errors.statements import (
     InsufficientPrivilege,
     InvalidParameterValue,
     InvalidTransactionState,
+    ReadOnlyTransaction,
     TransactionAborted,
 )
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.core.query.repetition import Repetition
+    from phantomdb.core.query.sessions.earlier_view import EarlierView, StatementStart
     from phantomdb.core.storage.locks.holder import LockMark
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.support.cancellation import Cancellation
@@ -194,6 +196,9 @@ class SessionState(SessionFields):
         self.depth = 0  # how many are running, one inside another
         self.trigger_depth: int = 0
         self.volatile_steps = 0  # see context.Routines
+        self.is_call_read_only = False  # `is_read_only` is that of a function, not of the transaction
+        self.statement_start: StatementStart | None = None  # None: STABLE functions see all that is written
+        self.earlier_view: EarlierView | None = None  # of the running STABLE function
         self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some
         self.is_enclosed = False  # the snapshot of a running statement must not move
         self.read_inside: set[int] | None = None  # collects the relations that they name
@@ -281,6 +286,18 @@ class SessionState(SessionFields):
         """Refuses a reader. What a role of the catalog may write is for its grants to say."""
         if not self.may_write:
             require(Role.READER, Role.WRITER, what)
+
+    def require_read_write(self, what: str, relations: Callable[[], Iterable[int]], catalog: Catalog) -> None:
+        """Refuses to lock rows or to move a sequence in a read-only transaction, unless all these relations are
+        temporary. A STABLE function may do both in any other transaction."""
+        if self.is_transaction_read_only and set(relations()) - {item.id for item in self._temporary.inside(catalog)}:
+            raise ReadOnlyTransaction(f"cannot execute {what} in a read-only transaction")
+
+    @property
+    def is_transaction_read_only(self) -> bool:
+        if self._transaction is None:
+            return self.settings.get("default_transaction_read_only") == "on"
+        return self.is_read_only and not self.is_call_read_only
 
     # ---------------------------------------------------------------- the role
 

@@ -41,6 +41,7 @@ from phantomdb.plugin.plans import (
     CONTEXT,
     SUBQUERY,
     VOLATILE,
+    WRITES,
     Builder,
     EvaluationContext,
     Operation,
@@ -50,6 +51,7 @@ from phantomdb.plugin.plans import (
     plan,
     substitute,
     traits_of,
+    walk,
 )
 from phantomdb.plugin.sessions import Result, StalePlan, context
 from phantomdb.plugin.values import BIGINT, BOOL, TEXT, Composite, Type, record
@@ -126,6 +128,7 @@ class Plan:
         "type",
         "types",
         "version",
+        "writes_beside_calls",
     )
     arguments: Arguments
     bound: BoundStatement
@@ -135,7 +138,7 @@ class Plan:
         self.version, self.scope = frame.rows.catalog.version, frame.session.scope
         self.types: list[tuple[int, Type | None]] = []
         self.evaluate: Callable[[list[Any]], Any] | None = None
-        self.needs_context = self.needs_session = self.is_volatile = False
+        self.needs_context = self.needs_session = self.is_volatile = self.writes_beside_calls = False
         self.row = self.type = TEXT
 
     def replaces(self, other: Plan) -> bool:
@@ -301,6 +304,8 @@ class EmbeddedExpression(EmbeddedStatement):
         elif planned.needs_context:
             if planned.is_volatile:
                 frame.session.volatile_steps += 1
+            if planned.writes_beside_calls:
+                return frame.session.computed(frame.rows, partial(planned.evaluate, frame.values)), planned.type
             if not _is_current(context.current(), frame):
                 with frame.session.context(frame.rows):
                     return planned.evaluate(frame.values), planned.type
@@ -339,6 +344,9 @@ class EmbeddedExpression(EmbeddedStatement):
         planned.evaluate = _compiled(value, queries.variables.inputs)
         planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
         planned.is_volatile = bool(facts(value).traits & VOLATILE)
+        planned.writes_beside_calls = (
+            bool(facts(value).traits & WRITES) and len([*filter(plan.called_routine, walk(value))]) > 1
+        )
 
     def _query(self, queries: BaseQueryBinder) -> plan.Query:
         return queries.resolve_types(queries.bind(self.statement.node))

@@ -390,8 +390,8 @@ def _set_transaction(session: Session, name: str, setting: Setting, value: str |
         _show_as(session, name, setting.check(value or value_of(session, f"default_{name}")))
         return
     only_reads = setting.check(value or "off") == "on"
-    if session.is_read_only and not only_reads:
-        raise ActiveTransaction("cannot set transaction read-write mode inside a read-only transaction")
+    if session.is_read_only and not only_reads and not session.is_before_first_query():
+        raise ActiveTransaction("transaction read-write mode must be set before any query, and outside of savepoints")
     session.is_read_only = only_reads
 
 

@@ -72,6 +72,9 @@ def _transaction(sql: BaseSqlSession, statement: Statement, node: Node, _paramet
         case "BEGIN" | "START":
             if session.in_transaction:
                 sql.notices.append(warning("there is already a transaction in progress", ActiveTransaction.sqlstate))
+                if session.has_begun:  # that of db.transaction() keeps the modes that the program has given it
+                    with session.failing():
+                        settings.set_modes(session, node.get("options", []))
             else:
                 settings.begin(session, node.get("options", []))
             return Result(tag="BEGIN")

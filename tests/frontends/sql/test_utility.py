@@ -60,12 +60,19 @@ def test_begin_sets_isolation_and_access(sql: SqlSession, text: str, isolation: 
     assert show(sql, "transaction_read_only") == is_read_only
 
 
+def test_begin_leaves_the_modes_of_a_programs_transaction(database: phantomdb.Database) -> None:
+    with database.transaction() as txn:
+        txn.sql("BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY")
+        assert txn.sql("INSERT INTO t VALUES (1)").row_count == 1
+        assert txn.sql("SHOW transaction_isolation").scalar() == "serializable"
+
+
 def test_a_read_only_transaction_refuses_writes(sql: SqlSession) -> None:
     sql.execute("BEGIN READ ONLY")
     with pytest.raises(e.ReadOnlyTransaction):
         sql.execute("INSERT INTO t VALUES (1)")
     sql.execute("ROLLBACK")
-    sql.execute("BEGIN; SET TRANSACTION READ ONLY")
+    sql.execute("BEGIN; SET TRANSACTION READ ONLY; SELECT * FROM t")
     with pytest.raises(e.InvalidTransactionState, match="read-write"):
         sql.execute("SET TRANSACTION READ WRITE")
     sql.execute("ROLLBACK; SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY")

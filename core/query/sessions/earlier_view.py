@@ -1,0 +1,82 @@
+"""A STABLE function sees the tables as they were when the statement that calls it began.
+
+    SELECT name_of(new_user('ann'))          NULL: the STABLE name_of() does not see what new_user() has inserted
+
+A statement that may write while it computes notes its start in the session. If something has been written since, the
+function runs with a view of the transaction's writes that lacks it. What the row writer computes has no such start, so
+a check or a policy that counts rows sees those of its own statement.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.tables.rows import RowTransaction
+
+T = TypeVar("T")
+
+
+class StatementStart(NamedTuple):
+    """`mark`: in the writes of the transaction."""
+
+    mark: int
+    catalog: Catalog
+
+    @classmethod
+    def of(cls, rows: RowTransaction) -> StatementStart:
+        return cls(rows.transaction.core.mark(), rows.catalog)
+
+    def has_writes_to_hide(self, rows: RowTransaction) -> bool:
+        """After a definition the earlier rows might not fit the catalog."""
+        return rows.transaction.core.mark() != self.mark and rows.catalog is self.catalog
+
+
+class Viewing(Protocol):
+    """What this module needs of a Session."""
+
+    statement_start: StatementStart | None
+    earlier_view: EarlierView | None
+
+
+def since(session: Viewing, start: StatementStart, compute: Callable[[], T]) -> T:
+    """Calls `compute` as a part of the statement that began at `start`."""
+    before, session.statement_start = session.statement_start, start
+    try:
+        return compute()
+    finally:
+        session.statement_start = before
+
+
+def each_since(session: Viewing, start: StatementStart, rows: Iterable[T]) -> Iterator[T]:
+    """since() for each of the rows, which are computed on demand."""
+    waiting = iter(rows)
+    while (row := since(session, start, lambda: next(waiting, None))) is not None:
+        yield row
+
+
+class EarlierView:
+    """One call of a STABLE function. Nothing can be written to the view, so its notifications wait in `later`."""
+
+    def __init__(self, core: TransactionCore, mark: int) -> None:
+        from phantomdb.core._ext.rows.statement_reads import EarlierWrites  # few programs need it
+
+        self._core, self._mark, self._writes = core, mark, EarlierWrites()
+        self.later: list[Callable[[], None]] = []
+
+    def run(self, session: Viewing, call: Callable[[], T]) -> T:
+        session.earlier_view = self
+        try:
+            result = self._writes.call_as_of(self._core, self._mark, call)
+        finally:
+            session.earlier_view = None
+        for write in self.later:
+            write()
+        return result
+
+    def with_all_writes(self, call: Callable[[], T]) -> T:
+        """For a VOLATILE function that the STABLE one calls."""
+        return self._writes.call_with_all(self._core, call)

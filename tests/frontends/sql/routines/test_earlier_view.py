@@ -1,0 +1,65 @@
+"""What a STABLE function sees of its statement's writes, where PostgreSQL cannot judge: stable_beside_volatile.sql has
+the rest."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from phantomdb.core.errors import statements as e
+from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
+
+SCHEMA = """
+CREATE TABLE wide (id integer PRIMARY KEY, n integer, filler text);
+CREATE INDEX ON wide (n);
+CREATE FUNCTION negated(integer) RETURNS integer LANGUAGE sql AS 'UPDATE wide SET n = -n WHERE id = $1 RETURNING id';
+CREATE FUNCTION n_of(integer) RETURNS integer LANGUAGE sql STABLE AS 'SELECT n FROM wide WHERE id = $1';
+CREATE FUNCTION having_n(integer) RETURNS bigint LANGUAGE sql STABLE AS 'SELECT count(*) FROM wide WHERE n = $1'"""
+
+
+@pytest.fixture
+def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
+    with phantomdb.open(tmp_path, durability="none", memtable_bytes=1 << 20) as database:
+        database.sql(SCHEMA)
+        yield database
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+def test_writes_that_spill_during_the_statement_stay_hidden(db: phantomdb.Database, isolation: Isolation) -> None:
+    with db.transaction(isolation=isolation) as txn:
+        txn.sql("INSERT INTO wide SELECT i, i, repeat('x', 5000) FROM generate_series(1, 300) i")
+        text = "SELECT min(n_of(id)), sum(having_n(id)) FROM (SELECT negated(i) FROM generate_series(1, 300) i) s(id)"
+        assert txn.sql(text).fetchall() == [(1, 300)]
+        assert txn.sql("SELECT max(n_of(negated(i))) FROM generate_series(1, 300) i").scalar() == -1
+    assert db.sql("SELECT count(*) FROM wide WHERE n = id").scalar() == 300
+
+
+def test_a_notification_of_the_function_is_sent(db: phantomdb.Database) -> None:
+    db.sql("""INSERT INTO wide VALUES (1, 7); CREATE FUNCTION told(integer) RETURNS void LANGUAGE sql STABLE
+        AS $$ SELECT pg_notify('news', n::text) FROM wide WHERE id = $1 $$""")
+    with db.listen("news") as listener:
+        db.sql("SELECT told(negated(1))")
+        assert listener.next(10).payload == "7"
+
+
+def test_a_check_counts_the_rows_of_its_own_statement(db: phantomdb.Database) -> None:
+    db.sql("""ALTER TABLE wide ADD CHECK (having_n(n) < 2);
+        CREATE FUNCTION five() RETURNS integer LANGUAGE plpgsql AS 'BEGIN RETURN 5; END'""")
+    insert = "INSERT INTO wide SELECT i, five() FROM generate_series(1, 3) i"
+    for text in (insert, f"WITH new AS ({insert}) SELECT n_of(1)"):
+        with pytest.raises(e.CheckViolation):
+            db.sql(text)
+
+
+def test_the_function_may_lock_rows_unless_the_transaction_is_read_only(db: phantomdb.Database) -> None:
+    db.sql("""INSERT INTO wide VALUES (1, 7); CREATE FUNCTION locked(integer) RETURNS integer LANGUAGE sql STABLE
+        AS 'SELECT n FROM wide WHERE id = $1 FOR UPDATE'""")
+    assert db.sql("SELECT locked(negated(1)), locked(1)").fetchall() == [(7, 7)]
+    session = db.session()
+    session.sql("BEGIN READ ONLY")
+    with pytest.raises(e.ReadOnlyTransaction):
+        session.sql("SELECT locked(1)")
+    session.close()

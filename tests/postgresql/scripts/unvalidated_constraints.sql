@@ -1,0 +1,54 @@
+CREATE TABLE owner (id int PRIMARY KEY);
+CREATE TABLE pet (id int PRIMARY KEY, age int, owner int, keeper int REFERENCES owner ON DELETE SET NULL, note text);
+INSERT INTO owner VALUES (1), (2);
+INSERT INTO pet VALUES (1, -1, 1, 2, 'old'), (2, 5, 9, NULL, 'orphan'), (3, 5, 1, NULL, 'fine');
+ALTER TABLE pet ADD CONSTRAINT born CHECK (age >= 0) NOT VALID;
+ALTER TABLE pet ADD CONSTRAINT owned FOREIGN KEY (owner) REFERENCES owner NOT VALID;
+UPDATE pet SET note = 'a' WHERE id = 3;
+UPDATE pet SET note = 'a' WHERE id = 1;
+UPDATE pet SET note = 'b' WHERE id = 1;
+UPDATE pet SET note = note || '!';
+INSERT INTO pet (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET note = 'again';
+MERGE INTO pet USING owner ON pet.id = owner.id WHEN MATCHED THEN UPDATE SET note = 'merged';
+DELETE FROM owner WHERE id = 2;
+-- a foreign key is tested only when its value changes
+UPDATE pet SET note = 'c' WHERE id = 2;
+UPDATE pet SET owner = 9, note = 'd' WHERE id = 2;
+UPDATE pet SET id = 4 WHERE id = 2;
+UPDATE pet SET owner = 8 WHERE id = 4;
+INSERT INTO pet VALUES (5, 1, 9);
+DELETE FROM owner WHERE id = 1;
+-- definitions that rewrite the rows test neither
+ALTER TABLE pet ADD COLUMN serial serial;
+ALTER TABLE pet ADD COLUMN chance float DEFAULT random();
+ALTER TABLE pet ADD COLUMN twice int GENERATED ALWAYS AS (age * 2) STORED;
+ALTER TABLE pet ALTER note TYPE varchar(20) USING upper(note);
+ALTER TABLE pet ALTER age TYPE bigint;
+ALTER TABLE pet DROP COLUMN twice;
+ALTER TABLE pet ALTER age TYPE bigint;
+ALTER TABLE pet ALTER owner TYPE bigint;
+CREATE INDEX ON pet (age);
+SELECT id, age, owner, note FROM pet ORDER BY id;
+SELECT conname, convalidated FROM pg_constraint WHERE conname IN ('born', 'owned') ORDER BY 1;
+ALTER TABLE pet VALIDATE CONSTRAINT born;
+ALTER TABLE pet VALIDATE CONSTRAINT owned;
+UPDATE pet SET age = 0 WHERE id = 1;
+UPDATE pet SET note = 'e' WHERE id = 1;
+DELETE FROM pet WHERE id = 4;
+ALTER TABLE pet VALIDATE CONSTRAINT born, VALIDATE CONSTRAINT owned;
+SELECT conname, convalidated FROM pg_constraint WHERE conname IN ('born', 'owned') ORDER BY 1;
+-- the check of a domain is about assigned values
+CREATE DOMAIN small AS int;
+CREATE TABLE box (id int PRIMARY KEY, size small, note text);
+INSERT INTO box VALUES (1, 100);
+ALTER DOMAIN small ADD CONSTRAINT below CHECK (VALUE < 10) NOT VALID;
+UPDATE box SET note = 'a';
+UPDATE box SET size = 50;
+-- partitions
+CREATE TABLE log (id int, n int, note text) PARTITION BY RANGE (id);
+CREATE TABLE low PARTITION OF log FOR VALUES FROM (0) TO (10);
+CREATE TABLE high PARTITION OF log FOR VALUES FROM (10) TO (20);
+INSERT INTO log VALUES (1, -1), (11, -1);
+ALTER TABLE low ADD CHECK (n > 0) NOT VALID;
+UPDATE log SET note = 'a' WHERE id = 1;
+UPDATE log SET note = 'a' WHERE id = 11;
