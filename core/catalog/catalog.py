@@ -121,7 +121,8 @@ class Catalog:
 
     def table(self, number: int) -> Table:
         """Raises UndefinedTable if there is none, and WrongObjectType if it is no table."""
-        return self._relation(number, Table)
+        item = self.objects.get(number)
+        return item if isinstance(item, Table) else self._relation(number, Table)
 
     def view(self, number: int) -> View:
         """Raises UndefinedTable if there is none, and WrongObjectType if it is no view."""

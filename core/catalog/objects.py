@@ -396,6 +396,9 @@ class Table(PublicStruct, frozen=True):
         return next((column for column in self.columns if column.name == name), None)
 
     def column_by_id(self, number: int) -> Column:
+        """Ids count from 1, so a column stands at its id until an earlier one is dropped."""
+        if 0 < number <= len(self.columns) and (column := self.columns[number - 1]).id == number:
+            return column
         return next(column for column in self.columns if column.id == number)
 
     @property

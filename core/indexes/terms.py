@@ -118,9 +118,9 @@ def terms(conditions: Iterable[plan.Expression], sources: Sources) -> list[Term]
             operation, arguments = condition.operation, condition.arguments
             if operation in RANGE_COMPARISONS:
                 left, right = arguments
-                if is_fixed(right, sources):
+                if is_fixed(right, sources):  # if both are, neither reads the scan
                     collected += _comparison(condition, left, condition.name, right, sources)
-                if is_fixed(left, sources):
+                elif is_fixed(left, sources):
                     collected += _comparison(condition, right, condition.overload.commutator, left, sources)
             elif operation in _TERMS:
                 collected += _TERMS[operation](condition, *arguments, sources=sources)

@@ -18,7 +18,7 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import is_immutable_cast
-from phantomdb.core.plans.rewrite import created_columns, reading_names, walk
+from phantomdb.core.plans.rewrite import created_columns, outputs, reading_names, walk
 from phantomdb.core.values import TEXT, Kind, Type
 
 NULL = 1  # it has a constant that is NULL
@@ -233,6 +233,12 @@ def _of_project(node: Any) -> Facts:
     )
 
 
+def _of_aggregate(node: Any) -> Facts:
+    below = _above(node.input, [item.expression for item in (*node.keys, *node.aggregates)])
+    created = below.created.union([column.id for column in outputs(node)])
+    return Facts(below.columns - created, below.traits, created)
+
+
 def _of_sort(node: Any) -> Facts:
     return _above(node.input, [key.expression for key in node.keys])
 
@@ -321,6 +327,7 @@ _RULES: dict[type, Callable[[Any], Facts]] = {
     plan.Filter: _of_filter,
     plan.Project: _of_project,
     plan.Join: _of_join,
+    plan.Aggregate: _of_aggregate,
     plan.Sort: _of_sort,
     plan.Limit: _of_limit,
     plan.CommonScan: _of_common_scan,

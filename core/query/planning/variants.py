@@ -39,6 +39,8 @@ def deciding_parameters(
     table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Figures
 ) -> set[Deciding]:
     """The parameters that decide how the table is best read."""
+    if not any(facts(condition).traits & PARAMETER for condition in conditions):
+        return set()
     optional = {index for condition in conditions for index in _tested_for_null(condition)}
     compared = _compared_tests(table, conditions)
     by_value = _by_value(table, scan, conditions, figures)

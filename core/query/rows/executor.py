@@ -14,6 +14,7 @@ A RowPlan is cached as long as its catalog and its estimates are valid, so repea
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain
@@ -149,7 +150,7 @@ def prepare(
         if asks & BATCHES and not is_forced and root.cost > UNBATCHED_COST:
             return None
         most = MOST_COST + TABLE_SHARE * sum(figures.row_count for figures in preparer.known.values())
-        if preparer.has_lookup and len(preparer.known) > 1:  # an index of another table may spare it the column copy
+        if preparer.cost_without_lookup <= most and len(preparer.known) > 1:  # a join may spare it the column copy
             other = _Preparer(catalog, engine, query, is_forced=False)
             other.may_look_up = False
             if (by_indexes := other.root()).cost + by_indexes.once <= most:
@@ -187,7 +188,7 @@ class _Preparer:
     def __init__(self, catalog: Catalog, engine: QueryEngine, query: plan.Query, *, is_forced: bool) -> None:
         self.catalog, self.engine, self.query, self.is_forced = catalog, engine, query, is_forced
         self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
-        self.may_look_up, self.has_lookup = self.may_give_up, False
+        self.may_look_up, self.cost_without_lookup = self.may_give_up, math.inf
         self.known: dict[int, TableFigures] = {}
         self.deciding: set[Deciding] = set()
         self.hints: dict[int, list[plan.Expression]] = {}

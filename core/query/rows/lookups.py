@@ -12,6 +12,7 @@ from typing import Any
 from phantomdb.core._ext.rows.row_expressions import RowFunction
 from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
 from phantomdb.core._ext.rows.row_reads import KeyedRead
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.indexes.terms import Term, terms
 from phantomdb.core.plans import plan
@@ -58,7 +59,8 @@ def lookup(
     cost, chosen = START_COST + figures.row_count * COMPARED_COST + matches * MATCH_COST, by_column[column]
     if cost >= whole.cost_for(wanted) or not engine.copies.is_allowed:
         return None
-    preparer.has_lookup = True
+    least = 0.0 if _has_keys(table, node) else whole.cost_of(1.0 if wanted is not None and wanted.row_count else None)
+    preparer.cost_without_lookup = min(preparer.cost_without_lookup, least)
 
     def make(assembly: Assembly) -> Operator:
         from phantomdb.core.query.copies.lookups import row_keys
@@ -91,6 +93,12 @@ def lookup(
         "Filter": conditions,
     }
     return PhysicalNode(whole.name, make, whole.columns, whole.rows, cost, details=lambda: details)
+
+
+def _has_keys(table: Table, node: plan.Scan) -> bool:
+    """Whether a join might find the rows by a key or an index, with the columns that the query reads."""
+    keyed = {*table.primary_key, plan.ROW_KEY, *(part.column for index in table.indexes for part in index.columns)}
+    return None in keyed or any(not isinstance(item.source, int) or item.source in keyed for item in node.columns)
 
 
 def _is_plain(term: Term) -> bool:

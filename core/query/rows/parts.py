@@ -144,9 +144,13 @@ class PhysicalNode:
         self.start_cost = min(start_cost, cost)
         self.name, self.make, self.columns, self.rows, self.cost = name, make, columns, rows, cost
         self.inputs, self.details, self.order, self.fixed, self.skips = inputs, details, order, fixed, skips
-        self.once: float = once + sum([physical.once for physical in inputs])
-        self.rejected: float = sum([physical.rejected for physical in inputs])
-        self.has_locks: bool = any(physical.has_locks for physical in inputs)
+        self.once: float = once
+        self.rejected: float = 0.0
+        self.has_locks: bool = False
+        for physical in inputs:
+            self.once += physical.once
+            self.rejected += physical.rejected
+            self.has_locks |= physical.has_locks
         self.asks_groups = False
         self.operator: Operator | None = None  # the operator created last
 
@@ -184,7 +188,8 @@ class Preparer(Protocol):
     """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `is_forced`: the vector
     executor must not take over; `may_give_up`: it may do so even during a run; `has_changes`: the plan has a Modify.
     `has_guessed`: a scan has a range whose size only a run knows; `is_optimistic`: such ranges count as small.
-    `may_look_up`: a scan may use a column copy (lookups.py); `has_lookup`: one has offered to.
+    `may_look_up`: a scan may use a column copy (lookups.py); `cost_without_lookup`: the least that a scan which has
+    offered to could cost otherwise, in another order of joins.
     `deciding`: the parameters for whose values there may be better plans (planning/variants.py).
     `hints`: from the conditions above the node being prepared (planning/hints.py).
     `rankings`: by the id of a ranked scan's column for the rank; `has_ranking`: an index can rank sorted rows."""
@@ -198,7 +203,7 @@ class Preparer(Protocol):
     has_guessed: bool
     is_optimistic: bool
     may_look_up: bool
-    has_lookup: bool
+    cost_without_lookup: float
     has_ranking: bool
     deciding: set[Deciding]
     hints: dict[int, list[plan.Expression]]

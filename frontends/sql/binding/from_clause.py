@@ -222,7 +222,7 @@ class FromBinder:
         elif not schema and self.queries.variables and (transition := self.queries.variables.table(name)):
             item = self._transition(name, *transition)
         elif schema in SYSTEM_SCHEMAS or (
-            not schema and self.queries.names.find(name) is None and name.startswith("pg_")
+            not schema and name.startswith("pg_") and self.queries.names.find(name) is None
         ):
             item = self._virtual(name, schema, position)
         elif not schema and (data := self._registered(name)) is not None:
@@ -231,9 +231,9 @@ class FromBinder:
             scan, named = named_frame(self.queries, name, data, position)
             item = FromItem(scan, Scope([Relation(name, named)], self.outer))
         else:
-            if isinstance(sequence := self.queries.names.find(name, schema, position), SequenceObject):
-                return self._rename(self._sequence(sequence, alias or name), body.get("alias"))
-            relation_or_view = self.queries.names.relation(name, schema, position)
+            if isinstance(found := self.queries.names.find(name, schema, position), SequenceObject):
+                return self._rename(self._sequence(found, alias or name), body.get("alias"))
+            relation_or_view = found or self.queries.names.relation(name, schema, position)  # which words the error
             if isinstance(relation_or_view, View):
                 item = self.view(relation_or_view)
                 if moment is not None:

@@ -111,8 +111,7 @@ class Names:
             return []
         if schema:
             return [self.schema(schema, position).id]
-        schemas = (self.catalog.schema(self.database.id, name) for name in self.search_path)
-        return [item.id for item in schemas if item is not None]
+        return [item.id for name in self.search_path if (item := self.catalog.schema(self.database.id, name))]
 
     def is_trusted(self, item: SchemaObject) -> bool:
         """False for the object of a role whose rights the owner of the function that is bound does not have."""
