@@ -28,7 +28,7 @@ CREATE TABLE topic (id int PRIMARY KEY, name text);
 CREATE TABLE post (id int PRIMARY KEY, author int REFERENCES author, topic int REFERENCES topic, title text,
     created timestamptz, day date, is_public boolean);
 CREATE TABLE comment (id int PRIMARY KEY, post int REFERENCES post, body text);
-CREATE TABLE job (id int PRIMARY KEY, rank int, state text, lock text);
+CREATE TABLE job (id int PRIMARY KEY, rank int, state text, lock text, seen timestamptz);
 INSERT INTO author SELECT n, 'author ' || n, n % 10 > 0 FROM generate_series(1, {rows} / 5) n;
 INSERT INTO topic SELECT n, 'topic ' || n FROM generate_series(1, 20) n;
 INSERT INTO post SELECT n, 1 + n * 7 % ({rows} / 5), 1 + n % 20, 'post ' || n, to_timestamp(n * 7919 % {rows} * 60),
@@ -38,9 +38,13 @@ INSERT INTO job SELECT n, n % 3, 'todo', CASE WHEN n % 4 = 0 THEN 'lock ' || n /
     FROM generate_series(1, {rows}) n;
 CREATE INDEX ON post (author); CREATE INDEX ON post (topic); CREATE INDEX ON post (created); CREATE INDEX ON post (day);
 CREATE INDEX ON comment (post);
-CREATE INDEX ON job (rank DESC, id) WHERE state = 'todo'; CREATE INDEX ON job (lock)
+CREATE INDEX ON job (rank DESC, id) WHERE state = 'todo'; CREATE INDEX ON job (lock);
+CREATE FUNCTION may_see(int) RETURNS boolean LANGUAGE sql STABLE SECURITY DEFINER SET search_path = '' AS $$
+    SELECT EXISTS (SELECT FROM public.post WHERE id = $1 AND topic <= current_setting('app.topics')::int) $$;
+SET app.topics = 2
 """
 NEWEST = "ORDER BY p.created DESC LIMIT 20"
+FIRST_JOB = "SELECT id FROM job WHERE state = 'todo' ORDER BY rank DESC, id LIMIT 1 FOR UPDATE SKIP LOCKED"
 QUERIES = {
     "posts with their author": f"SELECT p.id, p.title, a.name FROM post p JOIN author a ON a.id = p.author {NEWEST}",
     "... by a left join": f"SELECT p.id, p.title, a.name FROM post p LEFT JOIN author a ON a.id = p.author {NEWEST}",
@@ -68,9 +72,13 @@ QUERIES = {
     "authors with three posts each": """SELECT a.id, p.posts FROM author a LEFT JOIN LATERAL (
         SELECT json_agg(id) AS posts FROM (SELECT id FROM post WHERE author = a.id ORDER BY id LIMIT 3) three
         ) p ON true ORDER BY a.id LIMIT 20""",
+    "posts that a function lets through, one of ten": f"SELECT p.id FROM post p WHERE may_see(p.id) {NEWEST}",
     "the next job": """SELECT id FROM job j WHERE state = 'todo' AND NOT EXISTS (SELECT FROM job o
         WHERE j.lock IS NOT NULL AND o.lock = j.lock AND (o.state = 'doing' OR o.state = 'todo' AND o.id < j.id))
         ORDER BY rank DESC, id LIMIT 1 FOR UPDATE SKIP LOCKED""",
+    "... the job taken by UPDATE": f"UPDATE job SET seen = now() WHERE id = ({FIRST_JOB}) RETURNING id, rank",
+    "... the job taken by WITH": f"""WITH next AS ({FIRST_JOB})
+        UPDATE job SET seen = now() FROM next WHERE job.id = next.id RETURNING job.id, rank""",
 }
 
 

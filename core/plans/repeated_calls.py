@@ -28,12 +28,13 @@ _ENTRY_BYTES = 200  # without the contents of texts
 # No function can tell two equal values of one of these classes apart, as it can 1.0 and 1.00, or 0.0 and -0.0.
 _EXACT = frozenset({int, str, bool, bytes, UUID, datetime.date, type(None)})
 _CONTAINERS = (list, tuple, dict)  # whose size is not known at a glance, and which a caller may change
+_TEXTS = (str, bytes)
 _UNKNOWN = object()
 
 
 def exact_key(values: Sequence[Value]) -> tuple[object, ...] | None:
     """A key that only these very values have, if there is one. It has their classes, since Python's True equals 1."""
-    classes = [type(value) for value in values]
+    classes = tuple(map(type, values))
     return (*values, *classes) if _EXACT.issuperset(classes) else None
 
 
@@ -43,7 +44,7 @@ class _Results(dict[tuple[object, ...], Value]):
     size_bytes = 0
 
     def add(self, key: tuple[object, ...], result: Value) -> None:
-        size = _ENTRY_BYTES + sum([len(value) for value in (*key, result) if isinstance(value, str | bytes)])
+        size = _ENTRY_BYTES + sum([len(value) for value in (*key, result) if isinstance(value, _TEXTS)])
         if self.size_bytes + size > KEPT_BYTES:
             self.clear()
             self.size_bytes = 0
@@ -67,14 +68,11 @@ def once_for_each(
             results = kept[call] = _Results()
         result: Any = results.get(key, _UNKNOWN)
         if result is _UNKNOWN:
-            before, result = _volatile_steps(), function(*arguments)
-            if before is not None and before == _volatile_steps() and not isinstance(result, _CONTAINERS):
+            if (routines := current().routines) is None or (before := routines.volatile_steps) is None:
+                return function(*arguments)
+            result = function(*arguments)
+            if before == routines.volatile_steps and not isinstance(result, _CONTAINERS):
                 results.add(key, result)
         return result
 
     return call
-
-
-def _volatile_steps() -> int | None:
-    routines = current().routines
-    return None if routines is None else routines.volatile_steps

@@ -41,7 +41,8 @@ class Executor(QueryExecutor):
             return attempt()
         from phantomdb.core.query.changes import locking
 
-        self.session.require_read_write("SELECT FOR UPDATE", partial(_locked_tables, query), rows.catalog)
+        if self.session.is_transaction_read_only:
+            self.session.require_temporary("SELECT FOR UPDATE", _locked_tables(query), rows.catalog)
         has_calls = traits & (EFFECTS | MODIFIES) == EFFECTS
         if has_calls and self.session.reports_conflicts_early and self.session.has_begun:  # they are made once
             return locking.run_once(self.session, rows, attempt)

@@ -73,6 +73,7 @@ class TableLayout:
         "positions",
         "record_codec",
         "record_positions",
+        "referable_indexes",
         "table",
         "triggers",
     )
@@ -116,6 +117,8 @@ class TableLayout:
         for index in self.indexes:
             if index.reads_own_entries:
                 index.decode_row = self.decode
+        # those that a foreign key can use
+        self.referable_indexes = tuple([index for index in self.indexes if index.index.is_unique and index.plain])
         self.expiry = Expiry.of(self.indexes)
         self.not_null = tuple(
             position

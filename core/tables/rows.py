@@ -42,6 +42,7 @@ if TYPE_CHECKING:
 
 MAX_ROUNDS = 1024  # of deferred triggers that defer others
 _ROWS = bytes([ROWS_PREFIX])
+_ABOUT_KEYS = (RowMode.KEY_SHARE, RowMode.UPDATE)
 
 
 class _Mark:
@@ -210,9 +211,11 @@ class RowTransaction(RowsFields):
         """Takes the locks of a statement that names the relations. Raises as after_lock()."""
         holder = self.transaction.holder
         if holder.locks_tables:
-            used = self.catalog.with_tables_below(relations)
-            has_waited = [holder.use_table(relation, Mode.ACCESS_SHARE) for relation in used]
-            self.after_lock(any(has_waited))
+            has_waited = False
+            for relation in self.catalog.with_tables_below(relations):
+                has_waited |= relation not in holder.reads and holder.use_table(relation, Mode.ACCESS_SHARE)
+            if has_waited:
+                self.after_lock(True)
 
     def use_for_writing(self, relation: int) -> None:
         """Takes the lock of a statement that changes a table or sequence. Raises as after_lock()."""
@@ -234,7 +237,8 @@ class RowTransaction(RowsFields):
         """Makes the commit fail if the table's definition has changed by then. A transaction that settles its
         statements prevents such a change instead, by its lock on the table or else by a claim."""
         if table not in self.fenced:
-            self.use_tables((table,))
+            if table not in self.transaction.holder.reads:
+                self.use_tables((table,))
             if self.trusts_locks:
                 get_validated(self.catalog_space, fence_key(table))
             else:
@@ -268,12 +272,11 @@ class RowTransaction(RowsFields):
         """The locks that stand for one on the row at a whole key. The two modes that are about keys also take the row's
         entries in the unique indexes that a foreign key can use: there a child looks for its parent, and a change of
         these columns is a delete."""
-        keys, is_about_keys = [key], mode is RowMode.KEY_SHARE or mode is RowMode.UPDATE
-        indexes = [index for index in layout.indexes if is_about_keys and index.index.is_unique and index.plain]
-        if indexes and (record := self.unguarded.space.get(key)) is not None:
+        locks, indexes = [(_ROWS + key, mode)], layout.referable_indexes
+        if indexes and mode in _ABOUT_KEYS and (record := self.unguarded.space.get(key)) is not None:
             row, row_key = layout.decode(key, record), key[len(layout.keys.prefix) :]
-            keys += [entry for index in indexes for entry in index.entries(row, row_key)]
-        return [(_ROWS + part, mode) for part in keys]
+            locks += [(_ROWS + entry, mode) for index in indexes for entry in index.entries(row, row_key)]
+        return locks
 
     def lock_row(self, table: int, locks: Sequence[RowLock], *, waits: bool) -> bool:
         """Takes the row_locks() of a row until the transaction ends. False: another transaction holds the row, and
@@ -285,9 +288,10 @@ class RowTransaction(RowsFields):
         new = [lock for lock in locks if not holder.holds_row(*lock)]
         timeout_s = holder.patience_s if waits else 0.0
         in_all_groups = locks[0][1] is RowMode.UPDATE and self.has_spread_children(table)
-        if not all(holder.lock_row(*lock, timeout_s, in_all_groups=in_all_groups) for lock in new):
-            holder.unlock(new)
-            return False
+        for key, mode in new:
+            if not holder.lock_row(key, mode, timeout_s, in_all_groups=in_all_groups):
+                holder.unlock(new)
+                return False
         if holder.has_older_nodes:
             self.validate_row(locks)
         return True

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.row_writer import Unfinished
+from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.errors.statements import WrongObjectType
@@ -27,12 +27,13 @@ if TYPE_CHECKING:
 class RowStatement:
     """The writers of one statement."""
 
-    __slots__ = ("_unfinished", "_writers", "rows")
+    __slots__ = ("_finishing", "_unfinished", "_writers", "rows")
 
     def __init__(self, rows: RowTransaction) -> None:
         self.rows = rows
         self._writers: dict[int, TableWriter] = {}
         self._unfinished = Unfinished()
+        self._finishing: RowWriter | None = None  # the first writer, which finishes the work of all
 
     def writer(self, table: int, *, is_upkeep: bool = False, keeps_log: bool = False) -> TableWriter:
         """The statement's writer for the table, always the same. `is_upkeep`: the database itself rewrites or expires
@@ -47,19 +48,24 @@ class RowStatement:
             writer = self._writers[table] = (self.rows.writer_class() or TableWriter)(
                 rules, self.rows, self._unfinished
             )
+            if self._finishing is None:
+                self._finishing = writer
         return writer
 
     def unfinished_for(self, table: int) -> Unfinished:
         """Lets a change of the table that has a writer of its own leave its checks and triggers to finish()."""
-        if not isinstance(self.rows.catalog.get(table), View):  # whose triggers are statements of their own
-            self.writer(table)
+        rows = self.rows
+        # the triggers of a view are statements of their own
+        if self._finishing is None and not isinstance(rows.catalog.get(table), View):
+            rules = rules_of(rows.layouts, rows.catalog, table)
+            self._finishing = RowWriter(rules, rows.transaction.core, rows, rows.sequences, self._unfinished)
         return self._unfinished
 
     def finish(self) -> None:
         """Completes postponed writes and runs all checks. UniqueViolation, ForeignKeyViolation, and the errors of
         cascades and triggers."""
-        if self._writers:
-            finish(next(iter(self._writers.values())))
+        if self._finishing is not None:
+            finish(self._finishing)
 
 
 def require_changeable(table: Table, *, keeps_log: bool = False) -> None:

@@ -92,19 +92,19 @@ class RowLocker:
     """Locks the rows that pass a Lock. `tables`: each lock, with its table's layout and the slot of its key."""
 
     def __init__(self, tables: Sequence[tuple[plan.RowLock, TableLayout, int]]) -> None:
-        self._tables = tables
+        self._tables = [(lock, _mode_of(lock), layout, slot) for lock, layout, slot in tables]
 
     def lock(self, frame: Sequence[Any]) -> bool:
         """False: SKIP LOCKED leaves the row out. Raises as run() does, and StaleRows."""
         caller = context.caller()
         assert caller is not None
         session, rows = caller
-        # an outer join may have no row of a table
-        return all(
-            _take(session, rows, lock, rows.row_locks(layout, layout.key_of(frame[slot]), _mode_of(lock)))
-            for lock, layout, slot in self._tables
-            if frame[slot] is not None
-        )
+        for lock, mode, layout, slot in self._tables:
+            if (row_key := frame[slot]) is None:  # an outer join may have no row of a table
+                continue
+            if not _take(session, rows, lock, rows.row_locks(layout, layout.key_of(row_key), mode)):
+                return False
+        return True
 
 
 def _mode_of(lock: plan.RowLock) -> RowMode:

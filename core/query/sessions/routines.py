@@ -79,7 +79,9 @@ class SessionRoutines:
 
     @property
     def volatile_steps(self) -> int:
-        return self._running()[0].volatile_steps
+        session = self._session()
+        assert session is not None
+        return session.volatile_steps
 
     @property
     def is_replica(self) -> bool:

@@ -55,7 +55,8 @@ class SessionSequences:
     def next_value(self, name: str) -> int:
         self._session.require_writing("take values of sequences")
         sequence = self._allowed(self._find(name), "usage", "update")
-        self._session.require_read_write("nextval()", lambda: [sequence.id], self._rows.catalog)
+        if self._session.is_transaction_read_only:
+            self._session.require_temporary("nextval()", [sequence.id], self._rows.catalog)
         self._rows.use_for_writing(sequence.id)
         value = self._rows.sequences.next(sequence)
         self._session.sequence_values[sequence.id] = value
@@ -84,7 +85,8 @@ class SessionSequences:
     def set_value(self, name: str, value: int, is_called: bool) -> int:
         self._session.require_writing("set sequences")
         sequence = self._allowed(self._find(name), "update")
-        self._session.require_read_write("setval()", lambda: [sequence.id], self._rows.catalog)
+        if self._session.is_transaction_read_only:
+            self._session.require_temporary("setval()", [sequence.id], self._rows.catalog)
         self._rows.sequences.set(sequence, value, is_called)
         if is_called:
             self._session.sequence_values[sequence.id] = value

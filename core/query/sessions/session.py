@@ -117,8 +117,7 @@ class Session(DefiningSession):
         session.take_identity(self)
         return session
 
-    def note_role(self) -> None:
-        super().note_role()
+    def _follow_role(self) -> None:
         if self.all_rows is not None and self.role is not Role.ADMIN:
             self.all_rows.trusts_locks = False
         self._choose_executor()
@@ -263,7 +262,7 @@ class Session(DefiningSession):
             return
         if not self._is_untouched():
             error = InvalidTransactionState("the isolation level must be set before the first query of the transaction")
-            error.sqlstate = "25001"  # as in PostgreSQL; the class and its code are those of earlier releases
+            error.sqlstate = "25001"  # type: ignore[misc]  # as in PostgreSQL; its code is that of earlier releases
             raise error
         self._open(isolation, False)
         if transaction.holder.held:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Literal, NamedTuple, NoReturn, Protocol
 
 from msgspec import Struct
@@ -127,12 +128,21 @@ def _rights_of(catalog: Catalog, role: AnyRole) -> Rights:
 
 def _styles_in(settings: dict[str, str]) -> Styles | None:
     """None: the settings have their defaults."""
+    if settings.keys().isdisjoint(_DEFAULT_STYLES):
+        return None
     chosen = [settings.get(name, default) for name, default in _DEFAULT_STYLES.items()]
     if chosen == list(_DEFAULT_STYLES.values()):
         return None
     from phantomdb.core.values.styles import Styles
 
     return Styles(*chosen[0].split(", "), *chosen[1:])
+
+
+@lru_cache(maxsize=64)
+def _names_in(search_path: str) -> tuple[str, ...]:
+    from phantomdb.core.catalog.names import split_names
+
+    return tuple(filter(None, split_names(search_path)))
 
 
 def _user_named(name: str) -> tuple[str, AnyRole]:
@@ -287,14 +297,15 @@ class SessionState(SessionFields):
         if not self.may_write:
             require(Role.READER, Role.WRITER, what)
 
-    def require_read_write(self, what: str, relations: Callable[[], Iterable[int]], catalog: Catalog) -> None:
-        """Refuses to lock rows or to move a sequence in a read-only transaction, unless all these relations are
-        temporary. A STABLE function may do both in any other transaction."""
-        if self.is_transaction_read_only and set(relations()) - {item.id for item in self._temporary.inside(catalog)}:
+    def require_temporary(self, what: str, relations: Iterable[int], catalog: Catalog) -> None:
+        """A read-only transaction may lock rows and move sequences only if these relations are temporary. May raise
+        ReadOnlyTransaction."""
+        if not {item.id for item in self._temporary.inside(catalog)}.issuperset(relations):
             raise ReadOnlyTransaction(f"cannot execute {what} in a read-only transaction")
 
     @property
     def is_transaction_read_only(self) -> bool:
+        """Unlike `is_read_only`, it is not made true by a STABLE function, which may lock rows and call nextval()."""
         if self._transaction is None:
             return self.settings.get("default_transaction_read_only") == "on"
         return self.is_read_only and not self.is_call_read_only
@@ -379,7 +390,12 @@ class SessionState(SessionFields):
         self.policy_values = {}
         if isinstance(self.role, str) or self._user_schema:
             self._note_identity()
-        self.note_scope()
+        else:
+            self.note_scope()
+        self._follow_role()
+
+    def _follow_role(self) -> None:
+        """Called when the role may have changed."""
 
     def _note_identity(self) -> None:
         """Remembers which role has the name now, and follows it with the search path."""
@@ -405,11 +421,10 @@ class SessionState(SessionFields):
 
     def set_search_path(self, written: str) -> None:
         """The effect of the setting."""
-        from phantomdb.core.catalog.names import split_names
-
         self._user_schema = self.role if isinstance(self.role, str) else ""
-        names = (self._user_schema if name == USER_SCHEMA else name for name in split_names(written))
-        self.search_path = tuple(filter(None, names))
+        if USER_SCHEMA in (names := _names_in(written)):
+            names = tuple(filter(None, [self._user_schema if name == USER_SCHEMA else name for name in names]))
+        self.search_path = names
         if self._user_schema and "search_path" not in self.settings:
             self._note_identity()
 
@@ -430,25 +445,40 @@ class SessionState(SessionFields):
         finally:
             self.definer = before
 
-    @contextmanager
-    def as_definer(self, owner: str = "", user: str | None = None, *, is_restricted: bool = False) -> Iterator[None]:
+    def as_definer(
+        self, owner: str = "", user: str | None = None, *, is_restricted: bool = False
+    ) -> AbstractContextManager[None]:
         """Runs a routine with the rights of the role `owner`, by default of the admin, except that a reader still
         changes nothing. `user`: what current_user returns, if not the owner."""
-        before, running = self.definer, context.current()
-        self.definer = Definer(user or owner or OWNER, owner or Role.ADMIN, is_restricted or self.is_restricted)
-        state = self._state() if is_restricted else None
+        definer = Definer(user or owner or OWNER, owner or Role.ADMIN, is_restricted or self.is_restricted)
+        if is_restricted:
+            return self._restricted_to(definer)
+        return self.changed_for_call(partial(self._set_definer, definer), partial(self._set_definer, self.definer))
+
+    def _set_definer(self, definer: Definer | None) -> None:
+        self.definer = definer
         self.note_role()
+
+    @contextmanager
+    def _restricted_to(self, definer: Definer) -> Iterator[None]:
+        before, state = self.definer, self._state()
+        running: object = context.current()  # a fast statement has an Attempt
+        self._set_definer(definer)
         try:
-            if is_restricted and isinstance(running, StatementContext):  # for the expressions of a table
-                with context.use(replace(running, user=self.user, role=self.role)):
-                    yield
-            else:
+            with (  # for the expressions of a table
+                context.use(replace(running, user=self.user, role=self.role))
+                if isinstance(running, StatementContext)
+                else nullcontext()
+            ):
                 yield
         finally:
             self.definer = before
-            if state is not None:  # undoes SET LOCAL
-                self._set_state(state)
-            self.note_role()
+            self._set_state(state)  # undoes SET LOCAL
+
+    def changed_for_call(self, change: Callable[[], None], undo: Callable[[], None]) -> AbstractContextManager[None]:
+        """Calls `change`, which changes the role or settings, for the time of a routine. `undo` is called only if the
+        routine has changed some of them, too, or the catalog."""
+        return _ChangeForCall(self, change, undo)
 
     def as_owner(self, table: Table) -> AbstractContextManager[None]:
         """For what is done to a table on its own account, such as an index build or the action of a foreign key: it has
@@ -495,11 +525,14 @@ class SessionState(SessionFields):
             if not is_local:
                 change()
             return
+        if is_local and self._settings_after is not None:  # the transaction's end undoes it already
+            change()
+            return
         before = self._state()
         change()
         self._settings_before = self._settings_before or before
         if is_local:
-            self._settings_after = self._settings_after or before
+            self._settings_after = before
         elif self._settings_after is not None:
             now = self._state()
             self._set_state(self._settings_after)
@@ -726,7 +759,9 @@ class SessionState(SessionFields):
 
     def unsaved(self, rows: RowTransaction, catalog: Catalog) -> Catalog | None:
         """The part of `catalog` that must be saved; None: the store, as the transaction sees it, has it all."""
-        stored, permanent = self.engine.tables.catalogs.at(rows.transaction), self._temporary.without(catalog)
+        if (stored := self.engine.tables.catalogs.at(rows.transaction)) is catalog:
+            return None
+        permanent = self._temporary.without(catalog)
         is_saved = permanent.version == stored.version or (
             permanent is not catalog and not any(permanent.objects.differences(stored.objects))
         )
@@ -773,3 +808,48 @@ class SessionState(SessionFields):
             rows.after_lock(True)
             raise RetryableConflict("a definition has changed; run the transaction again")
         return moved
+
+
+class _ChangeForCall:
+    """See SessionState.changed_for_call(). A policy may call a function with SECURITY DEFINER or SET for each row.
+    Nearly always its body changes neither role nor settings, so the session gets its fields back as they were."""
+
+    __slots__ = ("_before", "_change", "_inside", "_session", "_undo")
+
+    def __init__(self, session: SessionState, change: Callable[[], None], undo: Callable[[], None]) -> None:
+        self._session, self._change, self._undo = session, change, undo
+
+    def __enter__(self) -> None:
+        own = self._session
+        self._before = (
+            (own.definer, own.user, own.session_user, own.role, own.may_write),
+            (own._user_schema, own._search_path, own.policy_values),
+            (own.settings.copy(), own.styles, own.statement_timeout_s, own.default_isolation, own.only_executor),
+            own.lock_timeout_s,
+            own.scope,
+        )
+        try:
+            self._change()
+        except BaseException:
+            self._undo()
+            raise
+        # Each change of the role or of a setting makes new `policy_values`, and each of the search path a new scope.
+        self._inside = own.policy_values, own.scope, own.all_rows and own.all_rows.catalog
+
+    def __exit__(self, *_: object) -> None:
+        own, (identity, derived, settings, lock_timeout_s, scope) = self._session, self._before
+        values, inner_scope, catalog = self._inside
+        if (
+            own.policy_values is not values
+            or (own.all_rows and own.all_rows.catalog) is not catalog
+            or own.scope is not inner_scope
+            or scope[-1] != inner_scope[-1]  # of Python's functions, which any thread may change
+        ):
+            self._undo()
+            return
+        own.scope = scope
+        own.definer, own.user, own.session_user, own.role, own.may_write = identity
+        own._user_schema, own._search_path, own.policy_values = derived
+        own.settings, own.styles, own.statement_timeout_s, own.default_isolation, own.only_executor = settings
+        own.lock_timeout_s = lock_timeout_s
+        own._follow_role()

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Container, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Container, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
@@ -349,19 +349,23 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
     session.configure(change, is_local=is_local)
 
 
-@contextmanager
-def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> Iterator[None]:
+def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> AbstractContextManager[None]:
     """The SET clauses of a function, for the time of a call."""
-    before, path = [(name, session.settings.get(name)) for name, _ in settings], session.search_path
-    try:
+    if not settings:
+        return nullcontext()
+    before, path = session.settings.copy(), session.search_path
+
+    def change() -> None:
         for name, value in settings:
             set_value(session, name, value, is_local=True)
-        yield
-    finally:
-        for name, old in before:
-            set_value(session, name, old, is_local=True)
+
+    def undo() -> None:
+        for name, _ in settings:
+            set_value(session, name, before.get(name), is_local=True)
             if name == "search_path":  # a program may have set it without SET
                 session.search_path = path
+
+    return session.changed_for_call(change, undo)
 
 
 def stored_setting(node: Node, configuration: Configuration | None) -> tuple[str, str | None]:
