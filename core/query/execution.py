@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
-from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.query_executor import QueryExecutor, Row
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.earlier_view import StatementStart, each_since
@@ -41,8 +40,6 @@ class Executor(QueryExecutor):
             return attempt()
         from phantomdb.core.query.changes import locking
 
-        if self.session.is_transaction_read_only:
-            self.session.require_temporary("SELECT FOR UPDATE", _locked_tables(query), rows.catalog)
         has_calls = traits & (EFFECTS | MODIFIES) == EFFECTS
         if has_calls and self.session.reports_conflicts_early and self.session.has_begun:  # they are made once
             return locking.run_once(self.session, rows, attempt)
@@ -102,10 +99,6 @@ class Executor(QueryExecutor):
         query = self.program(statement, self.session.catalog).query
         assert query is not None
         return query
-
-
-def _locked_tables(query: plan.Query) -> list[int]:
-    return [row.table for part in walk(query.plan) if isinstance(part, plan.Lock) for row in part.rows]
 
 
 def _as_it_runs(change: plan.Change) -> plan.Statement:

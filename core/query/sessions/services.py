@@ -55,8 +55,7 @@ class SessionSequences:
     def next_value(self, name: str) -> int:
         self._session.require_writing("take values of sequences")
         sequence = self._allowed(self._find(name), "usage", "update")
-        if self._session.is_transaction_read_only:
-            self._session.require_temporary("nextval()", [sequence.id], self._rows.catalog)
+        self._session.require_movable("nextval()", sequence.id, self._rows.catalog)
         self._rows.use_for_writing(sequence.id)
         value = self._rows.sequences.next(sequence)
         self._session.sequence_values[sequence.id] = value
@@ -85,8 +84,7 @@ class SessionSequences:
     def set_value(self, name: str, value: int, is_called: bool) -> int:
         self._session.require_writing("set sequences")
         sequence = self._allowed(self._find(name), "update")
-        if self._session.is_transaction_read_only:
-            self._session.require_temporary("setval()", [sequence.id], self._rows.catalog)
+        self._session.require_movable("setval()", sequence.id, self._rows.catalog)
         self._rows.sequences.set(sequence, value, is_called)
         if is_called:
             self._session.sequence_values[sequence.id] = value

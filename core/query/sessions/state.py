@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Literal, NamedTuple, NoReturn, Protocol
@@ -297,15 +297,14 @@ class SessionState(SessionFields):
         if not self.may_write:
             require(Role.READER, Role.WRITER, what)
 
-    def require_temporary(self, what: str, relations: Iterable[int], catalog: Catalog) -> None:
-        """A read-only transaction may lock rows and move sequences only if these relations are temporary. May raise
-        ReadOnlyTransaction."""
-        if not {item.id for item in self._temporary.inside(catalog)}.issuperset(relations):
+    def require_movable(self, what: str, sequence: int, catalog: Catalog) -> None:
+        """Raises ReadOnlyTransaction if the transaction is read-only and the sequence is not temporary."""
+        if self.is_transaction_read_only and all(item.id != sequence for item in self._temporary.inside(catalog)):
             raise ReadOnlyTransaction(f"cannot execute {what} in a read-only transaction")
 
     @property
     def is_transaction_read_only(self) -> bool:
-        """Unlike `is_read_only`, it is not made true by a STABLE function, which may lock rows and call nextval()."""
+        """Unlike `is_read_only`, it is not made true by a STABLE function, which may call nextval()."""
         if self._transaction is None:
             return self.settings.get("default_transaction_read_only") == "on"
         return self.is_read_only and not self.is_call_read_only
