@@ -165,6 +165,8 @@ class VectorLayout(IndexLayout):
 
     def _next_set(self, space: TransactionKeySpace, newest: CentreSet) -> CentreSet | None:
         """None: none is due."""
+        if self.index.state is IndexState.WRITE_ONLY and newest.due > training.MANY_ROWS:
+            return None  # the build has sampled the whole table, and counting would take a tenth of its time
         names = [key[len(self._marks) :] for key, _ in space.scan(self._marks, after(self._marks))]
         if names[-1:] != [newest.name]:
             return None
