@@ -332,7 +332,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return Result(tag=tag, row_count=self.execute_many(text, rows))
 
         def work() -> Result:
-            results = self._one_by_one(statement, rows)
+            results = self._one_by_one(statement, [own_values(row) for row in rows])
             returned = [row for result in results for row in result.fetchall()]
             self.session.backend.note_rows(len(returned))
             return Result(results[0].names, results[0].types, returned, None, tag, len(returned))

@@ -166,6 +166,12 @@ def test_the_db_api_takes_many_arrays(db: phantomdb.Database) -> None:
     assert cursor.execute("SELECT sum(v) FROM item").fetchall() == [([1, 1, 1],)]
 
 
+def test_many_arrays_and_numpys_numbers_are_taken_with_returning(either: Any) -> None:
+    rows = list(zip(np.arange(2), np.eye(2, 3), strict=True))
+    result = either.executemany("INSERT INTO item (id, v) VALUES (?, ?) RETURNING id, v", rows)
+    assert result.fetchall() == [(0, [1, 0, 0]), (1, [0, 1, 0])]
+
+
 @pytest.mark.parametrize(
     "statement",
     [
