@@ -11,12 +11,9 @@ class Candidates:
     distance, or with `is_product` of the negated inner product: its estimate less so many standard `deviations`."""
 
     def __new__(cls, codec: Codec, query: bytes, is_product: bool, deviations: float) -> Self: ...
-    @property
-    def entry_count(self) -> int:
-        """The number of entries that have been added."""
-    def add(self, centres: Centres, numbers: list[int], lists: list[tuple[Piece, ...]], weight: float) -> None:
-        """Adds the entries under some centres: `lists` has the pieces for each number. Their bounds are multiplied
-        by `weight`."""
+    def add(self, centres: Centres, numbers: list[int], lists: list[tuple[Piece, ...]], weight: float) -> int:
+        """Adds the entries under some centres, and returns how many they are. `lists` has the pieces for each number.
+        Their bounds are multiplied by `weight`."""
     def __iter__(self) -> Self: ...
     def __next__(self) -> tuple[float, bytes]:
         """(bound, row key). After StopIteration further lists may be added."""

@@ -61,7 +61,6 @@ cdef class Candidates:
     cdef list pieces, tables         # a table for each piece
     cdef Buffer heap                 # of Block
     cdef Buffer kept                 # BLOCK_CODES floats for each block that has been at the top
-    cdef readonly Py_ssize_t entry_count
 
     def __cinit__(self, Codec codec not None, bytes query not None, bint is_product, double deviations):
         buffer_init(&self.heap, NULL, 0)
@@ -75,8 +74,8 @@ cdef class Candidates:
         buffer_free(&self.kept)
 
     def add(self, Centres centres not None, list numbers not None, list lists not None, float weight):
-        """Adds the entries under some centres. Their bounds are multiplied by `weight`."""
-        cdef Py_ssize_t number
+        """Adds the entries under some centres, and returns their number. Their bounds are multiplied by `weight`."""
+        cdef Py_ssize_t number, entry_count = 0
         cdef tuple pieces
         cdef Piece piece
         if centres.codec is not self.codec:
@@ -90,6 +89,8 @@ cdef class Candidates:
                 table = self.table_for(centres, number, weight)
                 for piece in pieces:
                     self.add_piece(piece, table)
+                    entry_count += piece.count
+        return entry_count
 
     cdef int add_piece(self, Piece piece, _Table table) except -1:
         cdef uint32_t block_count = (piece.count + BLOCK_CODES - 1) // BLOCK_CODES, at
@@ -100,7 +101,6 @@ cdef class Candidates:
         block.piece, block.kept = len(self.pieces), -1
         self.pieces.append(piece)
         self.tables.append(table)
-        self.entry_count += piece.count
         for at in range(block_count):
             block.number, block.least = at, self.compute(piece, table, at, bounds)
             self.push(block)

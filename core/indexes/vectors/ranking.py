@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 
 DEVIATIONS = 1.9  # between an estimate and its bound, as RaBitQ's authors choose it
 USUAL_EF_SEARCH = 40
-CODES_PER_ROW = 80  # are scanned at least, for each row that is taken; that costs far less than to read the row
+CODES_PER_ROW = 80  # of each set are scanned at least, for each row that is taken; reading the row costs far more
+SMALL_STEP = 1.25  # by which the lists are multiplied until they have so many
 FIRST_ROWS = 128  # are taken from the first lists. For each fourfold number of rows the lists are doubled.
 
 
@@ -53,12 +54,12 @@ def nearest(
     bound_of, taken, limit = operator_class.bound, 0, FIRST_ROWS
     while lists:
         for item in lists:
-            numbers = item.take(max(math.ceil(item.probes * effort), least_lists))
-            pieces = [pieces_of(reader, item.prefixes[number], codec, False) for number in numbers]
-            candidates.add(item.centres, numbers, pieces, item.stretch)
+            count = max(math.ceil(item.probes * effort), least_lists)
+            while item.added < item.centres.count and (item.added < count or item.entry_count < CODES_PER_ROW * limit):
+                numbers = item.take(max(count, math.ceil(item.added * SMALL_STEP)))
+                pieces = [pieces_of(reader, item.prefixes[number], codec, False) for number in numbers]
+                item.entry_count += candidates.add(item.centres, numbers, pieces, item.stretch)
         lists, effort = [item for item in lists if item.added < item.centres.count], effort * math.sqrt(2)
-        if lists and candidates.entry_count < CODES_PER_ROW * limit:
-            continue
         for between_points, row_key in candidates:
             yield bound_of(between_points, query), row_key
             taken += 1
@@ -70,12 +71,13 @@ def nearest(
 class _Lists:
     """The lists of one set, in the order in which a search adds them. It begins with `probes` of them."""
 
-    __slots__ = ("added", "centres", "order", "prefixes", "probes", "stretch")
+    __slots__ = ("added", "centres", "entry_count", "order", "prefixes", "probes", "stretch")
 
     def __init__(
         self, keys: OrderedKeys, stored: CentreSet, centres: Centres, operator_class: VectorClass, point: bytes
     ) -> None:
         self.centres, self.stretch, self.added = centres, operator_class.stretch(stored, point), 0
+        self.entry_count = 0
         self.prefixes = _prefixes(keys, stored.name, stored.count)
         self.order, self.probes = centres.order_for(point, operator_class.is_product, stored.margin)
 

@@ -9,15 +9,16 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.replacing import reindexed
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.catalog import parts_of
+from phantomdb.plugin.catalog import Index, Table, parts_of
 from phantomdb.plugin.errors import UndefinedObject, UndefinedTable
 from phantomdb.plugin.indexes import outdated, rebuilt
 from phantomdb.plugin.plans import plan
+from phantomdb.plugin.search import method_of
 
 
 def bind_reindex(work: Work, node: Node) -> None:
-    """Only an index over a Python function, or a key of an outdated format, can be out of step with its table. So only
-    these are built again."""
+    """Only an index over a Python function, or a key of an outdated format, can be out of step with its table. These
+    are built again, and approximate indexes, which then fit the rows of today. Any other would come out the same."""
     work.definition.tag, catalog, number = "REINDEX", work.names.catalog, None
     if node["kind"] == "REINDEX_OBJECT_INDEX":
         name = QualifiedName.of(work.names, node["relation"])
@@ -48,11 +49,15 @@ def bind_reindex(work: Work, node: Node) -> None:
         if number in (None, key)
     ]
     steps += [
-        partial(reindexed, table=table.id, number=number)
+        partial(reindexed, table=table.id, numbers=numbers)
         for table in tables
-        if any(map(plan.calls_python, parts_of(table.indexes)))
+        if (numbers := {index.id for index in table.indexes if number in (None, index.id) and _may_gain(index, table)})
     ]
     for step in steps:
         work.add(step)
     if not steps:
         work.notice("REINDEX has nothing to do: an index is never out of step with its table")
+
+
+def _may_gain(index: Index, table: Table) -> bool:
+    return any(map(plan.calls_python, parts_of(index))) or method_of(index, table).is_approximate

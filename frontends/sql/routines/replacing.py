@@ -4,7 +4,7 @@ indexes over it are built again."""
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from contextlib import contextmanager
 from functools import partial
 from typing import Any
@@ -101,13 +101,12 @@ def _inlined_anew(queries: QueryBinder, stored: StoredExpression, *, is_indexed:
     return replace(stored, bound=bound)
 
 
-def reindexed(catalog: Catalog, table: int, number: int | None = None) -> Change:
-    """Builds the indexes of a table that call Python functions again, with today's versions. `number`: only that
-    index."""
+def reindexed(catalog: Catalog, table: int, numbers: Container[int]) -> Change:
+    """Builds some indexes of a table again, with today's versions of the Python functions that they call."""
     before, builds = catalog.table(table), list[RowWork]()
     indexes = []
     for index in before.indexes:
-        if number in (None, index.id) and any(map(plan.calls_python, parts_of(index))):
+        if index.id in numbers:
             current = _with_expressions(index, lambda stored: replace(stored, bound=versioned(stored.bound)))
             indexes.append(replace(current, id=catalog.new_id(), state=IndexState.WRITE_ONLY))
             builds += [DropRange(index.id), BuildIndex(table, indexes[-1].id)]

@@ -19,7 +19,7 @@ from phantomdb.core.tables import work
 from phantomdb.core.tables.spreading import spread_tables
 from phantomdb.errors import InvalidVector, QueryError, RetryableConflict
 from phantomdb.testing.local_groups import LocalGroups
-from tests.support.vectors import OPERATORS, clustered, create, insert, is_ranked, recall, sets_of
+from tests.support.vectors import OPERATORS, clustered, create, distances, insert, is_ranked, recall, sets_of
 
 NEAREST = "SELECT id FROM item ORDER BY v <-> ? LIMIT 10"
 
@@ -60,12 +60,11 @@ def scanned(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     class Counting:
         def __init__(self, *arguments: Any) -> None:
             self._real = Candidates(*arguments)
-            self.entry_count = 0
             counts.append(0)
 
-        def add(self, *arguments: Any) -> None:
-            self._real.add(*arguments)
-            counts[-1] = self.entry_count = self._real.entry_count
+        def add(self, *arguments: Any) -> int:
+            counts[-1] += (count := self._real.add(*arguments))
+            return count
 
         def __iter__(self) -> Candidates:
             return self._real
@@ -108,7 +107,9 @@ def test_an_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, taken:
     insert(db, vectors[10:])
     assert recall(db, vectors[10:], vectors[:10]) >= 0.97
     grown = len(taken)
+    assert len(sets_of(db)) > 1
     db.sql("REINDEX INDEX near")
+    assert len(sets_of(db)) == 1
     assert recall(db, vectors[10:], vectors[:10]) >= 0.97
     assert grown < 1.5 * (len(taken) - grown)
     assert db.verify()
@@ -128,7 +129,7 @@ def test_many_centres_find_the_nearest_also_under_a_filter(
     if not is_grown:
         db.sql(index)
     assert recall(db, vectors[30:], vectors[:30], kind) >= 0.97
-    assert sum(scanned) < 30 * 6000 * (0.75 if is_grown else 0.3)
+    assert sum(scanned) < 30 * 6000 * (0.85 if is_grown else 0.3)
     for below in (10, 1):
         assert recall(db, vectors[30:], vectors[:30], kind, below) >= 0.97, below
     assert len(set(ids(db, f"SELECT id FROM item ORDER BY v {OPERATORS[kind]} ? LIMIT 900", vectors[0]))) == 900
@@ -176,6 +177,25 @@ def test_many_centres_among_duplicates_and_extremes_give_the_rows_of_a_sort(db: 
     assert [ids(db, text, query) for query in queries] == expected
 
 
+@pytest.mark.long
+@pytest.mark.sample
+def test_new_topics_are_found_under_a_filter_that_excludes_the_nearest(db: phantomdb.Database) -> None:
+    """Most rows are under the single centre of a small table, and the others in a set that has not seen their like."""
+    random_ = np.random.default_rng(3)
+    topics, spreads = random_.standard_normal((300, 32)), np.repeat([0.5, 0.2], [36_000, 14_000])[:, None]
+    of_rows = np.concatenate([random_.integers(100, size=36_000), random_.integers(100, 300, size=14_000)])
+    vectors = (topics[of_rows] + spreads * random_.standard_normal((50_000, 32))).astype("f4")
+    db.sql(create(db, 32, "cosine"))
+    db.load("item", [{"id": at, "kind": int(of_rows[at]), "v": vector} for at, vector in enumerate(vectors)])
+    assert sets_of(db)[-1].count > 1
+    found = 0
+    for query in topics[100:200] + 0.3 * random_.standard_normal((100, 32)):
+        true = np.where(of_rows % 10 == 9, distances(vectors, query, "cosine"), np.inf)
+        rows = ids(db, "SELECT id FROM item WHERE kind % 10 = 9 ORDER BY v <=> ? LIMIT 10", query)
+        found += (true[rows] <= np.sort(true)[9]).sum()
+    assert found >= 980
+
+
 @pytest.mark.parametrize(("topics", "has_clusters"), [(30, True), (1, False)])
 def test_only_rows_that_form_clusters_get_many_centres(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, topics: int, has_clusters: bool
@@ -193,7 +213,7 @@ def test_a_large_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, k
     vectors = clustered(150_100, 96, topics=300)
     db.sql(create(db, 96, kind))
     insert(db, vectors[100:])
-    assert [item.count > 1 for item in sets_of(db)[-3:]] == [True] * 3
+    assert sets_of(db)[-1].count > 1
     for below in (100, 10):
         assert recall(db, vectors[100:], vectors[:100], kind, below) >= 0.98, below
 
