@@ -6,9 +6,10 @@ No promise rests on any of this: it decides who should lead, never who may.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Literal, get_args
 
+from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import CorruptionError, StorageError, WritesStopped
 
 # `copying`: its replica of the root is far behind, and is being replaced or filled again.
@@ -27,9 +28,14 @@ REASONS: dict[Fault, str] = {
 STORE_ERRORS = StorageError, WritesStopped, CorruptionError  # of one replica's files; another node may do better
 
 
-def failures_survived(sound: Collection[int], voter_count: int, faults: Mapping[int, Fault]) -> int:
-    """How many more voters may fail before commits wait; negative if they wait already. `sound` are the nodes of the
-    voters that take commits. One with a bad disk may stop at the next commit, so it does not count as a spare."""
-    spare = len(sound) - (voter_count // 2 + 1)
-    bad_disks = sum(faults.get(node) in OF_DISKS for node in sound)
-    return spare if spare < 0 else max(0, spare - bad_disks)
+def failures_survived(sound: Collection[int], voter_sets: Iterable[Sequence[int]], faults: Mapping[int, Fault]) -> int:
+    """How many more voters may fail before commits wait; negative if they wait already. `sound` are the replicas that
+    take commits. One with a bad disk may stop at the next commit, so it does not count as a spare. While the voters
+    change, each of the `voter_sets` needs a majority; empty ones are passed over."""
+
+    def spares(voters: Sequence[int]) -> int:
+        nodes = [node_of(replica) for replica in voters if replica in sound]
+        spare = len(nodes) - (len(voters) // 2 + 1)
+        return spare if spare < 0 else max(0, spare - sum(faults.get(node) in OF_DISKS for node in nodes))
+
+    return min((spares(voters) for voters in voter_sets if voters), default=-1)

@@ -71,12 +71,10 @@ def seen(
         node.fault = faults.get(node.node) if node.is_alive else None
         node.problem = problems.get(node.node, node.problem)
         node.compared_s = round(now - compared_at[node.node], 1) if leading and node.node in compared_at else None
-    sound = [
-        node.node
-        for node in nodes
-        if node.node in members.voters and node.is_alive and node.problem in (None, "disagrees")
-    ]
-    survives = failures_survived(sound, len(members.voters), faults) if leading else None
+    sound = {node.node for node in nodes if node.is_alive and node.problem in (None, "disagrees")}
+    # The previous voters are needed until the end of a change is committed.
+    voter_sets = members.voters, members.outgoing, raft.term_index.members_at(raft.committed).outgoing
+    survives = failures_survived(sound, voter_sets, faults) if leading else None
     return Status(identity.cluster[:8], raft.term, raft.leader or None, survives, members.format, nodes)
 
 

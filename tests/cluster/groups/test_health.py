@@ -88,7 +88,12 @@ def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, m
     ],
 )
 def test_a_bad_disk_is_no_spare(sound: tuple[int, ...], faults: dict[int, Fault], expected: int) -> None:
-    assert failures_survived(sound, 3, faults) == expected
+    assert failures_survived(sound, [(1, 2, 3), ()], faults) == expected
+
+
+def test_the_previous_voters_count_while_they_change() -> None:
+    assert failures_survived((1, 2, 3), [(1, 2, 3), (1,)], {}) == 0
+    assert failures_survived((1, 2, 2_000_004), [(1, 2, 2_000_004), (1, 2, 3)], {}) == 0
 
 
 def test_a_follower_without_room_for_large_values_serves_their_writers(cluster: Cluster) -> None:

@@ -110,12 +110,32 @@ def test_status_says_who_answers_after_the_leader_is_lost_and_without_one(three:
     def answers() -> list[str]:
         return re.findall(r"(?m)^[123] +\S+ +\w+ +(yes|not for|no|\?)", command(three, "status"))
 
+    eventually(lambda: all(len(node.host.member.node.there) == 2 for node in three.nodes.values()))  # to be missed
     leader = three.nodes[1].host.member.node
     leader.hand_over = lambda _timeout_s: False  # so the next leader never hears from it
     three.stop(1)
     eventually(lambda: status(three.any)["leader"] in (2, 3) and answers() == ["not for", "yes", "yes"])
     three.stop(2)
     eventually(lambda: not status(three.any)["leader"] and answers() == ["not for", "not for", "yes"])
+
+
+def test_status_promises_no_spare_node_while_the_first_voter_is_still_needed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Three nodes vote as soon as the change from one voter begins. But until it ends, nobody leads without that."""
+    with closing(Cluster(tmp_path)) as three:
+        with monkeypatch.context() as patch:
+            patch.setattr("phantomdb.cluster.leader.Leader._end_change", lambda *_: None)
+            for number in (1, 2, 3):
+                three.start(number)
+            eventually(
+                lambda: (
+                    [(node["role"], node["lag_s"], node["problem"]) for node in status(three.any)["nodes"]]
+                    == [("leader", 0, None), ("voter", 0, None), ("voter", 0, None)]
+                )
+            )
+            assert status(three.any)["survives"] == 0
+        eventually(lambda: status(three.any)["survives"] == 1)
 
 
 def test_status_names_a_zone_whose_loss_stops_something() -> None:

@@ -156,10 +156,12 @@ def is_whole(found: dict[str, Any] | None) -> bool:
 
 
 def are_equal(server: Server | Nearby, count: int) -> bool:
-    """Whether so many nodes vote and have all there is."""
-    nodes = status(server)["nodes"]
+    """Whether so many nodes vote and have all there is, and any minority of them may fail."""
+    cluster = status(server)
+    nodes = cluster["nodes"]
     return (
         [node["role"] for node in nodes].count("learner") == 0
         and len(nodes) == count
         and all(node["is_alive"] and node["lag_s"] == 0 for node in nodes)
+        and cluster["survives"] == (count - 1) // 2
     )

@@ -67,9 +67,9 @@ def seen(groups: Groups, faults: Mapping[int, Fault]) -> Spread | None:
     replicas = {(one.group, one.replica): one for report in reports.last().values() for one in report.replicas}
     leaders, alive = reports.of_leaders(), {*reports.recent()}
     shown = [_group(group, leaders.get(group.number), replicas, alive, faults) for group in known.groups]
-    voters = groups.node.raft.members.voters
+    members = groups.node.raft.members
     counts = [group.survives for group in shown if group.survives is not None]
-    of_root = failures_survived(alive.intersection(voters), len(voters), faults)
+    of_root = failures_survived(alive, (members.voters, members.outgoing), faults)
     return Spread(
         known.phase,
         known.copies,
@@ -87,6 +87,7 @@ def _group(
     faults: Mapping[int, Fault],
 ) -> GroupStatus:
     voters = leader.members.voters if leader and leader.members else group.replicas
+    outgoing = leader.members.outgoing if leader and leader.members else ()
     shown, sound = [], []
     for replica in sorted(group.replicas + group.leaving, key=node_of):
         report = reports.get((group.number, replica))
@@ -104,15 +105,15 @@ def _group(
             status.problem = "lost" if report.is_lost else "differs"
         elif leader and replica not in leader.current:
             status.problem = "catching_up" if report is not None or replica in group.replicas else "lost"
-        if replica in voters and status.problem is None:
-            sound.append(status.node)
+        if status.problem is None:
+            sound.append(replica)
         shown.append(status)
     return GroupStatus(
         group.number,
         group.trees,
         node_of(leader.replica) if leader else None,
         group.leader,
-        failures_survived(sound, len(voters), faults) if leader else None,
+        failures_survived(sound, (voters, outgoing), faults) if leader else None,
         shown,
     )
 
