@@ -7,7 +7,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -36,6 +35,7 @@ from phantomdb.core.errors.statements import SyntaxFailure
 from phantomdb.core.query.result.converted import as_stored
 from phantomdb.core.values import INT, TEXT
 from tests.support.paths import environment
+from tests.support.waiting import until
 
 SETUP = """
 CREATE TABLE item (id int PRIMARY KEY, name varchar(20) NOT NULL DEFAULT 'x', price numeric(8,2) CHECK (price > 0),
@@ -450,12 +450,11 @@ class Keyboard:
                 for item in typed:
                     text, expected = (item, None) if isinstance(item, str) else item
                     keys.send_text(text)
-                    for _ in range(2000):
-                        if expected is None or terminal.session.default_buffer.text == expected:
-                            break
-                        time.sleep(0.01)
-                    else:
-                        keys.send_text("\x03\x04")
+                    try:
+                        until(lambda expected=expected: expected in (None, terminal.session.default_buffer.text))
+                    except AssertionError:
+                        keys.send_text("\x03\x04")  # or the shell would wait for ever
+                        raise
 
             typist = threading.Thread(target=type_all)
             typist.start()

@@ -27,11 +27,11 @@ from tests.support.storage.sweep import (
     scenario,
     state_of,
 )
+from tests.support.waiting import PATIENCE_S
 
 T = TypeVar("T")
 
 HANG_S = 60.0  # far more than any step takes, even on a busy machine
-RESUME_S = 20.0
 FIRST_LOG = "000000000001.log"  # later ones are synced by the background, too, when they are made
 NAMES = [
     "commit",
@@ -69,7 +69,7 @@ def within(function: Callable[[], T], seconds: float = HANG_S) -> T:
 
 def resume(run: Run) -> bool:
     """Writes once more on a healed disk. False when writing stopped for good, because a sync had failed."""
-    deadline = time.monotonic() + RESUME_S
+    deadline = time.monotonic() + PATIENCE_S
     while True:
         try:
             run.write([(b"resumed", b"yes")])
@@ -391,7 +391,7 @@ def test_a_failed_background_sync_stops_writing(durability: str) -> None:
         with pytest.raises(WritesStopped):
             db.sync()
     else:
-        deadline = time.monotonic() + RESUME_S
+        deadline = time.monotonic() + PATIENCE_S
         with contextlib.suppress(WritesStopped):
             while time.monotonic() < deadline:
                 db.kv.put(b"a", b"1")

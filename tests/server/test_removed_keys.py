@@ -106,7 +106,7 @@ def test_a_removed_key_ends_its_streams_and_pages(client: Client, folder: Path) 
         next(pieces)
         address = client.sql(text, limit=5, headers=headers(folder, "leaver"))["next"]
         keys.remove(folder, "leaver")
-        time.sleep(1)
+        until(lambda: not client.service.flows)
         with pytest.raises(httpx.RemoteProtocolError):  # nobody takes it for the whole
             list(pieces)
     assert client.get(address, headers=headers(folder, "leaver")).status_code == 401

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 import logging
 import sys
-import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import httpx
@@ -17,7 +17,9 @@ from phantomdb.core.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.logs import JsonLines
 from tests.support.server.served import Client, served, serving
-from tests.support.waiting import until
+from tests.support.waiting import PATIENCE_S, until
+
+ENDLESS = "SELECT count(*) FROM generate_series(1, 100000000000)"
 
 
 @pytest.fixture(scope="module")
@@ -105,17 +107,21 @@ def test_a_foreign_host_or_origin_is_forbidden(client: Client, headers: dict[str
     assert client.rows("SELECT 1", headers={"origin": str(client.base_url), "sec-fetch-site": "same-origin"}) == [[1]]
 
 
-def test_a_statement_stops_when_its_time_is_over_and_others_are_refused_meanwhile() -> None:
-    endless = "SELECT count(*) FROM generate_series(1, 100000000000)"
-    with served(threads=1, queue=0, request_timeout_s=3) as client:
-        client.rows("SELECT 1")
-        answers = []
-        thread = threading.Thread(target=lambda: answers.append(client.sql(endless, status=504)))
-        thread.start()
+def test_a_statement_stops_when_its_time_is_over_and_gives_its_thread_back() -> None:
+    with served(threads=1, queue=0, request_timeout_s=0.5) as client:
+        assert client.sql(ENDLESS, status=504)["code"] == "statement_timeout"
+        client.service.limits = client.service.limits._replace(request_timeout_s=PATIENCE_S)
+        assert client.rows("SELECT 1") == [[1]]
+
+
+def test_requests_are_refused_while_all_threads_are_taken_and_there_is_no_queue() -> None:
+    cancel = f"SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE query = '{ENDLESS}'"
+    with served(threads=1, queue=0) as client, ThreadPoolExecutor(1) as pool:
+        endless = pool.submit(client.post, "/sql", json={"sql": ENDLESS})
         until(lambda: client.service.running)
         refused = client.post("/sql", json={"sql": "SELECT 1"})
-        thread.join()
-        assert answers[0]["code"] == "statement_timeout"
+        until(lambda: client.service.database.sql(cancel).fetchall())
+        assert endless.result().json()["error"]["code"] == "statement_cancelled"
         assert (refused.status_code, refused.headers["retry-after"]) == (503, "1")
         assert client.rows("SELECT 1") == [[1]]
 

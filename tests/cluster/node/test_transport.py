@@ -16,6 +16,7 @@ from phantomdb.cluster.keys import Keys
 from phantomdb.cluster.messages import AnyMessage, Append, Heartbeat, encode
 from phantomdb.cluster.transport import Transport
 from tests.support.cluster.servers import eventually
+from tests.support.waiting import PATIENCE_S
 
 CLUSTER = b"0123456789abcdef"
 Make = Callable[..., Transport]
@@ -71,15 +72,15 @@ def new_keys() -> Keys:
 
 def test_entries_of_any_size_arrive_in_order(make: Make) -> None:
     messages = [append(size) for size in (10, 0, 100_000, 0, pieces.PIECE_BYTES - 14, pieces.PIECE_BYTES, 5)]
-    assert passes(make(), make(), messages, 20) == messages
+    assert passes(make(), make(), messages, PATIENCE_S) == messages
 
 
 def test_checkpoint_pieces_arrive_beside_other_messages(make: Make) -> None:
     source, target = make(), make()
-    assert passes(source, target, [Heartbeat(1, 2, 3, 4, 5)], 20)
+    assert passes(source, target, [Heartbeat(1, 2, 3, 4, 5)], PATIENCE_S)
     piece = Piece(1, 2, "key", 0, 0, b"x" * (1 << 20), 7)
     arrived: list[object] = []
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + PATIENCE_S
     while not arrived and time.monotonic() < deadline:
         source.send_checkpoint_message(piece)
         arrived += target.receive()
@@ -95,8 +96,8 @@ def test_an_unreachable_replica_is_named(make: Make) -> None:
 
 def test_messages_reach_a_replica_at_its_new_address(make: Make) -> None:
     transport, message = make(), Heartbeat(1, 2, 3, 4, 5)
-    assert passes(transport, make(), [message], 20) == [message]
-    assert passes(transport, make(), [message], 20) == [message]
+    assert passes(transport, make(), [message], PATIENCE_S) == [message]
+    assert passes(transport, make(), [message], PATIENCE_S) == [message]
 
 
 def test_what_is_no_message_of_this_cluster_is_refused(make: Make) -> None:
@@ -108,18 +109,18 @@ def test_what_is_no_message_of_this_cluster_is_refused(make: Make) -> None:
         head = b"\x01" + CLUSTER
         for frame in (head + b"C", head, head + b"?\x90", head + b"c\x91\x01", b"\x02" + CLUSTER + b"c\x90"):
             stranger.send(frame)
-        deadline = time.monotonic() + 20
+        deadline = time.monotonic() + PATIENCE_S
         while target.refused < 6 and time.monotonic() < deadline:
             assert list(target.receive()) == []
     assert target.refused == 6
     message = Heartbeat(1, 2, 3, 4, 5)
-    assert passes(make(), target, [message], 20) == [message], "others are served as before"
+    assert passes(make(), target, [message], PATIENCE_S) == [message], "others are served as before"
 
 
 def test_only_holders_of_the_clusters_keys_are_let_in(make: Make) -> None:
     keys, message = new_keys(), Heartbeat(1, 2, 3, 4, 5)
     target = make(keys=keys)
-    assert passes(make(keys=keys), target, [message], 20) == [message]
+    assert passes(make(keys=keys), target, [message], PATIENCE_S) == [message]
     assert passes(make(), target, [message], 0.5) == [], "without keys"
     assert passes(make(keys=new_keys()), target, [message], 0.5) == [], "with others"
     half = Keys(*zmq.curve_keypair())
@@ -151,7 +152,7 @@ def test_an_entry_above_the_largest_frame_arrives_and_holds_up_no_heartbeat(make
 
 def test_the_sender_learns_how_much_has_arrived(make: Make, monkeypatch: pytest.MonkeyPatch) -> None:
     source, target = make(), make()
-    assert connected(source, target, 20)
+    assert connected(source, target, PATIENCE_S)
     source.send([append(3 * pieces.PIECE_BYTES)])
     monkeypatch.setattr("phantomdb.cluster.transport.FRAMES_A_TURN", 1)
     for expected in ({2: pieces.PIECE_BYTES}, {2: 2 * pieces.PIECE_BYTES}, {2: 3 * pieces.PIECE_BYTES}, {}):
@@ -225,7 +226,7 @@ def test_a_name_without_an_answer_holds_up_nobody(make: Make, hosts: dict[str, l
     hosts["alive.test"] = ["127.0.0.1"]
     source, target = make(keys=keys), make(keys=keys, address="alive.test:0")
     source.connect(3, "dead.test:1")
-    assert passes(source, target, [message], 20, target.address.replace("127.0.0.1", "alive.test")) == [message]
+    assert passes(source, target, [message], PATIENCE_S, target.address.replace("127.0.0.1", "alive.test")) == [message]
 
 
 @pytest.mark.parametrize("ips", [["127.0.0.2"], ["127.0.0.3", "127.0.0.2"]])
@@ -236,10 +237,10 @@ def test_a_name_is_followed_to_its_new_address(make: Make, hosts: dict[str, list
     port = before.address.rpartition(":")[2]
     after = make(keys=keys, address=f"127.0.0.2:{port}")
     hosts["node.test"] = ["127.0.0.1"]
-    assert passes(source, before, [message], 20, f"node.test:{port}") == [message]
+    assert passes(source, before, [message], PATIENCE_S, f"node.test:{port}") == [message]
     hosts["node.test"] = ips
     eventually(lambda: 2 not in source.there())
-    assert passes(source, after, [message], 20, f"node.test:{port}") == [message]
+    assert passes(source, after, [message], PATIENCE_S, f"node.test:{port}") == [message]
 
 
 def test_messages_arrive_over_ipv6(make: Make) -> None:
@@ -249,7 +250,7 @@ def test_messages_arrive_over_ipv6(make: Make) -> None:
         pytest.skip("this machine has no IPv6")
     target, messages = make(address="[::1]:0"), [append(100_000)]
     assert target.address.startswith("[::1]:")
-    assert passes(make(), target, messages, 20) == messages
+    assert passes(make(), target, messages, PATIENCE_S) == messages
 
 
 # ---- other keys ----------------------------------------------------------------------------------
@@ -260,11 +261,11 @@ def test_a_node_that_listens_with_new_keys_ends_connections_made_with_the_old(ma
     target, informed, left_out = make(keys=old), make(keys=old), make(keys=old)
     informed.use_keys((old, new))
     for source in (informed, left_out):
-        assert passes(source, target, [message], 20) == [message]
+        assert passes(source, target, [message], PATIENCE_S) == [message]
     target.use_keys((new, old))
     for source in (informed, left_out):
         eventually(lambda source=source: not list(target.receive()) and 2 not in source.there())
-    assert passes(informed, target, [message], 20) == [message]
+    assert passes(informed, target, [message], PATIENCE_S) == [message]
     assert passes(left_out, target, [message], 0.5) == []
 
 
@@ -275,7 +276,7 @@ def test_both_ends_know_of_a_link_that_works_one_way(make: Make) -> None:
     """Each knows the other as replica 2."""
     old, new = new_keys(), new_keys()
     one, other = make(keys=old), make(keys=old)
-    assert connected(one, other, 20) and passes(other, one, [Heartbeat(2, 2, 3, 4, 5)], 20)
+    assert connected(one, other, PATIENCE_S) and passes(other, one, [Heartbeat(2, 2, 3, 4, 5)], PATIENCE_S)
     other.use_keys((new, old))  # `one` is locked out, but `other` stays connected
 
     def is_there() -> list[bool]:

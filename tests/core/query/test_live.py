@@ -7,7 +7,6 @@ import asyncio
 import contextlib
 import random
 import threading
-import time
 from collections.abc import Iterator
 from decimal import Decimal
 from typing import Any
@@ -359,25 +358,28 @@ def test_a_live_query_can_be_followed_by_asyncio(kept: phantomdb.Database) -> No
 def test_many_subscriptions_share_one_event_loop(kept: phantomdb.Database) -> None:
     """A few threads read for all; an error reaches each."""
 
-    async def follow(number: int, readers: aio.Readers) -> int:
-        seen = -1
+    sizes: dict[int, int] = {}
+    expected = {number: 5 - number % 3 for number in range(50)}
+
+    async def follow(number: int, readers: aio.Readers) -> None:
         with pytest.raises(UndefinedTable):
             async for update in aio.each(kept.live("SELECT id FROM item WHERE id > ?", (number % 3,)), readers):
-                seen = update.size
-                if number == 0 and update.rows is not None:
-                    threading.Thread(target=write).start()
-        return seen
+                sizes[number] = update.size
 
     def write() -> None:
-        kept.sql("INSERT INTO item SELECT i, i, 'x' FROM generate_series(1, 5) AS g(i)")
-        time.sleep(0.2)
-        kept.sql("DROP TABLE item")
+        try:
+            until(lambda: sizes)
+            kept.sql("INSERT INTO item SELECT i, i, 'x' FROM generate_series(1, 5) AS g(i)")
+            until(lambda: sizes == expected)
+        finally:
+            kept.sql("DROP TABLE item")
 
-    async def all_of_them() -> list[int]:
+    async def all_of_them() -> None:
         readers = aio.Readers(None, 2)
-        return await asyncio.gather(*(follow(number, readers) for number in range(50)))
+        await asyncio.gather(asyncio.to_thread(write), *(follow(number, readers) for number in expected))
 
-    assert set(asyncio.run(all_of_them())) <= {5, 4, 3, 0}
+    asyncio.run(all_of_them())
+    assert sizes == expected
 
 
 @pytest.fixture(autouse=True)

@@ -154,7 +154,7 @@ def test_a_feed_delivers_a_large_transaction_as_one_batch() -> None:
     with opened() as db:
         db.kv.put(key(1), b"old")
         start = db.timestamp
-        feed = db.watch(start, timeout_s=5)
+        feed = db.watch(start, timeout_s=120)
         with db.transaction() as txn:
             fill(txn, range(COUNT))
             txn.kv.delete(key(1))

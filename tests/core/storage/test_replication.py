@@ -216,12 +216,7 @@ def test_uncommitted_writes_are_in_no_table() -> None:
     assert sum(table.entry_count for table in node.db.store.tree.tables()) == 0  # "a" shares a memtable with "b"
     node.log.commit(node.log.last)
     write.result(120)
-    for _ in range(500):
-        if sum(table.entry_count for table in node.db.store.tree.tables()) == 2:
-            break
-        time.sleep(0.01)
-    else:
-        pytest.fail("a commit does not wake the flush that waits for it")
+    until(lambda: sum(table.entry_count for table in node.db.store.tree.tables()) == 2)  # the commit wakes the flush
     assert after < node.log.last
     node.close()
 
@@ -431,7 +426,7 @@ def test_a_writer_can_wait_for_its_commit_on_another_node() -> None:
     assert not follower.log.replica.wait(leader.log.last, 30)
     follower.follow(leader)
     with ThreadPoolExecutor() as threads:
-        waiting = threads.submit(follower.log.replica.wait, leader.log.last, 10_000)
+        waiting = threads.submit(follower.log.replica.wait, leader.log.last, 120_000)
         time.sleep(0.02)
         follower.commit()
         assert waiting.result(120)

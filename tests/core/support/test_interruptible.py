@@ -7,7 +7,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -96,6 +95,8 @@ def test_a_signal_at_the_end_of_a_call_does_not_hang_it(monkeypatch: pytest.Monk
     """The lock was taken, and nobody gives it back: it is not to be waited for again."""
     stops: list[None] = []
 
+    is_awaited = threading.Event()
+
     class Task(interruptible._Task):
         def __init__(self, function: Any) -> None:
             super().__init__(function)
@@ -105,11 +106,12 @@ def test_a_signal_at_the_end_of_a_call_does_not_hang_it(monkeypatch: pytest.Monk
             self.lock.release()
 
         def acquire(self, timeout: float = -1) -> bool:
+            is_awaited.set()
             if len(stops) < 3 and self.lock.acquire(timeout=timeout):
                 raise KeyboardInterrupt
             return len(stops) >= 3
 
     monkeypatch.setattr(interruptible, "_Task", Task)
     with pytest.raises(KeyboardInterrupt):
-        interruptible.call(lambda: time.sleep(0.2), lambda: stops.append(None))
+        interruptible.call(is_awaited.wait, lambda: stops.append(None))
     assert not stops

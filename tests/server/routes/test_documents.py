@@ -150,7 +150,7 @@ def test_an_endless_match_stops_nobody_else(monkeypatch: pytest.MonkeyPatch) -> 
     slow: list[int] = []
     endless = {"filter": {"text": {"$regex": "^(x|x)+$"}}}
     with served("", request_timeout_s=2) as own:
-        call(own, "text/insert_one", document={"text": "x" * 60 + "y"})
+        own.service.database.collection("text").insert_one({"text": "x" * 60 + "y"})  # without that time limit
         thread = threading.Thread(
             target=lambda: slow.append(own.post("/collections/text/count_documents", json=endless).status_code)
         )

@@ -202,7 +202,7 @@ def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.
     """Both while it is read at once and while it is streamed."""
     narrow.sql("CREATE TABLE t (id int PRIMARY KEY, a int)")
     narrow.sql("INSERT INTO t SELECT i, i FROM generate_series(1, 200000) AS s(i)")
-    go = threading.Event()
+    go, is_interrupted = threading.Event(), threading.Event()
     readers: list[_Slow] = []
 
     def read_in_20_batches(reading: table_reading.TableReading, columns: Any) -> _Slow:
@@ -217,6 +217,7 @@ def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.
                     10_000,
                 ),
                 go,
+                is_interrupted,
             )
         )
         return readers[-1]
@@ -225,8 +226,9 @@ def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.
     for size in (0, 1 << 30):
         monkeypatch.setattr(table_reading, "EAGER_BYTES", size)
         go.clear()
+        is_interrupted.clear()
         connection = phantomdb.dbapi.connect(narrow, autocommit=True)
-        interrupting = threading.Thread(target=_interrupt, args=(connection, go))
+        interrupting = threading.Thread(target=_interrupt, args=(connection, go, is_interrupted))
         interrupting.start()
         with pytest.raises(phantomdb.dbapi.OperationalError) as caught:
             connection.execute("SELECT sum(a) FROM t").fetchall()
@@ -241,16 +243,17 @@ def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.
         connection.close()
 
 
-def _interrupt(connection: phantomdb.dbapi.Connection, go: threading.Event) -> None:
-    assert go.wait(30)
+def _interrupt(connection: phantomdb.dbapi.Connection, go: threading.Event, is_done: threading.Event) -> None:
+    assert go.wait(120)
     connection.interrupt()
+    is_done.set()
 
 
 class _Slow:
-    """A reader that takes its time."""
+    """A reader that sets `go`, waits for `go_on`, and then takes its time."""
 
-    def __init__(self, reader: Any, go: threading.Event) -> None:
-        self.reader, self.go, self.batch_count = reader, go, 0
+    def __init__(self, reader: Any, go: threading.Event, go_on: threading.Event) -> None:
+        self.reader, self.go, self.go_on, self.batch_count = reader, go, go_on, 0
         self.close = reader.close
 
     def __arrow_c_schema__(self) -> object:
@@ -260,6 +263,7 @@ class _Slow:
         for batch in self.reader:
             self.batch_count += 1
             self.go.set()
+            assert self.go_on.wait(120)
             time.sleep(0.3)
             yield batch
 
