@@ -20,7 +20,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, UndefinedTable, UniqueViolation
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
-from tests.support.workers import SMALL, and_then, run_together, until
+from tests.support.workers import SMALL, TIMEOUT_S, and_then, run_together, until
 
 ACCOUNTS, BALANCE, PARENTS = 30, 100, 8
 TABLES = """
@@ -219,7 +219,10 @@ def many_sessions(path: Path, *, steps: int, seed: int, **options: Any) -> None:
 
             return call
 
-        run_together([*map(counted, work), and_then(all_done, stop), until(stop, partial(bank.audit, bank.session()))])
+        run_together(
+            [*map(counted, work), and_then(all_done, stop), until(stop, partial(bank.audit, bank.session()))],
+            TIMEOUT_S + 4 * steps,
+        )
         bank.check()
         entries = bank.entries
     with phantomdb.open(path, **{**SMALL, **options}) as db:

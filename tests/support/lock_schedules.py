@@ -52,6 +52,10 @@ class Client:
         until(lambda: future.done() or any(owner in (one, one.session) for one in self._waiters()))
         return future
 
+    def report_conflicts_early(self) -> None:
+        """As for a client of PostgreSQL's protocol."""
+        self.session.reports_conflicts_early = True
+
     def _waiters(self) -> list[Owner]:
         """The table lists a request only after its search for deadlocks, which may refuse or grant it at once."""
         return lock_waiters(self._table)
@@ -455,7 +459,7 @@ def test_a_reader_holds_up_no_definition(db: phantomdb.Database, two: Client) ->
 
 
 def test_a_client_may_learn_at_a_statement_that_it_cannot_commit(one: Client, two: Client) -> None:
-    one.session.reports_conflicts_early = True
+    one.report_conflicts_early()
     one("BEGIN ISOLATION LEVEL SERIALIZABLE", "TABLE account")
     two("UPDATE account SET balance = 0")
     one("TABLE note")  # it could still commit, having only read

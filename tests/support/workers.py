@@ -20,8 +20,8 @@ SMALL: dict[str, Any] = {
 }
 
 
-def run_together(functions: Sequence[Callable[[], Any]]) -> list[Any]:
-    """Starts all at once, waits for all, and raises the first error."""
+def run_together(functions: Sequence[Callable[[], Any]], timeout_s: float = TIMEOUT_S) -> list[Any]:
+    """Starts all at once, waits for all, and raises the first error. One that needs over `timeout_s` counts as hung."""
     gate = threading.Barrier(len(functions))
     results: list[Any] = [None] * len(functions)
     errors: list[BaseException] = []
@@ -37,7 +37,7 @@ def run_together(functions: Sequence[Callable[[], Any]]) -> list[Any]:
     for thread in threads:
         thread.start()
     for thread in threads:
-        thread.join(TIMEOUT_S)
+        thread.join(timeout_s)
         assert not thread.is_alive(), "a thread hangs"
     if errors:
         raise errors[0]

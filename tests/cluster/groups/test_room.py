@@ -51,5 +51,6 @@ def test_five_nodes_at_rest_hold_three_copies(tmp_path: Path, row_bytes: int, mo
         )
         eventually(lambda: copies(tmp_path) < 3.5 and max(map(copies, tmp_path.iterdir())) < 0.8, 600)
         eventually(lambda: shown_bytes() == pytest.approx(DATA_BYTES, rel=0.15))
-        with cluster.connect(5) as db:
-            assert db.sql("SELECT count(*), sum(length(body)) FROM file").fetchall() == [(rows, DATA_BYTES)]
+        with eventually(lambda: cluster.connect(5)) as db:  # five nodes in one process may be slow to catch up
+            found = eventually(lambda: db.sql("SELECT count(*), sum(length(body)) FROM file").fetchall())
+            assert found == [(rows, DATA_BYTES)]

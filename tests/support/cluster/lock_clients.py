@@ -6,6 +6,7 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
+from phantomdb.core.activity.backends import Backends
 from phantomdb.core.storage.locks import LockTable
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import eventually, status
@@ -19,7 +20,7 @@ class NodeClient(Client):
 
     def __init__(self, cluster: Cluster, node: int) -> None:
         self.session, self._table, self.node = cluster.connect(node), lock_table(cluster), node
-        self._thread = ThreadPoolExecutor(1)
+        self._thread, self._host = ThreadPoolExecutor(1), cluster.nodes[node].host
         self("SET default_transaction_isolation = 'read committed'", "SET lock_timeout = 0")
         [(self.pid,)] = self("SELECT pg_backend_pid()")
 
@@ -30,6 +31,10 @@ class NodeClient(Client):
         future = self._thread.submit(super().__call__, *texts)
         until(lambda: future.done() or any(owner.pid == self.pid for owner in self._waiters()))
         return future
+
+    def report_conflicts_early(self) -> None:
+        for session in self._host.database.queries.shared(Backends).get(self.pid).sessions:
+            session.reports_conflicts_early = True
 
     def close(self) -> None:
         """It does not wait: a statement of a failed test may be waiting for a client that is closed later."""
