@@ -284,6 +284,19 @@ def compare(seed: int, count: int, each: int) -> None:
                 assert found == expected, f"request {number} of seed {seed}: {request}"
 
 
+@pytest.mark.parametrize(
+    "text", ["SELECT ?", "SELECT n + ? FROM t WHERE id = 2", "SELECT x + 2147483647 FROM (SELECT ? AS x OFFSET 0) s"]
+)
+def test_a_column_has_the_type_that_the_present_parameter_gives_it(text: str) -> None:
+    def last_answer(*values: object) -> str:
+        with phantomdb.open("/db", file_system=files, durability="none") as db:
+            return [answer(db, ("sql", text, [value])) for value in values][-1]
+
+    files = prepared()
+    for earlier, value in [(1 << 40, 7), (7, 1 << 40), (7, None)]:
+        assert last_answer(earlier, earlier, value) == last_answer(value)
+
+
 @pytest.mark.parametrize("seed", range(2))
 def test_answers_do_not_depend_on_what_was_asked_before(seed: int) -> None:
     compare(seed, 1500, 10)

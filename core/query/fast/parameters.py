@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import datetime
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from decimal import Decimal
 from typing import Any
 
@@ -68,6 +68,8 @@ def fitting(
             uses[part.index] += 1
         else:
             free.update(item.index for item in _free_places(part) if isinstance(item, plan.Parameter))
+    for index in () if isinstance(tree, tuple) else _showing_their_types(tree):
+        free[index] = 0
     if any(type_.kind not in (*_TOLD_BY_CLASS, Kind.JSON, Kind.ARRAY) for type_ in types.values()):
         return None
     as_arrays = Counter(index for row in values for cell in row if (index := _float_array_in(cell)) is not None)
@@ -107,6 +109,18 @@ def _is_float_array(value: Any) -> bool:
     if kind.__name__ != "ndarray" or kind.__module__ != "numpy":
         return False
     return bool(value.ndim == 1 and value.dtype.char in "fd" and value.dtype.isnative)
+
+
+def _showing_their_types(query: plan.Node) -> Iterator[int]:
+    """The parameters whose types may decide that of a column: one that is a column itself, and integers in a numeric,
+    whose precision follows their width."""
+    for item in (item for part in walk(query) if isinstance(part, plan.Project) for item in part.items):
+        if isinstance(value := item.expression, plan.Parameter):
+            yield value.index
+        elif value.type.kind is Kind.DECIMAL:
+            yield from (
+                part.index for part in walk(value) if isinstance(part, plan.Parameter) and part.type.kind is Kind.INT
+            )
 
 
 def _rule(type_: Type, is_free: bool, keeps_arrays: bool) -> Rule:
