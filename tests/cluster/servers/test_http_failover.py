@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import signal
+import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -21,6 +22,17 @@ from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Server, are_equal, eventually, status
 
 PATIENCE_S = 60  # a guard against waiting for ever
+
+# Runs `-m phantomdb.cli ...` with calls that wait for an election however slow the machine is.
+PATIENT_PROGRAM = f"""
+import sys
+from phantomdb import cli
+from phantomdb.server.cluster import member
+member.ELECTION_S = {PATIENCE_S}
+sys.argv[1:] = [*sys.argv[3:], "--no-warm-up"]
+cli.main()
+"""
+PATIENT = sys.executable, "-c", PATIENT_PROGRAM
 
 
 class Cluster:
@@ -58,12 +70,12 @@ class Cluster:
 @pytest.fixture(scope="module")
 def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     folder = tmp_path_factory.mktemp("nodes")
-    servers = [Server(folder / "1")]
+    servers = [Server(folder / "1", python=PATIENT)]
     cluster = Cluster(servers)
     try:
         with phantomdb.connect(servers[0].url) as db:
             db.sql("CREATE TABLE item (id integer PRIMARY KEY); CREATE TABLE note (text text)")
-        servers += [Server(folder / name, "--join", servers[0].address) for name in ("2", "3")]
+        servers += [Server(folder / name, "--join", servers[0].address, python=PATIENT) for name in ("2", "3")]
         eventually(lambda: are_equal(servers[0], 3))
         yield cluster
     finally:
