@@ -138,6 +138,18 @@ def test_a_flipped_bit_gives_the_right_answer_or_a_named_error(kind: str, closed
         assert outcomes["refused"], "no flip was noticed"
 
 
+def test_damage_to_the_last_flush_is_not_taken_for_a_torn_write() -> None:
+    """The log is gone, so only that edit of the manifest knows of the rows."""
+    disk, rows = MemoryFileSystem(), {b"key": b"value"}
+    with phantomdb.open(ROOT, file_system=disk, durability="commit", **OPTIONS) as db:
+        db.kv.write(list(rows.items()))
+    (path,) = paths_of(disk, "manifest")
+    for offset in range(0, len(disk.open(path, 0).pread(1 << 30, 0)), 5):
+        image = disk.crash_image("kept")
+        image.flip_bit(path, offset, 1)
+        assert read_everything(image, "commit", rows, [rows]) in ("right", path)
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("closed", [True, False], ids=["closed", "killed"])

@@ -53,7 +53,7 @@ MUTATIONS = {
         "return self._leading.settle(checks, _claimed(part) if part.flags & BY_RANGES else checks, fresh)",
         'outcome = self._leading.settle(checks, Checks(0, b"", part.writes, False), fresh)\n'
         '        return outcome or self._leading.hold(held.holding, Checks(0, part.reads, b"", False), 0) or 0',
-        "tests/cluster/transactions/test_simulation.py::test_constraints_hold_across_groups",
+        "tests/cluster/transactions/test_simulation.py::test_constraints_hold_across_groups[30]",
     ),
     "a strong lock does not ask the followers": Mutation(
         "cluster/locks/leading_table.py",
@@ -223,7 +223,7 @@ MUTATIONS = {
         "core/storage/store.py",
         "self.manifest.seal()  ",
         "pass  ",
-        "tests/crash/test_bit_flips.py::test_a_flipped_bit_gives_the_right_answer_or_a_named_error",
+        "tests/crash/test_bit_flips.py::test_damage_to_the_last_flush_is_not_taken_for_a_torn_write",
     ),
     "open databases are forgotten at exit": Mutation(
         "core/instance.py",

@@ -23,9 +23,11 @@ def test_simulated_faults_during_splits_break_no_promise() -> None:
     assert {4, 8, 24} <= {group for simulation in simulations for group in simulation.places}
 
 
-def test_constraints_hold_across_groups() -> None:
-    """No node needs to fail for two statements to pass each other, so these runs have many commits instead."""
-    for seed in range(3):
+@pytest.mark.parametrize("runs", [3, pytest.param(30, marks=pytest.mark.long)])
+def test_constraints_hold_across_groups(runs: int) -> None:
+    """No node needs to fail for two statements to pass each other, so these runs have many commits instead. About one
+    run in four notices a missing wait, and which one changes with the code."""
+    for seed in range(runs):
         simulation = TransactionSimulation(seed)
         simulation.constrained_share = 1.0
         simulation.faults.begin = lambda: None
