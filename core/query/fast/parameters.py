@@ -72,7 +72,7 @@ def fitting(
         free[index] = 0
     if any(type_.kind not in (*_TOLD_BY_CLASS, Kind.JSON, Kind.ARRAY) for type_ in types.values()):
         return None
-    as_arrays = Counter(index for row in values for cell in row if (index := _float_array_in(cell)) is not None)
+    as_arrays = Counter(_float_array_in(cell) for row in values for cell in row)
     return ParameterTypes(
         [
             _rule(types[index], uses[index] == free[index], uses[index] == as_arrays[index])
