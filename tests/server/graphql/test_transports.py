@@ -5,9 +5,10 @@ from __future__ import annotations
 
 import hashlib
 import json
+import select
 import socket
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from typing import Any
 
@@ -233,19 +234,30 @@ def test_a_closed_socket_leaves_nothing_behind(client: Client) -> None:
 def test_half_open_connections_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
     """A client that has vanished without a word answers no ping."""
     monkeypatch.setattr(uvicorn, "Config", partial(uvicorn.Config, ws_ping_interval=0.3, ws_ping_timeout=0.3))
-    with served(FLIGHTS) as client, socket.create_connection((client.base_url.host, client.base_url.port)) as silent:
+
+    def has_begun() -> bool:
+        """Subscribes and falls silent. On a slow machine the server may give up on the client before that is seen."""
+        silent = sockets.enter_context(socket.create_connection((client.base_url.host, client.base_url.port)))
         protocol = ClientProtocol(
             parse_uri(str(client.base_url).replace("http", "ws") + "/graphql"),
             subprotocols=[Subprotocol("graphql-transport-ws")],
         )
         protocol.send_request(protocol.connect())
         silent.sendall(b"".join(protocol.data_to_send()))
-        while protocol.state is not State.OPEN:
-            protocol.receive_data(silent.recv(4096))
+        while protocol.state is State.CONNECTING:
+            protocol.receive_data(silent.recv(1))  # no more than the handshake, so that no ping is answered
         for message in (INIT, ENDLESS):
             protocol.send_text(json.dumps(message).encode())
-        silent.sendall(b"".join(protocol.data_to_send()))
-        until(lambda: client.service.database.queries.live.watcher_count)  # it has begun
+        with suppress(ConnectionError):
+            silent.sendall(b"".join(protocol.data_to_send()))
+            while not client.service.database.queries.live.watcher_count:
+                if select.select([silent], [], [], 0.01)[0] and not silent.recv(4096):
+                    return False
+            return True
+        return False
+
+    with served(FLIGHTS) as client, ExitStack() as sockets:
+        until(has_begun)
         wait_for_nobody(client)
 
 
