@@ -98,7 +98,11 @@ class FastCollection(FastChange):
         if rows is not None:
             rows.fence(self.table)
         began_s = self._finds.start_clock()
-        found = self._plain.get(None if rows is None else rows.transaction.core, identity, DOCUMENTS, self.version_row)
+        core = None if rows is None else rows.transaction.core
+        try:
+            found = self._plain.get(core, identity, DOCUMENTS, self.version_row)
+        except UnicodeEncodeError:  # the general path words the error
+            return STALE
         if found is not STALE:
             self._finds.note(session, began_s, 0)
         return found
@@ -147,7 +151,11 @@ class FastCollection(FastChange):
         if number is None or type(value) not in PLAIN or (isinstance(value, int) and not -EXACT < value < EXACT):
             return STALE
         began_s = self._finds.start_clock()
-        if (found := self._plain.equal(number, value, most, self.version_row)) is not STALE:
+        try:
+            found = self._plain.equal(number, value, most, self.version_row)
+        except UnicodeEncodeError:  # the general path words the error
+            return STALE
+        if found is not STALE:
             self._finds.note(session, began_s, 0)
         return found
 
