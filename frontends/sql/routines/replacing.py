@@ -108,7 +108,9 @@ def reindexed(catalog: Catalog, table: int, numbers: Container[int]) -> Change:
     for index in before.indexes:
         if index.id in numbers:
             current = _with_expressions(index, lambda stored: replace(stored, bound=versioned(stored.bound)))
-            indexes.append(replace(current, id=catalog.new_id(), state=IndexState.WRITE_ONLY))
+            # Entries of the same expressions still serve the past, which finds them by the index's id.
+            number = catalog.new_id() if any(map(plan.calls_python, parts_of(index))) else index.id
+            indexes.append(replace(current, id=number, state=IndexState.WRITE_ONLY))
             builds += [DropRange(index.id), BuildIndex(table, indexes[-1].id)]
         else:
             indexes.append(index)
