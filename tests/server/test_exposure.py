@@ -99,6 +99,9 @@ def test_documents_have_nothing_of_a_hidden_schema(tmp_path: Path) -> None:
         "documents": [{}],
         "keys": "word",
         "index_or_name": "word_1",
+        "model": {"definition": {"mappings": {"dynamic": True}}},
+        "name": "default",
+        "definition": {"mappings": {"dynamic": True}},
     }
     with served(WALLETS, anonymous_role="visitor", keys_folder=str(tmp_path), user_schema=("private",)) as client:
         db = client.service.database
