@@ -64,17 +64,13 @@ def test_clients_may_wait_without_a_thread() -> None:
     """What becomes of a commit is told once: a majority has it, it was taken back, or nobody knows."""
     node = Node()
     node.lead(1)
-
-    def ask(key: bytes, value: bytes) -> Future[Any]:
-        return until(lambda: node.try_asking(key, value))
-
     told = os.eventfd(0, os.EFD_NONBLOCK)
     node.log.replica.set_outcome_fd(told)
-    first, second = ask(b"a", b"1"), ask(b"b", b"2")
+    first, second = node.ask(b"a", b"1"), node.ask(b"b", b"2")
     with pytest.raises(BlockingIOError):
         os.eventfd_read(told)
     index = node.log.last
-    third = ask(b"c", b"3")
+    third = node.ask(b"c", b"3")
     node.log.commit(index)
     assert os.eventfd_read(told) == 1
     node.settle()
@@ -85,7 +81,7 @@ def test_clients_may_wait_without_a_thread() -> None:
     with pytest.raises(NotLeader):
         third.result(0)
     node.lead(2)
-    fourth = ask(b"c", b"4")
+    fourth = node.ask(b"c", b"4")
     node.close()
     with pytest.raises(CommitUnknown):
         fourth.result(0)

@@ -12,6 +12,7 @@ from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.filesystems import MemoryFileSystem
+from tests.support.waiting import until
 
 SMALL: dict[str, Any] = {
     "memtable_bytes": 1 << 20,
@@ -53,8 +54,8 @@ class Node:
         return self.begin(self.db.kv.put, key, value)
 
     def ask(self, key: bytes, value: bytes) -> Future[Any]:
-        """try_asking(), or else a put whose client waits in a thread."""
-        return self.try_asking(key, value) or self.put(key, value)
+        """try_asking(), repeated until the log takes the commit at once."""
+        return until(lambda: self.try_asking(key, value))
 
     def try_asking(self, key: bytes, value: bytes) -> Future[Any] | None:
         """A put whose client waits without a thread; settle() tells it. None: it would have to wait for the log."""
