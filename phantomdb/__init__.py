@@ -10,10 +10,13 @@ PYTEST_DONT_REWRITE: or pytest, which finds a plug-in here, warns programs that 
 
 from __future__ import annotations
 
+import sys
+
 TYPE_CHECKING = False  # replaces typing's, whose import takes longer than all the rest here
 
 if TYPE_CHECKING:
     import os
+    from importlib.machinery import ModuleSpec
     from typing import Unpack
 
     from phantomdb import aio, dbapi, errors
@@ -128,3 +131,17 @@ if not TYPE_CHECKING:  # else a type checker would accept any name
 
 def __dir__() -> list[str]:
     return sorted({*globals(), *_MODULES})
+
+
+class _OldModuleFinder:
+    """Finds the modules of earlier releases. It stands last among the finders, so only a failed import reaches it."""
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        if not name.startswith(("phantomdb.core.", "phantomdb.plugin.")):
+            return None
+        from phantomdb import old_names
+
+        return old_names.find_spec(name)
+
+
+sys.meta_path.append(_OldModuleFinder())

@@ -38,7 +38,7 @@ OPENING = {
         thread_locals""",
 }
 STATEMENT = {
-    "": "frontends plugin",
+    "": "frontends",
     "core": "activity context frontends functions plans query tables types values version",
     "core._ext": "rows text values",
     "core._ext.rows": """
@@ -62,9 +62,8 @@ STATEMENT = {
     "core.storage.locks": "advisory",
     "core.support": "bounded budgets cancellation encodings interruptible nesting pattern",
     "core.tables": "collections layout_cache rows subscription temporary",
-    "core.types": "index registry",
+    "core.types": "index polymorphic registry",
     "core.values": "coercion dynamic_types numbers ordering parameters time_zones",
-    "plugin": "_names access catalog documents errors fast frontend plans postgres rows sessions text values",
 }
 
 # They take longer to load than a statement to run, or bring such modules along.

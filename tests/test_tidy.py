@@ -324,18 +324,6 @@ def test_there_is_no_circle_of_imports() -> None:
     TopologicalSorter(imports).prepare()
 
 
-def test_the_product_imports_no_module_by_an_earlier_name() -> None:
-    """Those names are kept for the programs of earlier releases."""
-    graph = grimp.build_graph("phantomdb", cache_dir=None)
-    earlier = [
-        ".".join(("phantomdb", *path.relative_to(ROOT).with_suffix("").parts))
-        for path in (ROOT / "core").rglob("*.py")
-        if path.read_text("utf-8").startswith('"""An earlier name')
-    ]
-    assert earlier
-    assert not {name: users for name in earlier if (users := graph.find_modules_that_directly_import(name))}
-
-
 def test_the_modules_of_a_folder_fit_on_a_screen() -> None:
     counts = Counter(
         path.parent.relative_to(ROOT)

@@ -19,6 +19,14 @@ from pymongo.errors import InvalidOperation
 from pymongo.operations import IndexModel, SearchIndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
 
+from phantomdb.core._ext.rows.row_reader import STALE
+from phantomdb.core.catalog.constraints import create_index, drop_index
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors import LimitExceeded
+from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.core.query.planning.counts import FEW_ROWS, row_count
+from phantomdb.core.support.hints import lead as add_hints
 from phantomdb.frontends.document.calls import bulk, parts
 from phantomdb.frontends.document.calls.distinct import one_of_each
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
@@ -58,16 +66,12 @@ from phantomdb.frontends.document.tailing import Batch, read_on
 from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 from phantomdb.frontends.document.watching import ChangeStream
-from phantomdb.plugin.ddl import Change, create_index, drop_index, drop_objects
-from phantomdb.plugin.errors import LimitExceeded, UniqueViolation
-from phantomdb.plugin.fast import STALE
-from phantomdb.plugin.frontend import add_hints
-from phantomdb.plugin.rows import FEW_ROWS, row_count
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Table
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session, Transaction
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.transactions import Transaction
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 from pymongo.cursor import CursorType
 from pymongo.errors import InvalidOperation
 
+from phantomdb.core.support.hints import lead as add_hints
 from phantomdb.frontends.document.collation import collated, document_of, each_collated, locale_of
 from phantomdb.frontends.document.errors import (
     BadValue,
@@ -32,12 +33,11 @@ from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.projections import Projection, compile_projection
 from phantomdb.frontends.document.tailing import AWAIT_S, Batch, Tail
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin.frontend import add_hints
 
 if TYPE_CHECKING:
+    from phantomdb.core.transactions import Transaction
     from phantomdb.frontends.document.calls.runner import CollectionRunner
     from phantomdb.frontends.document.storage.documents import Documents
-    from phantomdb.plugin.sessions import Transaction
 
 SortArgument = str | Sequence[str | tuple[str, Any]] | Mapping[str, Any]
 # Arguments without effect: how servers keep and send results, and agree on an index.

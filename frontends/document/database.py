@@ -17,7 +17,8 @@ from phantomdb.frontends.document.stages.compiler import Pipeline
 from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.sessions import Session, Transaction
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.transactions import Transaction
 
 
 class DocumentDatabase:

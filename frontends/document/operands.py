@@ -6,10 +6,10 @@ import math
 import re
 from typing import Any
 
+from phantomdb.core.errors.statements import InvalidRegularExpression
+from phantomdb.core.functions.text.expressions import Expression as RegularExpression
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, InvalidRegex
-from phantomdb.plugin.errors import InvalidRegularExpression
-from phantomdb.plugin.plans import RegularExpression
 
 
 def truncated(value: Any) -> int | None:

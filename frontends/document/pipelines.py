@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 from bson import ObjectId
 
+from phantomdb.core._ext.rows.documents.groups import Grouping
+from phantomdb.core.errors.statements import InsufficientPrivilege, StatementTimeout
 from phantomdb.frontends.document.calls.limits import check_of, limited
 from phantomdb.frontends.document.collation import collated, each_collated
 from phantomdb.frontends.document.commands.statistics_stage import statistics_stage
@@ -51,12 +53,10 @@ from phantomdb.frontends.document.storage.opening import documents_of, documents
 from phantomdb.frontends.document.storage.tables import ID, default_locale, document_table
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
-from phantomdb.plugin.documents import Grouping
-from phantomdb.plugin.errors import InsufficientPrivilege, StatementTimeout
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
 
 _WRITERS = ("$out", "$merge")
 LOOKUPS_WITHOUT_INDEX = 3  # then a $lookup reads the other collection once

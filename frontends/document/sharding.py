@@ -6,15 +6,15 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY
+from phantomdb.core.catalog.spreading import set_spread
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.storage.names import check_name, create, find
-from phantomdb.plugin.catalog import FLEXIBLE_KEY
-from phantomdb.plugin.ddl import set_spread
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Table
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
 
 COMMANDS = ("shardCollection", "unshardCollection", "enableSharding")
 _WITHOUT_EFFECT = {"numInitialChunks", "presplitHashedZones", "primaryShard", "toShard", "comment"}

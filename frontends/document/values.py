@@ -22,11 +22,14 @@ from uuid import UUID
 
 from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp
 
+from phantomdb.core._ext.values.document import decode as decode_document
+from phantomdb.core._ext.values.document import encode as encode_document
+from phantomdb.core.errors import CorruptionError
+from phantomdb.core.values import Interval
+from phantomdb.core.values.bson_classes import DECIMAL_CONTEXT, InvalidDocument, write_regex
+from phantomdb.core.values.parameters import own_value
 from phantomdb.frontends.document.collation import current as current_collation
 from phantomdb.frontends.document.errors import invalid_text
-from phantomdb.plugin.documents import DECIMAL_CONTEXT, InvalidDocument, decode_document, encode_document, write_regex
-from phantomdb.plugin.errors import CorruptionError
-from phantomdb.plugin.values import Interval, own_value
 
 __all__ = [
     "DECIMAL_CONTEXT",

@@ -19,18 +19,20 @@ from typing import TYPE_CHECKING, Any, Self
 
 from bson import Timestamp
 
+from phantomdb.core.catalog.objects import Database, Schema, Table
+from phantomdb.core.errors import SnapshotTooOld
+from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, InvalidResumeToken
 from phantomdb.frontends.document.stages.compiler import Context, Pipeline, compile_pipeline
 from phantomdb.frontends.document.storage.tables import ID, document_table
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin.catalog import Database, Schema, Table
-from phantomdb.plugin.errors import SnapshotTooOld
-from phantomdb.plugin.rows import LOGICAL_BITS, moment_of
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.rows import Row, RowBatch, RowChange
-    from phantomdb.plugin.sessions import QueryEngine, Session
+    from phantomdb.core.indexes.keys import Row
+    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.changes import RowBatch, RowChange
 
 _STAGES = ("$addFields", "$match", "$project", "$replaceRoot", "$replaceWith", "$redact", "$set", "$unset")
 _WHEN_THERE = ("updateLookup", "whenAvailable", "required")

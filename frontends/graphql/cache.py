@@ -12,6 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from graphql import GraphQLError
 
+from phantomdb.core.access.rights import Rights, rights_of
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.catalog.storage import version_row
+from phantomdb.core.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
 from phantomdb.frontends.graphql.fields.resolvers import Resolver
 from phantomdb.frontends.graphql.lifting import DocumentLifter, LiftedDocument
@@ -21,16 +26,12 @@ from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.field_types import FieldTypes
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
-from phantomdb.plugin.access import Rights, rights_of
-from phantomdb.plugin.catalog import Table
-from phantomdb.plugin.documents import KnownFields, fields_of_collection, known_fields
-from phantomdb.plugin.fast import version_row
-from phantomdb.plugin.frontend import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Catalog
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import QueryEngine, Session
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
 
 CACHED_TEXTS = 1000  # documents of one schema; texts by their hash
 CACHED_CHARACTERS = 100_000  # of a document; longer ones are not cached: their syntax trees are large

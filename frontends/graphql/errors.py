@@ -14,9 +14,10 @@ from typing import Any
 
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
-from phantomdb.plugin.errors import PhantomError, QueryError
-from phantomdb.plugin.sessions import explained
-from phantomdb.plugin.text import NotFinite, NullValue
+from phantomdb.core._ext.wire.json_writer import NotFinite, NullValue
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.support.budgets import explained
 
 PARSE_FAILED = "GRAPHQL_PARSE_FAILED"
 VALIDATION_FAILED = "GRAPHQL_VALIDATION_FAILED"

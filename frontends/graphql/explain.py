@@ -12,10 +12,12 @@ from typing import TYPE_CHECKING, Any
 
 from graphql import DirectiveLocation, GraphQLDirective
 
-from phantomdb.plugin.plans import NodeSummary, Profile, plan
+from phantomdb.core.plans import plan
+from phantomdb.core.query.query_executor import Profile
+from phantomdb.core.query.rows.parts import NodeSummary
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.query.sessions.session import Session
 
 EXPLAIN = GraphQLDirective("explain", [DirectiveLocation.QUERY], description="Adds the query plans to the response.")
 

@@ -15,6 +15,20 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 import msgspec
 from graphql import GraphQLError
 
+from phantomdb.core._ext.rows.row_reader import STALE
+from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core._ext.wire import json_writer
+from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
+from phantomdb.core.activity.history import TEXT_MAX
+from phantomdb.core.activity.texts import normalized
+from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.errors.statements import MemoryBudgetExceeded
+from phantomdb.core.plans.facts import CONTEXT, facts
+from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
+from phantomdb.core.query.sessions.session import StalePlan
+from phantomdb.core.tables.subscription import Subscription
+from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError, field_error, formatted
 from phantomdb.frontends.graphql.explain import explain_queries
@@ -25,17 +39,11 @@ from phantomdb.frontends.graphql.operations import CompiledOperation, Operation,
 from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import digest_of
-from phantomdb.plugin.errors import FieldMismatch, MemoryBudgetExceeded, PhantomError, RetryableConflict
-from phantomdb.plugin.fast import STALE, RunCounter
-from phantomdb.plugin.plans import CONTEXT, facts
-from phantomdb.plugin.rows import BoundQuery, LiveQuery, Subscription
-from phantomdb.plugin.sessions import TEXT_MAX, StalePlan, normalized
-from phantomdb.plugin.text import ObjectShape, ValueShape, json_writer
-from phantomdb.plugin.values import own_values
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import ObservedStatement, Session
+    from phantomdb.core.activity.history import Statement as ObservedStatement
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])

@@ -45,15 +45,16 @@ from graphql import (
     visit,
 )
 
+from phantomdb.core._ext.text import graphql_text
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values import BIGINT, NUMERIC
 from phantomdb.frontends.graphql.errors import RequestError
 from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operations_of, uses
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
-from phantomdb.plugin.catalog import Table
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.plans import plan, walk
-from phantomdb.plugin.text import graphql_text
-from phantomdb.plugin.values import BIGINT, NUMERIC
 
 CACHED_SHAPES = 1000  # of one schema; also the limit for documents with variables
 SHAPE_CHARACTERS = 100_000  # the syntax trees of longer documents are large

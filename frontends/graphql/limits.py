@@ -15,7 +15,7 @@ from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.plugin.frontend import PublicStruct
+from phantomdb.core.support.structs import PublicStruct
 
 ASSUMED_ROWS, ASSUMED_INNER_ROWS = 100, 10
 TOO_DEEP, TOO_MANY_FIELDS, TOO_COSTLY = "query_too_deep", "too_many_fields", "query_too_costly"

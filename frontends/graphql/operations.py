@@ -40,6 +40,10 @@ from graphql import (
     visit,
 )
 
+from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.errors import (
     BAD_USER_INPUT,
     DOCUMENT_TOO_LARGE,
@@ -60,10 +64,6 @@ from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD, WHOLE_RO
 from phantomdb.frontends.graphql.planning.slots import with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.enums import lenient
-from phantomdb.plugin.errors import PhantomError
-from phantomdb.plugin.fast import RunCounter
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.text import ConstantShape, JsonShape, ObjectShape
 
 CACHED_FORMS = 100  # of one operation
 NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field

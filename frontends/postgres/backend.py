@@ -16,6 +16,21 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from typing import IO, TYPE_CHECKING, cast
 
+from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError
+from phantomdb.core.errors.statements import (
+    DuplicateCursor,
+    DuplicateStatement,
+    FeatureNotSupported,
+    IntegrityViolation,
+    NotInThatState,
+    QueryError,
+    SessionTerminated,
+    StatementCancelled,
+    SyntaxFailure,
+    TransactionAborted,
+    UndefinedCursor,
+    UndefinedStatement,
+)
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.fields import read_bind
 from phantomdb.frontends.postgres.fast_calls import FastCalls
@@ -37,31 +52,14 @@ from phantomdb.frontends.postgres.messages import (
 )
 from phantomdb.frontends.postgres.portals import Portal, Prepared, TextFormats, adopted, require_types
 from phantomdb.frontends.postgres.reports import Reports
-from phantomdb.plugin.errors import (
-    DatabaseClosed,
-    DuplicateCursor,
-    DuplicateStatement,
-    FeatureNotSupported,
-    FeedLost,
-    IntegrityViolation,
-    NotInThatState,
-    NotLeader,
-    PhantomError,
-    QueryError,
-    SessionTerminated,
-    StatementCancelled,
-    SyntaxFailure,
-    TransactionAborted,
-    UndefinedCursor,
-    UndefinedStatement,
-)
-from phantomdb.plugin.postgres import Statement, Statements
+from phantomdb.frontends.sql.statements import Statement, Statements
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.interfaces import Host
+    from phantomdb.core.query.result import Result, Row
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres._ext.fast_queries import Request
     from phantomdb.frontends.postgres.output import Output
-    from phantomdb.plugin.frontend import Host
-    from phantomdb.plugin.sessions import Result, Row, Session
 
 PORTION_ROWS = 500  # converted at a time
 STEPS_MAX = 100  # of a batch that count as one request

@@ -6,14 +6,14 @@ import math
 from time import monotonic
 from typing import TYPE_CHECKING
 
+from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.frontends.postgres.login import Login
 from phantomdb.frontends.postgres.messages import INT32, ProtocolViolation, error_response
 from phantomdb.frontends.postgres.output import Output
-from phantomdb.plugin.errors import LimitExceeded, PhantomError
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.interfaces import Host
     from phantomdb.frontends.postgres.backend import Backend
-    from phantomdb.plugin.frontend import Host
 
 # PostgreSQL's own limits: of the messages that carry a statement or values, and of all others.
 LARGE_BYTES_MAX, SMALL_BYTES_MAX = (1 << 30) - 1, 10_000

@@ -7,14 +7,14 @@ import tempfile
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from phantomdb.core.errors import LimitExceeded, StorageError
 from phantomdb.frontends.postgres.messages import INT16, UINT16, message
-from phantomdb.plugin.errors import LimitExceeded, StorageError
 
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
     from phantomdb.frontends.postgres.output import Output
-    from phantomdb.plugin.postgres import CopyStream, Statement
+    from phantomdb.frontends.sql.statements import CopyStream, Statement
 
 
 def response(stream: CopyStream) -> bytes:

@@ -10,18 +10,19 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
+from phantomdb.core.query.result import Result
 from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Portal, Prepared
-from phantomdb.plugin.fast import AT_ONCE_ERRORS, RunCounter
-from phantomdb.plugin.postgres import Shortcut, Statement, Statements
-from phantomdb.plugin.sessions import Result
-from phantomdb.plugin.text import sql_text
+from phantomdb.frontends.sql.statements import Shortcut, Statement, Statements
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.interfaces import Host
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.formats import RowFormat
-    from phantomdb.plugin.frontend import Host
-    from phantomdb.plugin.postgres import Description
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.frontends.sql.statements import Description
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
 _NO_ROWS = Result()

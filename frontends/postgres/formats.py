@@ -10,6 +10,17 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core import context
+from phantomdb.core._ext.values.giving_up import WrongValue
+from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer
+from phantomdb.core.catalog.system.types import type_modifier
+from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.plans.builder import type_of_value
+from phantomdb.core.support.encodings import decoded, encoded
+from phantomdb.core.types.containers import shown_oid, shown_type
+from phantomdb.core.values import JSON, TEXT, VOID, Kind, Type, array
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.casts import writer as text_writer
 from phantomdb.frontends.postgres._ext.fields import (
     BINARY_INTEGER,
     BOOLEAN,
@@ -28,24 +39,10 @@ from phantomdb.frontends.postgres._ext.fields import (
     ValueReader,
 )
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
-from phantomdb.plugin.errors import InvalidParameterValue
-from phantomdb.plugin.fast import WrongValue
-from phantomdb.plugin.plans import type_of_value
-from phantomdb.plugin.postgres import (
-    Columns,
-    binary_reader,
-    binary_writer,
-    decoded,
-    encoded,
-    shown_oid,
-    shown_type,
-    type_modifier,
-)
-from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import JSON, TEXT, VOID, Kind, Type, array, caster, text_writer
+from phantomdb.frontends.sql.statements import Columns
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.values import Styles
+    from phantomdb.core.values.styles import Styles
 
 TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
 _COLUMN = struct.Struct(">IhIhih")

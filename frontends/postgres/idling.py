@@ -9,10 +9,10 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.plugin.errors import QueryError
+from phantomdb.core.errors.statements import QueryError
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.postgres import Statements
+    from phantomdb.frontends.sql.statements import Statements
 
 SHORTEST_PAUSE_S = 0.02  # between two looks at the clock
 

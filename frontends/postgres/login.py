@@ -14,15 +14,15 @@ import secrets
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, SyntaxFailure
+from phantomdb.core.query.notices import warning
+from phantomdb.core.roles import BUILT_IN
 from phantomdb.frontends.postgres.backend import Backend
 from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, ProtocolViolation, message
-from phantomdb.plugin.access import BUILT_IN
-from phantomdb.plugin.errors import FeatureNotSupported, QueryError, SyntaxFailure
-from phantomdb.plugin.sessions import warning
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.interfaces import Host, Scram
     from phantomdb.frontends.postgres.output import Output
-    from phantomdb.plugin.frontend import Host, Scram
 
 MAJOR_VERSION, CANCEL_REQUEST = 3, 80877102
 MECHANISM = "SCRAM-SHA-256"

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import struct
 
-from phantomdb.plugin.errors import PhantomError, QueryError, sqlstate_of
-from phantomdb.plugin.postgres import decoded
-from phantomdb.plugin.sessions import Notice
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.sqlstates import sqlstate_of
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.query.notices import Notice
+from phantomdb.core.support.encodings import decoded
 
 INT16, INT32, UINT16, UINT32 = (struct.Struct(form) for form in (">h", ">i", ">H", ">I"))
 _STATES = {"unauthorized": "28P01"}

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.postgres.messages import error_response, message
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.frontend import Host
+    from phantomdb.core.frontends.interfaces import Host
 
 SENT_BYTES = 1 << 17  # at a time, of a long answer
 

@@ -12,6 +12,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core.catalog.system.types import TYPES
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.types.containers import shown_oid
+from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.postgres.formats import (
     BINARY_FORMAT,
     TEXT_FORMAT,
@@ -21,23 +25,12 @@ from phantomdb.frontends.postgres.formats import (
     value_reader,
 )
 from phantomdb.frontends.postgres.messages import ProtocolViolation, ResultTypeChanged
-from phantomdb.plugin.errors import QueryError
-from phantomdb.plugin.postgres import (
-    TYPES,
-    Columns,
-    Cursor,
-    Description,
-    PreparedStatement,
-    Statement,
-    Statements,
-    shown_oid,
-)
-from phantomdb.plugin.values import Kind, Type
+from phantomdb.frontends.sql.statements import Columns, Cursor, Description, PreparedStatement, Statement, Statements
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.result import Result
     from phantomdb.frontends.postgres._ext.fast_queries import Known
     from phantomdb.frontends.postgres._ext.fields import ValueReader
-    from phantomdb.plugin.sessions import Result
 
 FORMATS_MAX = 16  # kept for a statement
 PLANS_MAX = 256  # whose formats a session keeps for simple queries

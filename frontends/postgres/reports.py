@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from phantomdb.core.query.notices import SEVERITIES, Notice
 from phantomdb.frontends.postgres.messages import INT32, message, notice_response
-from phantomdb.plugin.sessions import SEVERITIES, Notice
 
 if TYPE_CHECKING:
+    from phantomdb.core.notifications.hub import Listener
     from phantomdb.frontends.postgres.output import Output
-    from phantomdb.plugin.postgres import Statements
-    from phantomdb.plugin.sessions import Listener
+    from phantomdb.frontends.sql.statements import Statements
 
 REPORTED = (
     "application_name",

@@ -12,6 +12,24 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.activity.history import TEXT_MAX
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.facts import LOCKS, MODIFIES, facts
+from phantomdb.core.query.fast.plans import prepare as prepare_fast
+from phantomdb.core.query.result import Result, RowStream
+from phantomdb.core.query.sessions.session import StalePlan
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -33,24 +51,13 @@ from phantomdb.frontends.sql.session_statements import SessionStatement
 from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfiguration
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.parse import CHANGES
-from phantomdb.plugin.errors import (
-    FeatureNotSupported,
-    FieldMismatch,
-    GroupingError,
-    InvalidColumnReference,
-    QueryError,
-    SyntaxFailure,
-)
-from phantomdb.plugin.fast import prepare_fast
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.plans import LOCKS, MODIFIES, Builder, facts, plan
-from phantomdb.plugin.sessions import TEXT_MAX, Result, RowStream, StalePlan, context
-from phantomdb.plugin.values import Type
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Catalog, Function
-    from phantomdb.plugin.fast import FastStatement, Reason
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Function
+    from phantomdb.core.query.fast.statements import FastStatement
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.shortcuts import Reason
 
 T = TypeVar("T")
 

@@ -13,6 +13,13 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.errors.statements import IndeterminateDatatype, QueryError, StatementTooComplex, SyntaxFailure
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type, array
+from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql import settings
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -20,11 +27,6 @@ from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import TypedValues, parameter_types
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part, query_of
 from phantomdb.frontends.sql.utility import cursors
-from phantomdb.plugin.errors import IndeterminateDatatype, QueryError, StatementTooComplex, SyntaxFailure
-from phantomdb.plugin.plans import plan, walk
-from phantomdb.plugin.postgres import oid
-from phantomdb.plugin.text import sql_text
-from phantomdb.plugin.values import JSON, NULL, TEXT, Kind, Type, array, without_parameters
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.base_session import BaseSqlSession

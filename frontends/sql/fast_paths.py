@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.statement_runs import GuardedRun
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, LOCKS, MODIFIES, ROUTINE, VOLATILE, traits_of
+from phantomdb.core.query.fast.queries import FastQuery
+from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
+from phantomdb.core.values.parameters import is_wide
 from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, fast_key, given_values
-from phantomdb.plugin.fast import FastChange, FastQuery, FastRead, FastStatement, GuardedRun
-from phantomdb.plugin.plans import CONTEXT, ELSEWHERE, LOCKS, MODIFIES, ROUTINE, VOLATILE, plan, traits_of
-from phantomdb.plugin.values import is_wide
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.frontends.sql.plan_cache import BoundStatement
-    from phantomdb.plugin.fast import Reason
-    from phantomdb.plugin.sessions import Session
 
 
 def obstacle_in(statement: plan.Statement) -> Reason:
@@ -24,7 +27,7 @@ def obstacle_in(statement: plan.Statement) -> Reason:
         return "sql_steps"
     if isinstance(statement, plan.Query):
         return "sql_context" if traits & (CONTEXT | ELSEWHERE | ROUTINE | VOLATILE) else "sql_parameter_types"
-    from phantomdb.plugin.plans import is_plain  # a program that only reads never needs it
+    from phantomdb.core.query.changes.as_query import is_plain  # a program that only reads never needs it
 
     if not is_plain(statement):
         return "sql_steps"
@@ -77,7 +80,7 @@ def described(session: Session, bound: BoundStatement, parameters: Parameters, i
         return "none (sql_many_rows)"
     if isinstance(fast, FastQuery | FastChange):
         return "none (sql_many_rows)" if not is_for_rows else "query" if isinstance(fast, FastQuery) else "change"
-    from phantomdb.plugin.fast import SessionChange  # it loads the modules for tables
+    from phantomdb.core.query.fast.changes import SessionChange  # it loads the modules for tables
 
     assert isinstance(fast, SessionChange)
     return "change in the session" if fast.needs_session else "change, or in the session if its triggers need one"

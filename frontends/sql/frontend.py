@@ -16,6 +16,23 @@ from functools import cache
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core._ext.rows.statement_runs import KnownTexts
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.errors.statements import (
+    CharacterNotInRepertoire,
+    FeatureNotSupported,
+    QueryError,
+    StatementTooComplex,
+    SyntaxFailure,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import only_reads
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS
+from phantomdb.core.query.fast.control import Control
+from phantomdb.core.query.fast.statements import FastChange, FastStatement
+from phantomdb.core.query.result import Result, Row, RowStream
+from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import (
     PLAIN,
@@ -39,27 +56,16 @@ from phantomdb.frontends.sql.syntax.lifting import (
     with_parameter_lists,
 )
 from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
-from phantomdb.plugin.errors import (
-    CharacterNotInRepertoire,
-    FeatureNotSupported,
-    QueryError,
-    StatementTooComplex,
-    SyntaxFailure,
-)
-from phantomdb.plugin.fast import CONTROL_TAGS, Control, FastChange, FastStatement, KnownTexts
-from phantomdb.plugin.plans import only_reads, plan, walk
-from phantomdb.plugin.sessions import Result, Row, RowStream
-from phantomdb.plugin.text import sql_text
-from phantomdb.plugin.values import own_values
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Function, Table, Trigger
+    from phantomdb.core.context import Configuration
+    from phantomdb.core.plans.builder import Builder
+    from phantomdb.core.query.fast.attempts import Attempt
+    from phantomdb.core.query.live.queries import LiveQuery
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.binding.scope import Variables
-    from phantomdb.plugin.catalog import Function, Table, Trigger
-    from phantomdb.plugin.fast import Attempt
-    from phantomdb.plugin.plans import Builder
-    from phantomdb.plugin.rows import LiveQuery
-    from phantomdb.plugin.sessions import Configuration, Session
-    from phantomdb.plugin.values import Type
 
 T = TypeVar("T")
 _WITH_PARAMETERS = {"", "SELECT", "WITH", "VALUES", "INSERT", "UPDATE", "DELETE", "MERGE", "EXPLAIN"}
@@ -145,7 +151,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
     def _insert_each(self, text: str, rows: Sequence[Parameters]) -> Result | None:
         """Runs the INSERT of one row for each. None: a default or a trigger could tell that from one statement."""
         if self.session.catalog.has_functions:
-            from phantomdb.plugin.rows import stable_defaults
+            from phantomdb.core.query.changes.stable_calls import stable_defaults
 
             try:
                 statement = self.bind(self._plans.statements(text, rows[0])[0], rows[0]).statement
@@ -267,7 +273,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
         if (given := with_frames(text, parameters)) is None:
             return None
-        from phantomdb.plugin.files import repeatable
+        from phantomdb.core.files.queried import repeatable
 
         text, parameters, frames = given
         frames = {path: repeatable(frame) for path, frame in frames.items()}
@@ -458,7 +464,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         parameters, own = own_values(parameters), SqlSession(self.session.another())
         mismatches: Counter[tuple[str, ...]] = Counter()
 
-        from phantomdb.plugin.rows import BoundQuery, LiveQuery
+        from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
 
         def bind() -> BoundQuery:
             bound = own.bind(statements[0], parameters, mismatches)

@@ -12,10 +12,10 @@ from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from typing import Any
 
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.syntax.extensions import placeholders
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of, split
-from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure
 
 READERS = {"read_file": None, "read_csv": "csv", "read_json": "jsonl", "read_parquet": "parquet"}  # and their formats
 FRAME_PATH = "<frame> "

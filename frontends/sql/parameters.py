@@ -6,9 +6,10 @@ import datetime
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from phantomdb.plugin.errors import UndefinedParameter
-from phantomdb.plugin.plans import type_of_value
-from phantomdb.plugin.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, bound_value, is_wide, uuid_class
+from phantomdb.core.errors.statements import UndefinedParameter
+from phantomdb.core.plans.builder import type_of_value
+from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, uuid_class
+from phantomdb.core.values.parameters import bound_value, is_wide
 
 Parameters = Sequence[Any] | Mapping[str, Any]
 PassedTypes = tuple[tuple[Type, ...], tuple[str, ...]]

@@ -8,18 +8,19 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
+from phantomdb.core._ext.rows.statement_runs import ParameterOrder
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
+from phantomdb.core.plans import plan
+from phantomdb.core.query.fast.statements import FastStatement
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
 from phantomdb.frontends.sql.syntax.lifting import Template
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA
-from phantomdb.plugin.fast import FastStatement, ParameterOrder
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.plans import plan
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.fast import Reason
-    from phantomdb.plugin.sessions import Session
-    from phantomdb.plugin.values import Type
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.shortcuts import Reason
+    from phantomdb.core.values import Type
 
 CACHED_TEXTS = 1000
 CACHED_PATHS = 100

@@ -11,26 +11,23 @@ import datetime
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, cast
 
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import CharacterNotInRepertoire, QueryError, StatementTooComplex
+from phantomdb.core.plans.builder import type_of_value
+from phantomdb.core.query.fast.statements import FastStatement
+from phantomdb.core.query.sessions.session import StalePlan
+from phantomdb.core.values.parameters import bound_value, own_values
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.parameters import PLAIN, are_among
-from phantomdb.plugin.errors import (
-    CharacterNotInRepertoire,
-    FieldMismatch,
-    PhantomError,
-    QueryError,
-    StatementTooComplex,
-)
-from phantomdb.plugin.fast import FastStatement
-from phantomdb.plugin.plans import type_of_value
-from phantomdb.plugin.sessions import StalePlan
-from phantomdb.plugin.values import bound_value, own_values
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.result import Result
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.frontends.sql.syntax.parse import Statement
-    from phantomdb.plugin.catalog import Catalog
-    from phantomdb.plugin.sessions import Result, Session
-    from phantomdb.plugin.values import Type
 
 _CLASSES = {*PLAIN, datetime.timedelta, dict, list}  # any other may stand for a table, as a data frame does
 

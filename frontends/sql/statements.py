@@ -1,6 +1,6 @@
 """SQL for a frontend that speaks a protocol: statements are described before they run, and have typed parameters.
 
-Other frontends get its classes from phantomdb.plugin.postgres (docs/internals/adding-a-frontend.md).
+The frontend for PostgreSQL's protocol runs its statements through these classes.
 
     statements = Statements(session)
     (statement,) = statements.split("SELECT name FROM item WHERE id = $1")
@@ -18,6 +18,27 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, cast
 
+from phantomdb.core import context
+from phantomdb.core._ext.rows.row_reads import RangeQuery
+from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain
+from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
+from phantomdb.core.catalog.system.types import TYPES, VOID_OID
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    NoActiveTransaction,
+    QueryError,
+    SyntaxFailure,
+    UndefinedObject,
+)
+from phantomdb.core.query.fast.control import Control
+from phantomdb.core.query.fast.queries import FastQuery
+from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
+from phantomdb.core.query.notices import warning
+from phantomdb.core.query.result import Result
+from phantomdb.core.types import UserRange
+from phantomdb.core.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
+from phantomdb.core.values.time_zones import zone_named
 from phantomdb.frontends.sql import descriptions, settings
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
@@ -29,33 +50,11 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part, split
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Domain
-from phantomdb.plugin.errors import (
-    FeatureNotSupported,
-    NoActiveTransaction,
-    QueryError,
-    SyntaxFailure,
-    UndefinedObject,
-)
-from phantomdb.plugin.fast import Control, FastChange, FastQuery, FastRead, FastStatement, RangeQuery, RunCounter
-from phantomdb.plugin.postgres import ARRAY, TYPE, TYPES, VOID_OID, id_of
-from phantomdb.plugin.sessions import Result, context, warning
-from phantomdb.plugin.values import (
-    VOID,
-    Composite,
-    Enumeration,
-    Type,
-    UserRange,
-    array,
-    composed,
-    enumerated,
-    zone_named,
-)
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.values.styles import Styles
     from phantomdb.frontends.sql.frontend import SqlSession
-    from phantomdb.plugin.sessions import Session
-    from phantomdb.plugin.values import Styles
 
 __all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements"]
 
@@ -218,7 +217,7 @@ class Statements:
             case Domain() as domain:
                 return domain.type
             case UserRange() as item:
-                from phantomdb.plugin.ddl import type_of_range
+                from phantomdb.core.catalog.ranges import type_of_range
 
                 return type_of_range(catalog, item)
         raise UndefinedObject(f"type with OID {oid} does not exist")

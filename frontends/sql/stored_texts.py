@@ -16,34 +16,28 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import parts as parts_of
+from phantomdb.core.catalog.extensions import (
+    ALWAYS_THERE,
+    EXTENSION_OF_TYPE,
+    extension_used_by,
+    extensions_with_function,
+)
+from phantomdb.core.catalog.kinds import TYPE_CLASSES
+from phantomdb.core.catalog.objects import CatalogObject, SchemaObject, StoredExpression, Table, View
+from phantomdb.core.catalog.system.expressions import string_text
+from phantomdb.core.catalog.system.lookup import catalog as current_catalog
+from phantomdb.core.catalog.system.lookup import name_of, schema_prefix, with_schema
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.registry import overloads
+from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
+from phantomdb.core.plans import plan
+from phantomdb.core.types import Collation, UserRange
 from phantomdb.frontends.sql.binding.datatypes import is_built_in
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
-from phantomdb.plugin.catalog import (
-    TYPE_CLASSES,
-    Catalog,
-    CatalogObject,
-    SchemaObject,
-    StoredExpression,
-    Table,
-    View,
-    parts_of,
-)
-from phantomdb.plugin.errors import QueryError
-from phantomdb.plugin.plans import overloads, plan
-from phantomdb.plugin.postgres import (
-    ALWAYS_THERE,
-    EXTENSION_OF_TYPE,
-    current_catalog,
-    extension_used_by,
-    extensions_with_function,
-    name_of,
-    schema_prefix,
-    with_schema,
-)
-from phantomdb.plugin.sessions import context
-from phantomdb.plugin.text import parse_ident, quote_ident, string_text
-from phantomdb.plugin.values import Collation, UserRange
 
 _Edit = tuple[int, int, str]  # start, stop, new text
 _WITH_OWN_PRECEDENCE = ("+", "-", "*", "/", "^", "=", "<>", "<", "<=", ">", ">=")
@@ -284,9 +278,9 @@ def _with_output_names(written: str, names: Sequence[str]) -> str:
 
 
 def _output_names(written: str) -> tuple[str, ...]:
+    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.binding.queries import QueryBinder
-    from phantomdb.plugin.plans import Builder
 
     statement, now = Statement(written), context.current()
     try:

@@ -11,12 +11,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from phantomdb.core.errors import LimitExceeded, RetryableConflict
+from phantomdb.core.errors.statements import NoActiveTransaction
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
+from phantomdb.core.storage.transactions import Tries
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings import set_modes
 from phantomdb.frontends.sql.syntax.parse import Statement, part
-from phantomdb.plugin.errors import LimitExceeded, NoActiveTransaction, RetryableConflict
-from phantomdb.plugin.sessions import RETRY_TIMEOUT_S, Result, Tries
 
 _BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
 _ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")

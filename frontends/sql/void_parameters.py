@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from phantomdb.core.values import VOID, Type
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
-from phantomdb.plugin.values import VOID, Type
 
 
 def without_voids(statement: Statement, declared: Sequence[Type | None]) -> tuple[Statement, list[Type | None]]:

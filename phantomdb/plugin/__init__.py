@@ -1,8 +1,123 @@
-"""The interface of frontends: all that a language or protocol over PhantomDB's rows may use
-(docs/internals/adding-a-frontend.md).
+"""The interface for plug-ins: what a frontend, a type, a function or an index method of another package needs.
 
-    from phantomdb.plugin.plans import Builder, plan
+    from phantomdb.plugin import Builder, plan
 
-Each module is a topic. It lists its names, and loads a name's definition when it is first asked for, so a frontend
-pays only for what it imports. After a change of a list, `python docs/make_plugin.py` writes the stubs beside them.
+Errors come from `phantomdb.errors`. docs/reference/plugin.md describes each name. This is a package, not a module,
+because earlier releases had modules below it (old_names.py).
 """
+
+from phantomdb.core._ext.rows.index_search import EntryReader
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Column, Index, Table
+from phantomdb.core.frontends.interfaces import (
+    Connection,
+    Conversation,
+    Frontend,
+    Greeting,
+    Host,
+    HostedFrontend,
+    RequestKind,
+    Scram,
+    WireFrontend,
+)
+from phantomdb.core.frontends.services import Inliner, Interpreter, Validator, service
+from phantomdb.core.functions.registry import scalar as scalar_function
+from phantomdb.core.indexes.conditions import Condition
+from phantomdb.core.indexes.inverted import TermClass
+from phantomdb.core.indexes.keys import OrderedKeys
+from phantomdb.core.indexes.method import IndexMethod, Part, Ranking, Search
+from phantomdb.core.indexes.operator_classes import OperatorClass, register_operator_class
+from phantomdb.core.indexes.registry import register_index_method
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.query.sessions.session import Session, StalePlan
+from phantomdb.core.types import Cast, DataType
+from phantomdb.core.types.keys import part_key
+from phantomdb.core.types.registry import register as register_type
+from phantomdb.core.values import (
+    BIGINT,
+    BOOL,
+    BYTES,
+    DATE,
+    DOUBLE,
+    INT,
+    INTERVAL,
+    JSON,
+    NUMERIC,
+    REAL,
+    SMALLINT,
+    TEXT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    Kind,
+    Type,
+    array,
+)
+from phantomdb.core.values.coercion import Context as CastContext
+
+__all__ = [  # noqa: RUF022
+    # Frontends, and what a server offers to those that have a protocol
+    "Frontend",
+    "WireFrontend",
+    "Connection",
+    "HostedFrontend",
+    "Greeting",
+    "Conversation",
+    "Host",
+    "RequestKind",
+    "Scram",
+    "service",
+    "Interpreter",
+    "Inliner",
+    "Validator",
+    # Sessions
+    "Session",
+    "StalePlan",
+    # Plans
+    "Builder",
+    "plan",
+    # The catalog
+    "Catalog",
+    "Table",
+    "Column",
+    "Index",
+    # Types and functions
+    "Type",
+    "DataType",
+    "Kind",
+    "Cast",
+    "CastContext",
+    "register_type",
+    "part_key",
+    "array",
+    "scalar_function",
+    # Built-in types
+    "BOOL",
+    "SMALLINT",
+    "INT",
+    "BIGINT",
+    "REAL",
+    "DOUBLE",
+    "NUMERIC",
+    "TEXT",
+    "BYTES",
+    "DATE",
+    "TIME",
+    "TIMESTAMP",
+    "TIMESTAMPTZ",
+    "INTERVAL",
+    "JSON",
+    # Index methods
+    "IndexMethod",
+    "OperatorClass",
+    "TermClass",
+    "Part",
+    "Search",
+    "Condition",
+    "Ranking",
+    "EntryReader",
+    "OrderedKeys",
+    "register_index_method",
+    "register_operator_class",
+]

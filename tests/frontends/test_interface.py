@@ -1,10 +1,9 @@
-"""Frontends are plug-ins: they use phantomdb.plugin, and the core knows none. `lint-imports` holds the Python imports;
-here is what it cannot see."""
+"""Frontends are plug-ins, and the core knows none. `lint-imports` holds the Python imports; here is what it cannot
+see."""
 
 from __future__ import annotations
 
 import re
-import runpy
 import subprocess
 import sys
 from importlib import import_module
@@ -12,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from phantomdb.plugin.errors import FeatureNotSupported
-from phantomdb.plugin.frontend import service
+from phantomdb import old_names, plugin
+from phantomdb.errors import FeatureNotSupported
+from phantomdb.plugin import service
 from tests.support.paths import ROOT
 
-MAKER = runpy.run_path(str(ROOT / "docs" / "make_plugin.py"))
 IMPORT = re.compile(r"^\s*(?:from|c?import)\s+(phantomdb\b[\w.]*|\.\.\.[\w.]*)", re.MULTILINE)
 # db.sql(), db.graphql() and db.collection() are a program's way to name a frontend.
 METHODS_OF_PROGRAMS = {"core/database.py", "core/transactions.py", "core/query/sessions/methods.py"}
@@ -26,34 +25,58 @@ def sources(folder: str) -> list[Path]:
     return [path for path in (ROOT / folder).rglob("*.p*") if path.suffix in {".py", ".pyi", ".pyx", ".pxd"}]
 
 
-@pytest.mark.parametrize("topic", MAKER["TOPICS"])
-def test_each_published_name_exists_and_is_in_the_stub_and_the_manual(topic: str) -> None:
-    module = import_module(f"phantomdb.plugin.{topic}")
-    assert not [name for name in module.__all__ if not hasattr(module, name)]
-    assert not hasattr(module, "unpublished")
-    assert (MAKER["FOLDER"] / f"{topic}.pyi").read_text("utf-8") == MAKER["stub"](topic), "run docs/make_plugin.py"
-    assert f"`phantomdb.plugin.{topic}`" in (ROOT / "docs" / "reference" / "plugin.md").read_text("utf-8")
-    assert f"| `{topic}` |" in (ROOT / "docs" / "internals" / "adding-a-frontend.md").read_text("utf-8")
+def test_the_reference_has_each_published_name() -> None:
+    page = (ROOT / "docs" / "reference" / "plugin.md").read_text("utf-8")
+    assert not [name for name in plugin.__all__ if not re.search(rf"`{name}`|^### {name}$", page, re.MULTILINE)]
 
 
-def test_importing_the_interface_loads_nothing_of_the_core() -> None:
-    topics = ", ".join(f"phantomdb.plugin.{topic}" for topic in MAKER["TOPICS"])
-    program = f"import sys, {topics}; print(*sys.modules)"
-    loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
-    assert not [name for name in loaded if name.startswith(("phantomdb.core", "phantomdb.frontends"))]
+def test_frontends_import_only_the_listed_extensions() -> None:
+    """Cython and stubs count, too."""
+    extensions = ("rows", "search", "text", "values", "wire", "storage.transactions.transaction")
+    allowed = tuple(f"phantomdb.core._ext.{name}" for name in extensions)
+    found = {
+        (path.name, module)
+        for path in sources("frontends")
+        for module in IMPORT.findall(path.read_text("utf-8"))
+        if module.startswith("phantomdb.core._ext") or path.suffix in {".pyx", ".pxd"}
+    }
+    assert found
+    assert not {(name, module) for name, module in found if not module.startswith((*allowed, "phantomdb.frontends"))}
 
 
-def test_no_frontend_imports_more_than_the_interface() -> None:
-    """Cython, stubs and imports of extensions count, too."""
-    found = set()
-    for path in sources("frontends"):
-        parts = ("phantomdb", *path.relative_to(ROOT).with_suffix("").parts)
-        found |= {
-            (".".join(parts), module)
-            for module in IMPORT.findall(path.read_text("utf-8"))
-            if not module.startswith(("phantomdb.plugin", ".".join(parts[:3])))
-        }
-    assert not found
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "from phantomdb.plugin.plans import Builder",
+        "from phantomdb.plugin.plans import *",
+        "from phantomdb.plugin import plans; Builder = plans.Builder",
+        "import phantomdb.plugin.plans; Builder = phantomdb.plugin.plans.Builder",
+        "from phantomdb.core.query.builder import Builder",
+        "from phantomdb.core.query import builder; Builder = builder.Builder",
+        "import phantomdb.core.query.builder; Builder = phantomdb.core.query.builder.Builder",
+    ],
+)
+def test_an_old_name_gives_the_class_of_today_to_a_new_process(statement: str) -> None:
+    program = f"{statement}\nimport phantomdb.plugin\nassert Builder is phantomdb.plugin.Builder"
+    subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def test_names_that_no_release_had_are_not_found() -> None:
+    for name in ("phantomdb.plugin.unreleased", "phantomdb.core.query.unreleased"):
+        with pytest.raises(ModuleNotFoundError):
+            import_module(name)
+    assert not hasattr(import_module("phantomdb.plugin.plans"), "unreleased")
+
+
+def test_no_old_module_can_replace_a_published_name() -> None:
+    """Importing a submodule sets an attribute of its package."""
+    assert not set(old_names.PLUGIN_MODULES) & set(plugin.__all__)
+
+
+def test_the_product_imports_nothing_by_an_old_name() -> None:
+    old = {*old_names.MOVED, *(f"phantomdb.plugin.{name}" for name in old_names.PLUGIN_MODULES)}
+    paths = [path for folder in ("core", "cluster", "frontends", "phantomdb") for path in sources(folder)]
+    assert not {(path.name, name) for path in paths for name in old & set(IMPORT.findall(path.read_text("utf-8")))}
 
 
 def test_the_core_names_no_frontend() -> None:

@@ -15,8 +15,8 @@ import psycopg
 import pytest
 
 import phantomdb
+from phantomdb.core.catalog.system.expressions import string_text as quoted
 from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.plugin.text import string_text as quoted
 from tests.support.paths import ROOT
 from tests.support.postgresql.answers import complaint, judge_of, ours, theirs
 from tests.support.postgresql.server import PostgresServer

@@ -35,7 +35,7 @@ RECORDS = Path(__file__).resolve().parents[1] / "samples" / "interfaces"
 # Modules that the manual tells programs to import. Their classes are recorded with all public members.
 FOR_PROGRAMS = """phantomdb phantomdb.aio phantomdb.dbapi phantomdb.errors phantomdb.server phantomdb.server.run
     phantomdb.client.cluster phantomdb.spark phantomdb.sqlalchemy phantomdb.testing phantomdb.plugin.frontend""".split()
-# The same for authors of frontends, in the releases before `phantomdb.plugin`. Of that package's other topics only the
+# The same for authors of frontends, in the releases before `phantomdb.plugin`. Of the rest of that package only the
 # names and their own signatures are recorded.
 BEFORE_PLUGIN = """core.errors core.options core.filesystems core.maintenance core.values core.frontends
     core.catalog.objects core.catalog.alteration core.catalog.constraints core.catalog.catalog core.catalog.definition
@@ -228,7 +228,7 @@ def record() -> Record:
     sections: Record = {}
     if find_spec("phantomdb.plugin"):
         found = pkgutil.iter_modules(import_module("phantomdb.plugin").__path__, "phantomdb.plugin.")
-        whole, topics = FOR_PROGRAMS, [topic.name for topic in found if "._" not in topic.name]
+        whole, topics = FOR_PROGRAMS, [topic.name for topic in found if "._" not in topic.name] or ["phantomdb.plugin"]
     else:
         whole, topics = [*FOR_PROGRAMS, *(f"phantomdb.{name}" for name in BEFORE_PLUGIN)], []
     for name in (*whole, *topics):

@@ -1,4 +1,4 @@
-"""The functions for single kinds that phantomdb.plugin.ddl has released. Each passes on to the one for all kinds."""
+"""Functions for single kinds, which earlier releases offered (old_names.py). Each calls the one for all kinds."""
 
 from __future__ import annotations
 

@@ -20,8 +20,8 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any
 
-from phantomdb.plugin.errors import PhantomError, RetryableConflict
-from phantomdb.plugin.sessions import Session
+from phantomdb.errors import PhantomError, RetryableConflict
+from phantomdb.plugin import Session
 
 # Rows are deleted when they expire. SCAN orders by `number`, which a key keeps from its first SET until it is deleted.
 CREATE = """CREATE TABLE redis (key bytea PRIMARY KEY, value bytea NOT NULL, expires timestamptz,

@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING, Any
 
 from pymongo.errors import BulkWriteError
 
+from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.frontends.document.calls import parts
 from phantomdb.frontends.document.calls.operations import Delete, Insert, Operation, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView, DocumentError
 from phantomdb.frontends.document.storage.documents import Documents, NotPlain
 from phantomdb.frontends.document.values import MISSING
-from phantomdb.plugin.errors import LimitExceeded, PhantomError
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.sessions import Transaction
+    from phantomdb.core.transactions import Transaction
 
 
 class Requests:

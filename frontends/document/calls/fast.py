@@ -9,21 +9,26 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core._ext.rows.documents.rows import DOCUMENTS, ROWS
+from phantomdb.core._ext.rows.documents.writer import DocumentWriter
+from phantomdb.core._ext.rows.row_reader import STALE
+from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.rows.writes import begin as begin_fenced
+from phantomdb.core.query.fast.statements import FastChange
+from phantomdb.core.roles import Role
+from phantomdb.core.tables.rules import rules_of
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.filters.compiler import PLAIN
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.storage.sizes import check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable, document_table
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.documents import DOCUMENTS, ROWS, DocumentWriter
-from phantomdb.plugin.fast import STALE, FastChange, RunCounter, begin_fenced
-from phantomdb.plugin.rows import rules_of
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Catalog, Table
-    from phantomdb.plugin.rows import TransactionCore
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.sessions.session import Session
 
 T = TypeVar("T")
 _ADMIN = Role.ADMIN

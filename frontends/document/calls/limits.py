@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from phantomdb.core.errors.statements import StatementTimeout
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.frontends.document.errors import MaxTimeMSExpired
-from phantomdb.plugin.errors import StatementTimeout
-from phantomdb.plugin.sessions import Cancellation
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.query.sessions.session import Session
 
 
 class CallLimit:

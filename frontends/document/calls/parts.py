@@ -12,18 +12,18 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.calls.operations import Delete, Insert, Outcome, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
 from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.pipelines import Aggregation
 from phantomdb.frontends.document.storage.names import find
-from phantomdb.plugin.errors import LimitExceeded
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.stages.compiler import Pipeline
     from phantomdb.frontends.document.values import Document
-    from phantomdb.plugin.sessions import Session
 
 T = TypeVar("T")
 FRACTION = 8  # of a transaction's limit: indexes and old values need space, too

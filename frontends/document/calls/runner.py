@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core._ext.rows.row_reader import STALE
+from phantomdb.core.roles import Role
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView, invalid_text
@@ -18,14 +20,14 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.storage.names import create, find, table_in
 from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.fast import STALE
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Catalog, Table
-    from phantomdb.plugin.fast import Reason
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session, Transaction
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.shortcuts import Reason
+    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.transactions import Transaction
 
 T = TypeVar("T")
 

@@ -12,6 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.collections import replace_index
+from phantomdb.core.catalog.constraints import set_expiry
+from phantomdb.core.catalog.objects import IndexState
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.frontends.document.commands.arguments import flag, integer, options_of
 from phantomdb.frontends.document.errors import (
     AmbiguousIndexKeyPattern,
@@ -25,15 +30,12 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.indexes.labels import is_search_index, label_of
 from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.tables import DocumentTable, document_table, is_of_id
-from phantomdb.plugin.catalog import IndexState
-from phantomdb.plugin.ddl import Change, replace_index, set_expiry
-from phantomdb.plugin.errors import UniqueViolation
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Index, Table
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.values import Document
-    from phantomdb.plugin.catalog import Index, Table
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session
 
 _CHANGES = ("expireAfterSeconds", "hidden", "unique", "prepareUnique")
 SECONDS_MAX = (1 << 31) - 1

@@ -8,6 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
 
+from phantomdb.core.catalog.alteration import set_validator
+from phantomdb.core.catalog.collections import set_cap, set_validation
+from phantomdb.core.catalog.constraints import create_index, drop_index
+from phantomdb.core.catalog.objects import PipelineView, Table
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.roles import Role
+from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.collation import document_of, locale_of
 from phantomdb.frontends.document.commands import indexes, views
@@ -18,15 +25,12 @@ from phantomdb.frontends.document.indexes.definitions import id_definition
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.names import create, find, find_view, is_listed, pipeline_of, schemas
 from phantomdb.frontends.document.storage.tables import default_locale, document_table, is_of_id
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import FORMAT_OF_TYPES, PipelineView, Table
-from phantomdb.plugin.ddl import Change, create_index, drop_index, set_cap, set_validation, set_validator
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.values import Document
-    from phantomdb.plugin.catalog import Catalog
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session
 
 CAP_BYTES_MAX = 1 << 50
 CAP_COUNT_MAX = (1 << 31) - 1  # MongoDB shows it for a max of 0 or less, which means no limit

@@ -12,6 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from bson import Int64
 
+from phantomdb.core.access.rights import denied
+from phantomdb.core.catalog.objects import IndexState, Table
+from phantomdb.core.errors import CorruptionError
+from phantomdb.core.roles import Role
+from phantomdb.core.tables.agreement import check_table
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.calls.runner import all_tables
 from phantomdb.frontends.document.commands.arguments import collection_name, integer, options_of
@@ -24,15 +29,11 @@ from phantomdb.frontends.document.storage.measures import Measures, may_measure,
 from phantomdb.frontends.document.storage.names import find
 from phantomdb.frontends.document.storage.opening import documents_of
 from phantomdb.frontends.document.values import MISSING, Document, order_key
-from phantomdb.plugin.access import Role, denied
-from phantomdb.plugin.catalog import IndexState, Table
-from phantomdb.plugin.errors import CorruptionError
-from phantomdb.plugin.rows import check_table
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.storage.documents import Documents
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session
 
 
 def run_collection_statistics(session: Session, command: Mapping[str, Any]) -> Document:

@@ -9,12 +9,11 @@ from typing import TYPE_CHECKING, Any
 
 from bson import Int64
 
-from phantomdb.plugin.rows import utc_now
-from phantomdb.plugin.sessions import STARTED
+from phantomdb.core.support.clock import STARTED, utc_now
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.values import Document
-    from phantomdb.plugin.sessions import Session
 
 VERSION = "8.0.0"  # documents have the semantics of this MongoDB
 

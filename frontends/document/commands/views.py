@@ -11,6 +11,9 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.collections import create_pipeline_view
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.catalog.work import Change
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.commands.arguments import collection_name
 from phantomdb.frontends.document.errors import (
@@ -23,13 +26,12 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.pipelines import VIEW_DEPTH_MAX, Aggregation
 from phantomdb.frontends.document.stages.base import LAST_ONLY, Pipeline, check_form
 from phantomdb.frontends.document.storage import names
-from phantomdb.plugin.catalog import Table
-from phantomdb.plugin.ddl import Change, create_pipeline_view
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Catalog, PipelineView
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import PipelineView
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
 
 
 def checked_source(value: object) -> str:

@@ -12,6 +12,7 @@ import datetime
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from phantomdb.core.support.clock import utc_now
 from phantomdb.frontends.document.errors import CommandNotSupported, InvalidPipelineOperator
 from phantomdb.frontends.document.expressions import (
     accumulators,
@@ -26,7 +27,6 @@ from phantomdb.frontends.document.expressions import (
 from phantomdb.frontends.document.expressions.base import OPERATORS, Evaluate, fail, null_if_missing, within_room
 from phantomdb.frontends.document.scores import unscored
 from phantomdb.frontends.document.values import MISSING, Document, stored
-from phantomdb.plugin.rows import utc_now
 
 __all__ = ["FAMILIES", "OPERATORS", "UNSUPPORTED", "compile_evaluate", "compile_expression", "get_path"]
 

@@ -19,6 +19,8 @@ from bson import Int64, ObjectId
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.frontends.document import collation, values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, is_true
@@ -26,8 +28,6 @@ from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms
 from phantomdb.frontends.document.filters.text import TextQuery, text_query, uses_text, without_text
 from phantomdb.frontends.document.operands import compile_pattern, truncated, type_mask, whole
 from phantomdb.frontends.document.values import Document, Regex
-from phantomdb.plugin.documents import Matcher
-from phantomdb.plugin.sessions import context
 
 Tree = tuple[Any, ...]
 Path = tuple[str, ...]

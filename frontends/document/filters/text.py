@@ -13,7 +13,6 @@ from msgspec import Struct
 
 from phantomdb.frontends.document.errors import BadValue, ExpressionError, TypeMismatch, check_text
 from phantomdb.frontends.document.values import type_name
-from phantomdb.plugin import search
 
 _OPTIONS = {"$search": "string", "$language": "string", "$caseSensitive": "bool", "$diacriticSensitive": "bool"}
 _PIECE = re.compile(r'(?:"[^"]*"|\S)+')  # a minus in front negates all of it
@@ -41,8 +40,10 @@ def text_query(argument: object) -> TextQuery:
         if type_name(value) != _OPTIONS[name]:
             raise TypeMismatch(f'"{name}" had the wrong type. Expected {_OPTIONS[name]}, found {type_name(value)}')
     language = argument.get("$language")
-    if language is not None and language.lower() not in search.TEXT_LANGUAGES:
-        raise BadValue(f'unsupported language: "{language}"; there are {", ".join(search.TEXT_LANGUAGES)}')
+    from phantomdb.core.indexes.text.analyzers import TEXT_LANGUAGES
+
+    if language is not None and language.lower() not in TEXT_LANGUAGES:
+        raise BadValue(f'unsupported language: "{language}"; there are {", ".join(TEXT_LANGUAGES)}')
     check_text(argument["$search"])
     pieces = _PIECE.findall(argument["$search"])
     wanted = " ".join([piece for piece in pieces if piece[0] != "-"])
@@ -52,7 +53,7 @@ def text_query(argument: object) -> TextQuery:
         _PHRASE.findall(wanted),
         _PHRASE.sub(" ", denied),
         _PHRASE.findall(denied),
-        None if language is None else search.TEXT_LANGUAGES[language.lower()],
+        None if language is None else TEXT_LANGUAGES[language.lower()],
         argument.get("$caseSensitive", False),
         argument.get("$diacriticSensitive", False),
     )

@@ -20,32 +20,25 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.objects import ColumnStatistics, Index, Table
+from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Figures
+from phantomdb.core.indexes.keys import ByteRange
+from phantomdb.core.indexes.layout import IndexLayout as EntryLayout
+from phantomdb.core.indexes.selectivity import fraction_of
+from phantomdb.core.indexes.terms import Choice, Term
+from phantomdb.core.plans import plan
+from phantomdb.core.query.planning.access import candidates_for_terms
+from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST
+from phantomdb.core.values import ANY
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
 from phantomdb.frontends.document.scores import TEXT_SCORE, is_meta, not_available
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.tables import DocumentTable
-from phantomdb.plugin.catalog import ColumnStatistics, Index, Table
-from phantomdb.plugin.indexes import (
-    ENTRY_COST,
-    ROW_COST,
-    SORT_COST,
-    START_COST,
-    Access,
-    ByteRange,
-    Choice,
-    EntryLayout,
-    Figures,
-    Term,
-    candidates_for_terms,
-    fraction_of,
-)
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import ANY
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.rows import TransactionCore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 Sort = Sequence[tuple[str, int]]
 _OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}

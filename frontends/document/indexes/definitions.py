@@ -9,6 +9,12 @@ from typing import Any
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps
 from msgspec.structs import replace
 
+from phantomdb.core._ext.values.document import encode as encode_document
+from phantomdb.core.catalog.constraints import IndexDefinition
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, IndexColumn, StoredExpression, Table
+from phantomdb.core.functions.documents.matching import NAME as MATCH_FUNCTION
+from phantomdb.core.plans import plan
+from phantomdb.core.values import ANY, BOOL, BYTES, JSON
 from phantomdb.frontends.document.collation import document_of, locale_of
 from phantomdb.frontends.document.errors import (
     BadValue,
@@ -24,11 +30,6 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX, generated_name,
 from phantomdb.frontends.document.indexes.partial import SPARSE, filter_of
 from phantomdb.frontends.document.storage.tables import DocumentTable, is_of_id
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin.catalog import FLEXIBLE_KEY, IndexColumn, StoredExpression, Table
-from phantomdb.plugin.ddl import IndexDefinition
-from phantomdb.plugin.documents import MATCH_FUNCTION, encode_document
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import ANY, BOOL, BYTES, JSON
 
 _KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "collation", "hidden"}
 _IDENTITY = ("unique", "sparse", "partialFilterExpression", "collation")  # of indexes over the same keys

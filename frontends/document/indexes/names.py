@@ -11,8 +11,9 @@ from __future__ import annotations
 from binascii import crc32
 from typing import Any
 
+from phantomdb.core.catalog.names import MAX_NAME_BYTES
+from phantomdb.core.catalog.objects import Table
 from phantomdb.frontends.document.errors import CannotCreateIndex
-from phantomdb.plugin.catalog import MAX_NAME_BYTES, Table
 
 ID_INDEX = "_id_"
 _LONG = ".~"  # precedes the hash of a name that was too long

@@ -15,6 +15,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from phantomdb.core.plans import plan
+from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ
 from phantomdb.frontends.document.planning.values import (
     NUMBERS,
     Absence,
@@ -25,8 +27,6 @@ from phantomdb.frontends.document.planning.values import (
     constant,
     value_at,
 )
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ
 
 Compile = Callable[["Expressions", Any], Value]
 OPERATORS: dict[str, Compile] = {}

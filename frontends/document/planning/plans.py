@@ -18,23 +18,24 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.errors.statements import QueryError, StatementCancelled
+from phantomdb.core.plans import plan
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values import BIGINT, BOOL
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.planning.stages import StageRows, Stages
 from phantomdb.frontends.document.planning.values import Binding, Mixed, NotPlanned, ObjectShape, Value
 from phantomdb.frontends.document.storage.names import find_view, table_in
 from phantomdb.frontends.document.storage.tables import document_table
-from phantomdb.plugin.errors import FieldMismatch, QueryError, StatementCancelled
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import BIGINT, BOOL
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.planning.known_fields import KnownFields
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.stages.base import Pipeline
     from phantomdb.frontends.document.values import Document
-    from phantomdb.plugin.catalog import Table
-    from phantomdb.plugin.documents import KnownFields
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session
 
 LEAST_ROWS = 2000  # with fewer documents the stages are faster than planning
 LOADING_ROWS = 5  # times as many if DuckDB must be loaded first

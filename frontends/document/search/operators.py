@@ -16,13 +16,17 @@ from functools import reduce
 from operator import and_
 from typing import TYPE_CHECKING, NamedTuple
 
+from phantomdb.core._ext.search.bm25 import ScoredTerm
+from phantomdb.core.indexes.text.analyzers import analyzer
+from phantomdb.core.indexes.text.documents import TextMapping
+from phantomdb.core.indexes.text.paths import TextLists
+from phantomdb.core.indexes.text.selections import AllOf, AnyOf, Selection, Word
 from phantomdb.frontends.document.commands.arguments import integer, one_of
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text
 from phantomdb.frontends.document.indexes.labels import SEARCH
 from phantomdb.frontends.document.scores import SEARCH_SCORE, scored
 from phantomdb.frontends.document.search.arguments import factor, members, one_or_more, text_of
 from phantomdb.frontends.document.search.indexes import search_index
-from phantomdb.plugin.search import AllOf, AnyOf, ScoredTerm, Selection, TextLists, TextMapping, Word, analyzer
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter

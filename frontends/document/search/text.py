@@ -13,16 +13,20 @@ from uuid import UUID
 
 from bson import Int64, ObjectId
 
+from phantomdb.core.indexes.text import analyzers
+from phantomdb.core.indexes.text.analyzers import lower_case, text_analyzer, without_diacritics
+from phantomdb.core.indexes.text.documents import key_word
+from phantomdb.core.indexes.text.paths import TextLists
+from phantomdb.core.indexes.text.selections import AllOf, AnyOf, Word
 from phantomdb.frontends.document.errors import ExpressionError
 from phantomdb.frontends.document.indexes.partial import has_all
-from phantomdb.plugin import search
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.index_search import EntryReader
+    from phantomdb.core.catalog.objects import Index
     from phantomdb.frontends.document.filters.compiler import Filter
     from phantomdb.frontends.document.storage.tables import DocumentTable
     from phantomdb.frontends.document.values import Document
-    from phantomdb.plugin.catalog import Index
-    from phantomdb.plugin.indexes import EntryReader
 
 _KEY_VALUES = (int, Int64, str, bool, ObjectId, UUID)  # which are stored as they are given
 
@@ -34,7 +38,7 @@ class TextSearch:
         assert filter_.text is not None
         if not has_all(index, [], filter_.conjuncts):
             raise ExpressionError(291, "the text index is partial: add its partialFilterExpression to the filter")
-        self._lists = search.TextLists(reader, table.layout.index(index.id), table.table)
+        self._lists = TextLists(reader, table.layout.index(index.id), table.table)
         self._query = query = filter_.text
         self._mapping = mapping = self._lists.mapping
         rules, _, language = mapping.default.analyzer.partition(".")
@@ -46,7 +50,7 @@ class TextSearch:
         )
         self._words = self._in_all_fields(name, query.words)
         keys = [
-            search.key_word(item.path, item.value)
+            key_word(item.path, item.value)
             for item in filter_.conjuncts
             if item.path in mapping.keys
             and item.operator == "eq"
@@ -54,12 +58,12 @@ class TextSearch:
             and type(item.value) in _KEY_VALUES
         ]
         denied = [] if self._is_sensitive else self._in_all_fields(name, query.denied_words)
-        self._selection = search.AllOf([search.AnyOf(self._words), *keys], denied)
+        self._selection = AllOf([AnyOf(self._words), *keys], denied)
         self.is_exact = not (self._is_sensitive or self._phrases or self._denied_phrases)  # all that may match do
 
-    def _in_all_fields(self, analyzer: str, text: str) -> list[search.Word]:
-        fields, lexemes = self._mapping.fields.items(), dict(search.analyzer(analyzer)(text))
-        return [search.Word(path, lexeme, float(field.weight)) for lexeme in lexemes for path, field in fields]
+    def _in_all_fields(self, analyzer: str, text: str) -> list[Word]:
+        fields, lexemes = self._mapping.fields.items(), dict(analyzers.analyzer(analyzer)(text))
+        return [Word(path, lexeme, float(field.weight)) for lexeme in lexemes for path, field in fields]
 
     def ranked(self) -> Iterable[tuple[float, bytes]]:
         """(minus score, row key) of the documents that may match."""
@@ -84,12 +88,10 @@ class TextSearch:
     def _as_written(self, name: str, text: str) -> set[bytes]:
         """The lexemes of a text in the language of an analyzer, with case and diacritics as the search wants them."""
         query, language = self._query, name.partition(".")[2]
-        analyse = search.text_analyzer(language, keeps_case=query.keeps_case, keeps_diacritics=query.keeps_diacritics)
+        analyse = text_analyzer(language, keeps_case=query.keeps_case, keeps_diacritics=query.keeps_diacritics)
         return {lexeme for lexeme, _ in analyse(text)}
 
     def _folded(self, text: str) -> str:
         """A text as phrases are compared. To Unicode and MongoDB, ` and ^ are diacritics, too."""
-        text = text if self._query.keeps_case else search.lower_case(text)
-        return (
-            text if self._query.keeps_diacritics else search.without_diacritics(text).replace("`", "").replace("^", "")
-        )
+        text = text if self._query.keeps_case else lower_case(text)
+        return text if self._query.keeps_diacritics else without_diacritics(text).replace("`", "").replace("^", "")

@@ -12,6 +12,13 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING
 
+from phantomdb.core.indexes.conditions import Condition
+from phantomdb.core.indexes.method import Search
+from phantomdb.core.indexes.registry import method_of
+from phantomdb.core.indexes.spread.asking import InGroups
+from phantomdb.core.plans import plan
+from phantomdb.core.types.vectors.data_types import Halfvec, Vector
+from phantomdb.core.types.vectors.documents import vector_at, vector_of
 from phantomdb.frontends.document.commands.arguments import flag, integer
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter, compile_filter
@@ -21,15 +28,11 @@ from phantomdb.frontends.document.search.arguments import members, object_of, te
 from phantomdb.frontends.document.search.indexes import search_index
 from phantomdb.frontends.document.sorting import Descending
 from phantomdb.frontends.document.values import Document, stored
-from phantomdb.plugin import search
-from phantomdb.plugin.indexes import Condition, Search
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.search import Halfvec, Vector, method_of, vector_at, vector_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Index, Table
     from phantomdb.frontends.document.expressions.base import Variables
     from phantomdb.frontends.document.storage.documents import Documents, Match
-    from phantomdb.plugin.catalog import Index, Table
 
 CANDIDATES_MAX = 10_000
 # By the operator that an index ranks by: its function, and Atlas's score for its result.
@@ -78,7 +81,7 @@ class VectorSearch:
             else:
                 value = Halfvec.values.of_reals(query) if part.type.name == Halfvec.name else query
                 order = Search(Condition(0, operator, (plan.Literal(part.type, None),), part.expression), [value])
-                searcher = search.InGroups(method, index, table) if table.spread_by else method
+                searcher = InGroups(method, index, table) if table.spread_by else method
                 ranking = searcher.ranked(reader, documents.table.layout.index(index.id).keys, parts, order, ())
                 found = documents.read_ranked(ranking.rows, self._filter, None)
             best = self._best(found, operator)

@@ -8,6 +8,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from phantomdb.core.query.workspace import SpillPartitions
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expressions.accumulator_states import First, State
 from phantomdb.frontends.document.expressions.base import fail
@@ -16,7 +17,6 @@ from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.stages.accumulators import Accumulator, compile_accumulator
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, order_key
-from phantomdb.plugin.sessions import SpillPartitions
 
 GROUP_BYTES = 400  # estimate for a group, and for each of its accumulators
 MOST_DEPTH = 8  # of parts that are split again

@@ -18,6 +18,21 @@ from typing import TYPE_CHECKING, Any
 from bson import ObjectId
 from msgspec import Struct
 
+from phantomdb.core._ext.rows import index_search
+from phantomdb.core._ext.rows.documents.matcher import Matcher
+from phantomdb.core._ext.rows.documents.rows import COUNT, ROWS
+from phantomdb.core._ext.rows.documents.scan import DocumentScan
+from phantomdb.core._ext.rows.row_changes import require_unchanged
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import IntegrityViolation, RowNotWanted, UniqueViolation
+from phantomdb.core.indexes.keys import Row
+from phantomdb.core.support.clock import utc_now
+from phantomdb.core.tables.capped import CappedLog
+from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.tables.writer import TableWriter
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, ConstraintFailure, DuplicateKey
 from phantomdb.frontends.document.expressions.base import CHECK
@@ -26,23 +41,18 @@ from phantomdb.frontends.document.indexes.access import NATURAL, AccessPath, Sor
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.scores import ANY_SCORE, TEXT_SCORE, scored
 from phantomdb.frontends.document.search.indexes import text_index
-from phantomdb.frontends.document.search.text import TextSearch
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.sizes import bson_size, check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin import indexes
-from phantomdb.plugin.documents import COUNT, ROWS, DocumentScan, Matcher
-from phantomdb.plugin.errors import IntegrityViolation, PhantomError, RowNotWanted, UniqueViolation
-from phantomdb.plugin.rows import CappedLog, Row, RowStatement, RowTransaction, TableWriter, require_unchanged, utc_now
-from phantomdb.plugin.search import ROWS_PREFIX, TransactionKeySpace
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Index
-    from phantomdb.plugin.documents import DocumentWriter
-    from phantomdb.plugin.indexes import EntryReader
-    from phantomdb.plugin.rows import TransactionCore
-    from phantomdb.plugin.sessions import QueryEngine
+    from phantomdb.core._ext.rows.documents.writer import DocumentWriter
+    from phantomdb.core._ext.rows.index_search import EntryReader
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.catalog.objects import Index
+    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.frontends.document.search.text import TextSearch
 
 FIRST_BATCH = 20  # documents read at once: few at first, then more
 MOST_BATCH = 1000
@@ -163,7 +173,7 @@ class Documents:
 
     def entry_reader(self, index: Index) -> EntryReader:
         """For one search of an index, after which the caller closes it."""
-        return indexes.EntryReader(self.core, self.check)
+        return index_search.EntryReader(self.core, self.check)
 
     def require_fields_of(self, filter_: Filter, sort: Sort = ()) -> None:
         """Raises InsufficientPrivilege unless the session's role may read the table, and these fields."""
@@ -225,6 +235,8 @@ class Documents:
 
     @contextmanager
     def _text_search(self, filter_: Filter) -> Iterator[TextSearch]:
+        from phantomdb.frontends.document.search.text import TextSearch  # loads all of text search
+
         index = text_index(self.table.table)
         with closing(self.entry_reader(index)) as reader:
             yield TextSearch(reader, self.table, index, filter_)

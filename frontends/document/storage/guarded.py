@@ -9,22 +9,23 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core.access.rights import denied
+from phantomdb.core.access.rows import GuardedRows, hide_values
+from phantomdb.core.catalog.dependencies import index_columns_of
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
+from phantomdb.core.values import BYTES
 from phantomdb.frontends.document.filters.compiler import Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
-from phantomdb.plugin.access import GuardedRows, denied, hide_values
-from phantomdb.plugin.catalog import index_columns_of
-from phantomdb.plugin.errors import QueryError
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import BYTES
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.index_search import EntryReader
+    from phantomdb.core.catalog.objects import Index
+    from phantomdb.core.indexes.keys import Row
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.values import Document
-    from phantomdb.plugin.catalog import Index
-    from phantomdb.plugin.indexes import EntryReader
-    from phantomdb.plugin.rows import Row
-    from phantomdb.plugin.sessions import Session
 
 _ONLY_WRITE = ("$set", "$setOnInsert", "$currentDate")  # the operators that do not read what they replace
 

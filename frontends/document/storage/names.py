@@ -6,18 +6,20 @@ from typing import TYPE_CHECKING
 
 from pymongo.errors import InvalidName
 
+from phantomdb.core.catalog.constraints import rename_index
+from phantomdb.core.catalog.definition import collection, create_table
+from phantomdb.core.catalog.kinds.renaming import rename_object
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, PipelineView, Table
+from phantomdb.core.errors.statements import UndefinedSchema, WrongObjectType
+from phantomdb.core.roles import Role
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView
 from phantomdb.frontends.document.indexes.names import stored_name
 from phantomdb.frontends.document.values import Document, decode_value
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, PipelineView, Table
-from phantomdb.plugin.ddl import collection, create_table, rename_index, rename_object
-from phantomdb.plugin.errors import UndefinedSchema, WrongObjectType
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Catalog
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
 
 
 def schemas(session: Session, catalog: Catalog) -> list[int]:

@@ -21,6 +21,25 @@ from bson import ObjectId, Regex
 from bson.json_util import loads
 from msgspec.structs import replace
 
+from phantomdb.core._ext.values.document import decode as decode_document
+from phantomdb.core._ext.values.document import encode as encode_document
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.indexes.documents import tree_in
+from phantomdb.core.indexes.formats import is_outdated
+from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, Row
+from phantomdb.core.query.engine import QueryEngine
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.tables.class_ranges import class_range, denied_ranges
+from phantomdb.core.tables.collections import is_exact_in_keys
+from phantomdb.core.tables.layout import TableLayout
+from phantomdb.core.tables.rows import DEFAULT, HIDDEN
+from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value, documents_reader
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.coercion import Context as CastContext
+from phantomdb.core.values.coercion import can_cast
+from phantomdb.core.values.dynamic_types import type_of
+from phantomdb.core.values.json_text import store_in_order as json_of_document
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
 from phantomdb.frontends.document.filters.compiler import Filter, Tree
@@ -30,28 +49,6 @@ from phantomdb.frontends.document.indexes.labels import label_of
 from phantomdb.frontends.document.indexes.names import ID_INDEX, shown_name
 from phantomdb.frontends.document.indexes.partial import has_all
 from phantomdb.frontends.document.values import MISSING, Document
-from phantomdb.plugin import search
-from phantomdb.plugin.catalog import FLEXIBLE_KEY, Index, IndexState, Table
-from phantomdb.plugin.documents import decode_document, encode_document, is_exact_in_keys, tree_in
-from phantomdb.plugin.errors import QueryError
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.indexes import ByteRange, OrderedKeys, class_range, denied_ranges, is_outdated
-from phantomdb.plugin.rows import DEFAULT, HIDDEN, Row, TableLayout
-from phantomdb.plugin.sessions import QueryEngine
-from phantomdb.plugin.values import (
-    ANY,
-    JSON,
-    JSON_NULL,
-    CastContext,
-    Kind,
-    Type,
-    Value,
-    can_cast,
-    caster,
-    documents_reader,
-    json_of_document,
-    type_of,
-)
 
 CACHED_SHAPES = 200  # of filters, with the access paths that access.py has chosen for them
 ID = FLEXIBLE_KEY
@@ -463,8 +460,12 @@ def _assigned(name: str, value: Any, target: Type) -> Any:
     if isinstance(value, list) and target.element is not None:
         element = target.element
         return [None if item is None else _assigned(name, item, element) for item in value]
-    if target.list_type is not None and (vector := search.vector_of(value)) is not None:
-        return caster(target.list_type, target, False)(search.Vector.values.numbers(vector))
+    if target.list_type is not None:
+        from phantomdb.core.types.vectors.data_types import Vector
+        from phantomdb.core.types.vectors.documents import vector_of
+
+        if (vector := vector_of(value)) is not None:
+            return caster(target.list_type, target, False)(Vector.values.numbers(vector))
     source = type_of(value)
     how = CastContext.ASSIGNMENT if target.is_primitive else CastContext.EXPLICIT
     if not can_cast(source, target, how):

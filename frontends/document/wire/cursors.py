@@ -15,8 +15,10 @@ from phantomdb.frontends.document.wire.failures import CursorNotFound
 from phantomdb.frontends.document.wire.messages import sendable, with_array
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.storage.term import Term
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.watching import ChangeStream
-    from phantomdb.plugin.sessions import Cancellation, Session, Term
 
 IDLE_S = 600.0  # after which an idle cursor is closed, as in MongoDB
 LOOK_S = 0.25  # between two looks of a waiting change stream whether its node still leads

@@ -6,6 +6,8 @@ from typing import Any
 
 from pymongo.operations import IndexModel
 
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.filters.compiler import compile_filter
@@ -13,8 +15,6 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.plugin.ddl import drop_objects
-from phantomdb.plugin.rows import RowTransaction
 
 MAIN = "main"  # the database that always exists
 

@@ -7,18 +7,9 @@ from typing import TYPE_CHECKING, Any
 from bson.errors import BSONError
 from pymongo.errors import BulkWriteError, OperationFailure, PyMongoError
 
+from phantomdb.core.errors import CommitUnknown, DatabaseClosed, FeedLost, LimitExceeded, NotLeader, RetryableConflict
+from phantomdb.core.errors.statements import InsufficientPrivilege, StatementCancelled, StatementTimeout
 from phantomdb.frontends.document.errors import DocumentError
-from phantomdb.plugin.errors import (
-    CommitUnknown,
-    DatabaseClosed,
-    FeedLost,
-    InsufficientPrivilege,
-    LimitExceeded,
-    NotLeader,
-    RetryableConflict,
-    StatementCancelled,
-    StatementTimeout,
-)
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.wire.command import Command

@@ -15,9 +15,9 @@ import bson
 from bson.dbref import DBRef
 from bson.raw_bson import RawBSONDocument
 
+from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.frontends.document.errors import DocumentTooLarge
 from phantomdb.frontends.document.storage.sizes import OPTIONS
-from phantomdb.plugin.errors import CorruptionError, LimitExceeded
 
 MESSAGE_BYTES_MAX = 48_000_000  # as MongoDB has it
 _BATCH_BYTES_MAX = MESSAGE_BYTES_MAX - 10_000

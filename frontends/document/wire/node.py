@@ -6,9 +6,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.messages import Request
-    from phantomdb.plugin.sessions import Cancellation, Session
 
 
 class Topology(NamedTuple):

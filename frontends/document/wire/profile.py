@@ -12,11 +12,11 @@ import threading
 from contextlib import suppress
 from typing import Any
 
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.roles import Role
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.errors import PhantomError
 
 COLLECTION = "system.profile"
 KEPT = 1000

@@ -7,6 +7,7 @@ from typing import Any
 
 from bson import Int64, ObjectId
 
+from phantomdb.core.version import __version__
 from phantomdb.frontends.document.commands.status import VERSION, is_monitor
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.storage.sizes import DOCUMENT_BYTES_MAX
@@ -17,7 +18,6 @@ from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
 from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.frontends.document.wire.sessions import IDLE_MINUTES
 from phantomdb.frontends.document.wire.shared import OPERATIONS, Shared
-from phantomdb.plugin.frontend import __version__
 
 WIRE_VERSION = 25  # documents have the semantics of MongoDB 8.0
 SET_NAME = "phantomdb"

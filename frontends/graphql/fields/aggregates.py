@@ -16,6 +16,10 @@ from typing import Any
 from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull, GraphQLObjectType
 from msgspec import Struct
 
+from phantomdb.core._ext.wire.json_writer import ConvertedShape
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import outputs
+from phantomdb.core.values import INT
 from phantomdb.frontends.graphql.fields.basic import rows_of
 from phantomdb.frontends.graphql.planning.calls import Origin
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -32,9 +36,6 @@ from phantomdb.frontends.graphql.planning.groups import Groups
 from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
 from phantomdb.frontends.graphql.schema.inputs import Inputs
 from phantomdb.frontends.graphql.schema.model import SEARCH, Entity
-from phantomdb.plugin.plans import outputs, plan
-from phantomdb.plugin.text import ConvertedShape
-from phantomdb.plugin.values import INT
 
 
 class Aggregates:

@@ -22,6 +22,10 @@ from typing import Any
 from graphql import FieldNode, GraphQLError
 from msgspec import Struct
 
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, JSON_TEXT, Kind
 from phantomdb.frontends.graphql.planning.calls import Origin, result_of
 from phantomdb.frontends.graphql.planning.compiler import (
     WHOLE_ROW,
@@ -40,9 +44,6 @@ from phantomdb.frontends.graphql.planning.searches import ScoredSource, criteria
 from phantomdb.frontends.graphql.schema.model import AGGREGATE, CONNECTIVES, Attribute, Entity, Key, Relation
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import identity_shape_of, loose_shape_of, scalar_of, shape_of
-from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.text import ConstantShape, ConvertedShape, JsonShape
-from phantomdb.plugin.values import BIGINT, BOOL, DOUBLE, INT, JSON_TEXT, Kind
 
 
 class AttributeField(SchemaField, Struct, frozen=True):

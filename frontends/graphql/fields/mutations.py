@@ -34,6 +34,11 @@ from graphql import (
 )
 from msgspec import Struct
 
+from phantomdb.core._ext.wire import json_writer
+from phantomdb.core._ext.wire.json_writer import JsonShape, ValueShape
+from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.plans import plan
+from phantomdb.core.values import BYTES, array
 from phantomdb.frontends.graphql.fields.basic import key_test, require_conditions, where
 from phantomdb.frontends.graphql.fields.writing import MutationWriter, changes_of
 from phantomdb.frontends.graphql.library import VariableValues, argument, get_argument_values
@@ -50,10 +55,6 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Entity, Key
 from phantomdb.frontends.graphql.schema.names import Names
-from phantomdb.plugin.errors import InsufficientPrivilege
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.text import JsonShape, ValueShape, json_writer
-from phantomdb.plugin.values import BYTES, array
 
 WRITTEN_ARGUMENTS = ("rows", "set", "inc")  # read when a mutation runs: no plan depends on them
 

@@ -20,6 +20,9 @@ from graphql import (
     GraphQLNonNull,
 )
 
+from phantomdb.core._ext.wire import json_writer
+from phantomdb.core._ext.wire.json_writer import ValueShape
+from phantomdb.core.plans import plan
 from phantomdb.frontends.graphql.fields.basic import row_field
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
@@ -35,8 +38,6 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.planning.slots import PackedValues, node_id, pack
 from phantomdb.frontends.graphql.schema.model import NODE_ID
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.text import ValueShape, json_writer
 
 
 class NodeIdField(SchemaField):

@@ -16,6 +16,8 @@ from typing import Any
 from graphql import FieldNode, GraphQLError, GraphQLField, GraphQLObjectType
 from msgspec import Struct
 
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape
+from phantomdb.core.values import JSON_NULL
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
@@ -28,8 +30,6 @@ from phantomdb.frontends.graphql.planning.compiler import (
 )
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, loose_shape_of, output_type
-from phantomdb.plugin.text import ConstantShape, ConvertedShape, JsonShape, ObjectShape
-from phantomdb.plugin.values import JSON_NULL
 
 
 def object_field(entity: Entity, item: Attribute) -> GraphQLField:

@@ -31,6 +31,10 @@ from uuid import UUID
 from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLNonNull
 from msgspec import Struct
 
+from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape
+from phantomdb.core.errors.statements import InvalidDefinition
+from phantomdb.core.frontends import frontend
+from phantomdb.core.values import INT, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type, array
 from phantomdb.frontends.graphql.library import argument, get_argument_values
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
@@ -46,14 +50,11 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.names import field_name
 from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, output_type
-from phantomdb.plugin.errors import InvalidDefinition
-from phantomdb.plugin.frontend import frontend
-from phantomdb.plugin.text import ConvertedShape, JsonShape
-from phantomdb.plugin.values import INT, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type, array
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.access import Rights
-    from phantomdb.plugin.sessions import Result, Session
+    from phantomdb.core.access.rights import Rights
+    from phantomdb.core.query.result import Result
+    from phantomdb.core.query.sessions.session import Session
 
 Function = Callable[..., Any]
 CONTEXT = "context"  # the parameter of a root field that is not an argument in GraphQL

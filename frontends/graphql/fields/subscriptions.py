@@ -32,6 +32,21 @@ from graphql import (
 )
 from msgspec import Struct
 
+from phantomdb.core._ext.wire import json_writer
+from phantomdb.core._ext.wire.json_writer import (
+    ConstantShape,
+    ConvertedShape,
+    JsonShape,
+    ListShape,
+    ObjectShape,
+    ValueShape,
+)
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.plans import plan
+from phantomdb.core.query.live.hub import ChangeStream
+from phantomdb.core.query.live.queries import LiveUpdate
+from phantomdb.core.tables.rows import HIDDEN
+from phantomdb.core.values import BIGINT, JSON, in_documents
 from phantomdb.frontends.graphql.fields.basic import rows_of, select_rows
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS
 from phantomdb.frontends.graphql.planning.calls import Origin
@@ -49,23 +64,10 @@ from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Entity, column_names
 from phantomdb.frontends.graphql.schema.scalars import scalar_of, shape_of
-from phantomdb.plugin.catalog import Table
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.rows import HIDDEN, ChangeStream, LiveUpdate
-from phantomdb.plugin.text import (
-    ConstantShape,
-    ConvertedShape,
-    JsonShape,
-    ListShape,
-    ObjectShape,
-    ValueShape,
-    json_writer,
-)
-from phantomdb.plugin.values import BIGINT, JSON, in_documents
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Catalog
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.sessions.session import Session
 
 _TOKEN, _JSON = scalar_of(BIGINT), scalar_of(JSON)
 _NUMBER, _TEXT = ValueShape(json_writer.INTEGER), ValueShape(json_writer.TEXT)

@@ -21,6 +21,15 @@ from typing import Any
 
 from graphql import GraphQLError
 
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY
+from phantomdb.core.errors.statements import RowNotWanted
+from phantomdb.core.functions.registry import resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.tables.rows import DEFAULT
+from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.values import BIGINT, JSON_TEXT, array
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.json_text import store_in_order as json_of_document
 from phantomdb.frontends.graphql.fields.basic import require_conditions, where
 from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter
@@ -30,11 +39,6 @@ from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Relation
 from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, scalar_of
-from phantomdb.plugin.catalog import FLEXIBLE_KEY
-from phantomdb.plugin.errors import RowNotWanted
-from phantomdb.plugin.plans import plan, resolve
-from phantomdb.plugin.rows import DEFAULT, RowStatement
-from phantomdb.plugin.values import BIGINT, JSON_TEXT, array, caster, json_of_document
 
 Row = tuple[Any, ...]
 Written = list[tuple[bytes, Row]]  # (row key, row)

@@ -6,14 +6,15 @@ from collections.abc import Sequence
 
 from graphql import GraphQLError
 
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.catalog.signatures import leading_arguments
+from phantomdb.core.plans import plan
+from phantomdb.core.values import BIGINT, BOOL, Type, array, composed, row
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.model import Entity, Relation
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import input_type
-from phantomdb.plugin.catalog import Table, leading_arguments
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import BIGINT, BOOL, Type, array, composed, row
 
 Origin = Relation | Routine | None  # of the rows of a field: a relation, a function, or the whole table
 

@@ -39,22 +39,23 @@ from graphql import (
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table, View
+from phantomdb.core.frontends.services import service
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.rewrite import renumbered, transform
+from phantomdb.core.query.planning.known_fields import column_type
+from phantomdb.core.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
 from phantomdb.frontends.graphql.limits import READ_FEWER, Meter
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
-from phantomdb.plugin import access
-from phantomdb.plugin.catalog import FLEXIBLE_KEY, Table, View
-from phantomdb.plugin.documents import column_type
-from phantomdb.plugin.frontend import service
-from phantomdb.plugin.plans import Builder, plan, renumbered, transform
-from phantomdb.plugin.text import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
-from phantomdb.plugin.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
 
 SCHEMA_FIELD = "phantomdb"  # in the extensions of each field of the schema
 WHOLE_ROW = -1  # in place of the index of a column: the row itself
@@ -192,8 +193,11 @@ class RowSource:
                 raise GraphQLError(f"{self.entity.name} is a view, which only an admin can read with asOf")
             return plan.ViewScan(relation.id, tuple(plan.ScanColumn(item.column, item.stored + 1) for item in columns))
         schema, query = self.compiler.schema, relation.query
-        if schema.catalog.has_roles and access.is_of_roles(relation):
-            query = access.guard_for_views(schema.catalog, schema.rights.role).query_of(relation)
+        if schema.catalog.has_roles:
+            from phantomdb.core.access.guard import guard_for_views, is_of_roles
+
+            if is_of_roles(relation):
+                query = guard_for_views(schema.catalog, schema.rights.role).query_of(relation)
         query = renumbered(query, self.builder.column, lambda: next(self.compiler.common_tables))
         node, as_of = query.plan, self.compiler.as_of
         if as_of is not None:

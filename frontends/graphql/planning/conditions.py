@@ -20,10 +20,11 @@ from graphql import GraphQLError
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.values import ANY, BOOL, JSON, JSON_TEXT, TEXT, Kind, Type, array, with_documents
 from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
-from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import ANY, BOOL, JSON, JSON_TEXT, TEXT, Kind, Type, array, with_documents
 
 MANY_ITEMS = 50  # from this length on a list is one value of the plan, as a variable's list is
 

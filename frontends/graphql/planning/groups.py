@@ -9,14 +9,15 @@ from typing import Any
 
 from graphql import FieldNode, GraphQLObjectType
 
+from phantomdb.core._ext.wire import json_writer
+from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape, ValueShape
+from phantomdb.core.plans import plan
+from phantomdb.core.values import NUMERIC, Kind
 from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, RowSource, Selection
 from phantomdb.frontends.graphql.planning.conditions import combine_conditions, condition, of_class
 from phantomdb.frontends.graphql.schema.aggregate_functions import result_type
 from phantomdb.frontends.graphql.schema.model import CONNECTIVES, Attribute, Entity
 from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, shape_of
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.text import ConstantShape, ConvertedShape, JsonShape, ObjectShape, ValueShape, json_writer
-from phantomdb.plugin.values import NUMERIC, Kind
 
 
 class Groups:

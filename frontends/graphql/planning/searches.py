@@ -15,14 +15,15 @@ from typing import NamedTuple
 
 from graphql import GraphQLError
 
+from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.indexes.searchable import BM25, Searchable
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import outputs, transform
+from phantomdb.core.values import BIGINT, BOOL, DOUBLE, TEXT
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.model import NEAR, Entity
 from phantomdb.frontends.graphql.schema.scalars import input_type
-from phantomdb.plugin.errors import InsufficientPrivilege
-from phantomdb.plugin.indexes import BM25, Searchable
-from phantomdb.plugin.plans import outputs, plan, transform
-from phantomdb.plugin.values import BIGINT, BOOL, DOUBLE, TEXT
 
 RANK_OFFSET = 60.0
 # Only ranks up to this one are added up; a row without such a rank is scored by its best one. So the first n rows of

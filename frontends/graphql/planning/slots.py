@@ -25,12 +25,14 @@ from graphql import (
 )
 from msgspec import Struct
 
+from phantomdb.core._ext.values.document import decode as decode_document
+from phantomdb.core._ext.values.document import encode as encode_document
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans.builder import type_of_value
+from phantomdb.core.values import ANY, Type
 from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.enums import Labels
-from phantomdb.plugin.documents import decode_document, encode_document
-from phantomdb.plugin.errors import FeatureNotSupported, PhantomError
-from phantomdb.plugin.plans import type_of_value
-from phantomdb.plugin.values import ANY, Type
 
 
 class PackedValues(Struct, frozen=True):

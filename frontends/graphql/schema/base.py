@@ -9,17 +9,18 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from graphql import GraphQLList, GraphQLNonNull, GraphQLObjectType
 
+from phantomdb.core.access.rights import rights_of
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.plans import plan
+from phantomdb.core.roles import AnyRole
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.schema.inputs import Inputs
 from phantomdb.frontends.graphql.schema.lazy import LazySchema
 from phantomdb.frontends.graphql.schema.model import Entity, TypeNames
-from phantomdb.plugin.access import AnyRole, rights_of
-from phantomdb.plugin.catalog import Catalog
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.plans import plan
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.sessions import context
+    from phantomdb.core import context
 
 T = TypeVar("T")
 CACHED_SEARCHES = 100  # queries that mutations use to look up rows

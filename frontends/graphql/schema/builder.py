@@ -35,6 +35,11 @@ from graphql import (
     specified_directives,
 )
 
+from phantomdb.core.access.rights import rights_of
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
+from phantomdb.core.values import TIMESTAMPTZ
 from phantomdb.frontends.graphql.explain import EXPLAIN
 from phantomdb.frontends.graphql.fields.aggregates import Aggregates
 from phantomdb.frontends.graphql.fields.basic import AttributeField, KeyField, RowField, RowsField, ScoreField
@@ -64,10 +69,6 @@ from phantomdb.frontends.graphql.schema.names import Names, type_name
 from phantomdb.frontends.graphql.schema.rights import entities_of, is_hidden
 from phantomdb.frontends.graphql.schema.routines import Routine, functions_of, routines
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
-from phantomdb.plugin.access import rights_of
-from phantomdb.plugin.catalog import Catalog, Table
-from phantomdb.plugin.documents import KnownFields, fields_of_collection, known_fields
-from phantomdb.plugin.values import TIMESTAMPTZ
 
 _MOMENT = scalar_of(TIMESTAMPTZ).graphql
 _AS_OF = GraphQLArgument(_MOMENT, description="Rows as they were at this moment.")

@@ -27,7 +27,7 @@ from graphql import (
     type_from_ast,
 )
 
-from phantomdb.plugin.values import Enumeration
+from phantomdb.core.values import Enumeration
 
 STANDS_FOR = "phantomdb: stands for"  # in the extensions of an enum and of its conditions: the type of texts
 _NAME = re.compile(r"(?!__|(?:true|false|null)\Z)[A-Za-z_][A-Za-z0-9_]*")

@@ -18,15 +18,21 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.plugin.catalog import FLEXIBLE_KEY, Table
-from phantomdb.plugin.documents import MAX_FIELDS, Field, KnownFields, fields_of_collection, known_fields
-from phantomdb.plugin.errors import PhantomError
-from phantomdb.plugin.values import ANY, Type
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.query.planning.known_fields import (
+    MAX_FIELDS,
+    Field,
+    KnownFields,
+    fields_of_collection,
+    known_fields,
+)
+from phantomdb.core.values import ANY, Type
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.catalog import Catalog
-    from phantomdb.plugin.rows import RowTransaction
-    from phantomdb.plugin.sessions import QueryEngine
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.tables.rows import RowTransaction
 
 MANY_DOCUMENTS = 20  # in a sample with the field: fewer may be exceptions
 

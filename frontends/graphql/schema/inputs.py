@@ -33,6 +33,8 @@ from graphql import (
     GraphQLString,
 )
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.values import INT, TEXT, Enumeration, Kind, Type
 from phantomdb.frontends.graphql.planning.conditions import AT, PATH_OPERATORS, Operator, operators_of
 from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
 from phantomdb.frontends.graphql.schema.enums import STANDS_FOR, Labels, has_names
@@ -50,8 +52,6 @@ from phantomdb.frontends.graphql.schema.model import (
 from phantomdb.frontends.graphql.schema.names import type_name
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import ALL_SCALARS, JSON_SCALAR, output_type, scalar_of
-from phantomdb.plugin.catalog import Catalog
-from phantomdb.plugin.values import INT, TEXT, Enumeration, Kind, Type
 
 # (is it descending, do NULLs come first)
 SORT_ORDER = GraphQLEnumType(

@@ -24,26 +24,25 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
-from phantomdb.frontends.graphql.schema.views import references_of_views
-from phantomdb.plugin.catalog import (
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA,
     FLEXIBLE_FIELDS,
     FLEXIBLE_KEY,
-    Catalog,
     Function,
     IndexState,
     Place,
-    Reference,
     Table,
     View,
-    all_relations,
-    is_unique,
 )
-from phantomdb.plugin.documents import Field, KnownFields, fields_of_collection
-from phantomdb.plugin.indexes import Searchable, searchables
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import ANY, JSON, Composite, Enumeration, Type
+from phantomdb.core.catalog.references import Relation as Reference
+from phantomdb.core.catalog.references import all_relations, is_unique
+from phantomdb.core.indexes.searchable import Searchable, searchables
+from phantomdb.core.plans import plan
+from phantomdb.core.query.planning.known_fields import Field, KnownFields, fields_of_collection
+from phantomdb.core.values import ANY, JSON, Composite, Enumeration, Type
+from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
+from phantomdb.frontends.graphql.schema.views import references_of_views
 
 # Types of every schema. The type of a table with such a name ends with an underscore.
 RESERVED_TYPES = frozenset(

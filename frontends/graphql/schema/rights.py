@@ -11,10 +11,11 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.rights import Rights, column_ids, rights_of
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Table, View
 from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Grants, Relation
-from phantomdb.plugin.access import Rights, column_ids, rights_of
-from phantomdb.plugin.catalog import Catalog, Table, View
 
 
 def entities_of(catalog: Catalog, audience: Audience, entities: dict[int, Entity]) -> dict[int, Entity]:

@@ -13,6 +13,11 @@ from collections.abc import Callable, Iterator, Mapping
 
 from msgspec import Struct
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Function, FunctionParameter
+from phantomdb.core.catalog.signatures import signature_of
+from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.core.values import Composite, Type
 from phantomdb.frontends.graphql.schema.model import (
     DELTAS,
     RESERVED_ATTRIBUTES,
@@ -24,9 +29,6 @@ from phantomdb.frontends.graphql.schema.model import (
     full_name,
 )
 from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled
-from phantomdb.plugin.catalog import Catalog, Function, FunctionParameter, signature_of
-from phantomdb.plugin.errors import UndefinedObject
-from phantomdb.plugin.values import Composite, Type
 
 # Those of lists. A function's argument of such a name gets an underscore at its end, if it returns a set.
 _LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "first", "last", "after", "before"})

@@ -47,10 +47,10 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql.library import scalar_type
-from phantomdb.plugin.errors import PhantomError
-from phantomdb.plugin.text import ConvertedShape, JsonShape, ListShape, ValueShape, json_writer
-from phantomdb.plugin.values import (
+from phantomdb.core._ext.wire import json_writer
+from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.values import (
     BIGINT,
     BOOL,
     BYTES,
@@ -71,9 +71,10 @@ from phantomdb.plugin.values import (
     Kind,
     Type,
     array,
-    caster,
-    write_json,
 )
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.json import write_json
+from phantomdb.frontends.graphql.library import scalar_type
 
 
 class Scalar(Struct, frozen=True):

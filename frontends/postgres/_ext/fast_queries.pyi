@@ -3,8 +3,9 @@
 from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.sessions.session import Session
 from phantomdb.frontends.postgres._ext.fields import RowWriter, ValueReader
-from phantomdb.plugin.sessions import Result, Session
 
 _Run: TypeAlias = Callable[[Any, Sequence[Any]], Result | None]
 

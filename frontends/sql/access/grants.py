@@ -5,6 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from phantomdb.core.access.grants import with_default_grants, with_grants
+from phantomdb.core.access.privileges import PRIVILEGES, class_of
+from phantomdb.core.access.rights import column_ids, denied, rights_of
+from phantomdb.core.access.roles import ADMINS
+from phantomdb.core.catalog.objects import DefaultGrant, Grant, Securable, Sequence, Table, View
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidGrantOperation,
+    SyntaxFailure,
+    UndefinedColumn,
+    WrongObjectType,
+)
+from phantomdb.core.query.notices import warning
+from phantomdb.core.roles import OWNER, Role
 from phantomdb.frontends.sql.access.roles import add, current_role, grantees, name_of, owner_named, require_grantor
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.definitions.alterations import find
@@ -14,27 +28,6 @@ from phantomdb.frontends.sql.definitions.objects import find_object
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
-from phantomdb.plugin.access import (
-    ADMINS,
-    OWNER,
-    PRIVILEGES,
-    Role,
-    class_of,
-    column_ids,
-    denied,
-    rights_of,
-    with_default_grants,
-    with_grants,
-)
-from phantomdb.plugin.catalog import DefaultGrant, Grant, Securable, Sequence, Table, View
-from phantomdb.plugin.errors import (
-    FeatureNotSupported,
-    InvalidGrantOperation,
-    SyntaxFailure,
-    UndefinedColumn,
-    WrongObjectType,
-)
-from phantomdb.plugin.sessions import warning
 
 _CLASSES = {
     "OBJECT_TABLE": "table",

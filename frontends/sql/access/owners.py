@@ -6,17 +6,21 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 
+from phantomdb.core.access.owners import leader_of, owned_by, with_owner
+from phantomdb.core.access.roles import ADMINS, drop_owned, require_role
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.definition import views_over
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.objects import Database, Function, Owned, Table, View
+from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.catalog.work import Change, RebindView
+from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
+from phantomdb.core.roles import OWNER
 from phantomdb.frontends.sql.access.roles import add, name_of, owner_named, role_in
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin import ddl
-from phantomdb.plugin.access import ADMINS, OWNER, drop_owned, leader_of, owned_by, require_role, with_owner
-from phantomdb.plugin.catalog import Catalog, Database, Function, Owned, Table, View
-from phantomdb.plugin.catalog import Sequence as SequenceObject
-from phantomdb.plugin.ddl import Change, RebindView
-from phantomdb.plugin.errors import DependentObjects, FeatureNotSupported
 
 
 def bind_owner_to(work: Work, item: Owned, role: Node) -> None:
@@ -59,7 +63,7 @@ def _with_views_bound(work: Work, catalog: Catalog, relation: Table | View) -> C
     if own is None or own.partition is not None:
         return catalog
     has_inner = any(isinstance(catalog.get(number), View) for number in own.depends_on)
-    for view in [own] * has_inner + (ddl.views_over(catalog, own.id) if own is relation else []):
+    for view in [own] * has_inner + (views_over(catalog, own.id) if own is relation else []):
         with suppress(DependentObjects):
             bound = with_views_over(work.names, Change(catalog, (RebindView(view.id),))).catalog
             again = bound.relation(view.id)
@@ -99,4 +103,4 @@ def bind_drop_owned(work: Work, node: Node) -> None:
         add(work, partial(drop_owned, name=name))
     if items:
         ids = [item.id for item in items]
-        work.add(partial(ddl.drop_objects, ids=ids, cascade=cascade, search_path=work.names.search_path))
+        work.add(partial(drop_objects, ids=ids, cascade=cascade, search_path=work.names.search_path))

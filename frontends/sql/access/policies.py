@@ -6,6 +6,16 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.names import checked as checked_name
+from phantomdb.core.catalog.objects import Policy, StoredExpression, Table
+from phantomdb.core.catalog.policies import conditions_of, without_policies
+from phantomdb.core.errors.statements import DuplicateObject, SyntaxFailure, UndefinedObject, WrongObjectType
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.facts import ROUTINE, facts
+from phantomdb.core.plans.rewrite import transform, walk
+from phantomdb.core.roles import PUBLIC
 from phantomdb.frontends.sql.access.roles import add, grantees
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -17,11 +27,6 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.access import PUBLIC
-from phantomdb.plugin.catalog import Catalog, Policy, StoredExpression, Table, checked_name, conditions_of
-from phantomdb.plugin.ddl import without_policies
-from phantomdb.plugin.errors import DuplicateObject, SyntaxFailure, UndefinedObject, WrongObjectType
-from phantomdb.plugin.plans import ROUTINE, Builder, facts, plan, transform, walk
 
 _POLICY = Clause("policy expressions")
 _OF_SUBQUERIES = 1 << 24  # added to the numbers of their columns, so that none is the id of a stored one

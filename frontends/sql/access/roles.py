@@ -8,30 +8,29 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
-from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.access import (
+from phantomdb.core import context
+from phantomdb.core.access.passwords import stored_password
+from phantomdb.core.access.roles import (
     ADMINS,
-    BUILT_IN,
-    OWNER,
-    PREDEFINED,
-    PUBLIC,
     add_member,
     create_role,
     drop_role,
     remove_member,
     rename_role,
     require_role,
-    role_definition,
-    role_exists,
-    stored_password,
 )
-from phantomdb.plugin.catalog import Catalog
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import FeatureNotSupported, InsufficientPrivilege, UndefinedObject
-from phantomdb.plugin.sessions import context, warning
-from phantomdb.plugin.values import TEXT, TIMESTAMPTZ, caster
+from phantomdb.core.access.roles import definition_of as role_definition
+from phantomdb.core.access.roles import exists as role_exists
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import FeatureNotSupported, InsufficientPrivilege, UndefinedObject
+from phantomdb.core.query.notices import warning
+from phantomdb.core.roles import BUILT_IN, OWNER, PREDEFINED, PUBLIC
+from phantomdb.core.values import TEXT, TIMESTAMPTZ
+from phantomdb.core.values.casts import caster
+from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node
 
 _ATTRIBUTES = {
     "inherit": "inherits",

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.roles import definition_of as role_definition
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Database, RoleSetting
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.access.roles import add, require_own, role_in
 from phantomdb.frontends.sql.definitions.databases import database_named
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.access import role_definition
-from phantomdb.plugin.catalog import Catalog, Database, RoleSetting
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import FeatureNotSupported
 
 
 def bind_role_setting(work: Work, node: Node) -> None:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedFunction
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Value
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node, location_of
-from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, UndefinedFunction
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import Value
 
 _Defaults = dict[str, Value]  # by name, in order; None: the argument is needed
 _SET: _Defaults = {"jsonb_in": None, "path": None, "replacement": None}

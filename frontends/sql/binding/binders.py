@@ -14,16 +14,18 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 
 from msgspec.structs import replace
 
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.values import BOOL, Type
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
-from phantomdb.plugin.errors import FeatureNotSupported
-from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import BOOL, Type
 
 if TYPE_CHECKING:
+    from phantomdb.core.context import Configuration
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.binding.names import Names
-    from phantomdb.plugin.sessions import Configuration, Session
 
 CommonTable = tuple[int, tuple[str, ...], tuple[Type, ...]]  # number, names and types of the columns
 

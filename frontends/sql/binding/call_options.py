@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from phantomdb.core.errors.statements import WrongObjectType
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.errors import WrongObjectType
 
 OF_AGGREGATES = ("agg_star", "agg_distinct", "agg_order", "agg_filter", "agg_within_group", "over")
 

@@ -10,6 +10,20 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core.errors.statements import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    UndefinedFunction,
+    WindowingError,
+    WrongObjectType,
+)
+from phantomdb.core.functions.registry import FunctionKind
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import is_untyped
+from phantomdb.core.plans.facts import VOLATILE, facts
+from phantomdb.core.values import INT, TEXT, TIMESTAMPTZ, Kind, array
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.arguments import in_order
@@ -29,22 +43,11 @@ from phantomdb.frontends.sql.binding.windows import bind_over
 from phantomdb.frontends.sql.routines.calls import arguments_of, bind_function, function_of, python_function
 from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
-from phantomdb.plugin.errors import (
-    DatatypeMismatch,
-    FeatureNotSupported,
-    GroupingError,
-    InvalidColumnReference,
-    UndefinedFunction,
-    WindowingError,
-    WrongObjectType,
-)
-from phantomdb.plugin.plans import VOLATILE, FunctionKind, facts, is_untyped, plan
-from phantomdb.plugin.values import INT, TEXT, TIMESTAMPTZ, Kind, array
 
 OfGroups = TypeVar("OfGroups", plan.AggregateCall, plan.Call)  # an aggregate, or grouping()
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.python import PythonFunction
+    from phantomdb.core.python_functions.registered import PythonFunction
 
 _Argument = Node | plan.Expression  # of an aggregate: as it is written, or bound already
 # Functions that take a row as well.

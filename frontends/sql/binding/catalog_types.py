@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.values import INT, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
 from phantomdb.frontends.sql.binding.json import calls as json_calls
-from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import INT, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
 
 _POSITIONS = {"array_lower", "array_upper", "array_position", "generate_subscripts"}
 

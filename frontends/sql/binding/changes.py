@@ -7,6 +7,26 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.objects import Column, Index, StoredExpression, Table, View
+from phantomdb.core.catalog.triggers import table_for
+from phantomdb.core.errors.statements import (
+    DuplicateColumn,
+    FeatureNotSupported,
+    GeneratedColumn,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedObject,
+    WrongObjectType,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
+from phantomdb.core.plans.rewrite import transform
+from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN
+from phantomdb.core.roles import AnyRole
+from phantomdb.core.values import BIGINT, BYTES, JSON, Type
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.collections import FieldTargets, path_of
@@ -22,23 +42,6 @@ from phantomdb.frontends.sql.definitions.expressions import INDEX, Columns
 from phantomdb.frontends.sql.routines.inlining import inlined, versioned
 from phantomdb.frontends.sql.syntax.hints import meant
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, part
-from phantomdb.plugin import access
-from phantomdb.plugin.access import AnyRole
-from phantomdb.plugin.catalog import Column, Index, StoredExpression, Table, View, table_for
-from phantomdb.plugin.documents import DOCUMENT_COLUMN
-from phantomdb.plugin.errors import (
-    DuplicateColumn,
-    FeatureNotSupported,
-    GeneratedColumn,
-    InvalidColumnReference,
-    QueryError,
-    SyntaxFailure,
-    UndefinedColumn,
-    UndefinedObject,
-    WrongObjectType,
-)
-from phantomdb.plugin.plans import ROUTINE, SUBQUERY, conjuncts, facts, plan, transform
-from phantomdb.plugin.values import BIGINT, BYTES, JSON, Type
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
 _VALUES_ONLY = {"valuesLists", "limitOption", "op"}  # of a SelectStmt that is nothing but rows
@@ -79,7 +82,9 @@ class ChangeBinder:
         if self._view is not None and self._is_guarded and not isinstance(change, plan.Merge):
             change = replace(change, view=self._view.view.id)
         if self._user is not None and not self.queries.names.keeps_views:  # the session will not guard it
-            change = access.guard_for_views(self.queries.names.catalog, self._user).change(change)
+            from phantomdb.core.access.guard import guard_for_views
+
+            change = guard_for_views(self.queries.names.catalog, self._user).change(change)
         if tables:
             change = replace(change, source=plan.With(tuple(tables), change.source))
         return change
@@ -94,12 +99,16 @@ class ChangeBinder:
         may."""
         names = self.queries.names
         found = updatable(names.catalog, view, position)
-        if names.runs_as is None or not (names.catalog.has_roles and access.is_of_roles(view)):
+        if names.runs_as is None or not names.catalog.has_roles:
+            return found
+        from phantomdb.core.access.guard import guard_for_views, is_of_roles
+
+        if not is_of_roles(view):
             return found
         self._user = names.runs_as
         if not any(facts(column).traits & SUBQUERY for column in found.columns):
             return found
-        return replace(found, columns=access.guard_for_views(names.catalog, self._user).part_of(view, found.columns))
+        return replace(found, columns=guard_for_views(names.catalog, self._user).part_of(view, found.columns))
 
     def _target(self, body: Node) -> tuple[Table, str]:
         """The table that is changed, and its name in the statement."""
@@ -143,7 +152,9 @@ class ChangeBinder:
         (view, stored), names = found, self.queries.names
         self._is_default(column, stored.bound)  # raises if the column is generated
         if names.checks_calls:
-            access.require_calls(names.catalog, view, stored)
+            from phantomdb.core.access.calls import require_calls
+
+            require_calls(names.catalog, view, stored)
         self.queries.calls_routines |= bool(facts(stored.bound).traits & ROUTINE)
         return self.builder.assign(stored.bound, column.type, column.name)
 

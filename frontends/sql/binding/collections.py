@@ -13,12 +13,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
+from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
+from phantomdb.core.errors.statements import DuplicateColumn, QueryError
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder, is_untyped
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN, KnownFields, column_type
+from phantomdb.core.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type, array
 from phantomdb.frontends.sql.syntax.parse import Node, text_of
-from phantomdb.plugin.catalog import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
-from phantomdb.plugin.documents import DOCUMENT_COLUMN, KnownFields, column_type
-from phantomdb.plugin.errors import DuplicateColumn, QueryError
-from phantomdb.plugin.plans import Builder, is_untyped, plan, walk
-from phantomdb.plugin.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type, array
 
 Path = tuple[str, ...]
 
@@ -103,7 +105,7 @@ class FieldTargets:
                 else builder.assign(value, JSON, column.name, position)
             )
         if isinstance(value, plan.Literal) and value.type.kind is Kind.JSON:
-            from phantomdb.plugin.documents import floats
+            from phantomdb.core.functions.documents.fields import floats
 
             return plan.Literal(ANY, floats(value.value))
         is_text = isinstance(value, plan.Literal) and is_untyped(value)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from phantomdb.plugin.plans import Builder, outputs, plan
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.rewrite import outputs
 
 
 class ComputedColumns:

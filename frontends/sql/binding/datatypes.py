@@ -4,23 +4,27 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql.binding.json.calls import keeps_text
-from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin import values as v
-from phantomdb.plugin.catalog import Domain, Table
-from phantomdb.plugin.errors import (
+from phantomdb.core import values as v
+from phantomdb.core.catalog.objects import Domain, Table
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidParameterValue,
     UndefinedColumn,
     UndefinedObject,
     UndefinedTable,
 )
-from phantomdb.plugin.values import RESERVED_TYPES, DataType, Type, data_type_named, data_type_names
+from phantomdb.core.types import DataType
+from phantomdb.core.types.index import RESERVED as RESERVED_TYPES
+from phantomdb.core.types.registry import named as data_type_named
+from phantomdb.core.types.registry import names as data_type_names
+from phantomdb.core.values import Type
+from phantomdb.frontends.sql.binding.json.calls import keeps_text
+from phantomdb.frontends.sql.syntax import hints
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.plans import plan
     from phantomdb.frontends.sql.binding.names import Names
-    from phantomdb.plugin.plans import plan
 
 # Other words for types: PostgreSQL's serials, then names from other databases. Their modifiers have no effect.
 _SPELLINGS: dict[str, Type] = {
@@ -149,7 +153,7 @@ def stored_type(type_name: Node, names: Names, *, tests_elements: bool = False) 
     while inner.element is not None:
         inner = inner.element
     if inner.composite is not None:
-        from phantomdb.plugin.catalog import obstacle_to_storing
+        from phantomdb.core.catalog.composites import obstacle_to_storing
 
         if (reason := obstacle_to_storing(names.catalog, inner.composite)) is not None:
             raise FeatureNotSupported(
@@ -173,7 +177,7 @@ def within_domains_of(type_name: Node, names: Names, value: plan.Expression) -> 
     domain = element_domain_of(type_name, names)
     if domain is None and value.type.innermost.composite is None:
         return value
-    from phantomdb.plugin.catalog import within_domains
+    from phantomdb.core.catalog.domain_values import within_domains
 
     return within_domains(names.catalog, value, None if domain is None else domain.id)
 

@@ -8,6 +8,22 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from phantomdb.core.catalog.objects import VALUE_ID, Domain
+from phantomdb.core.errors.statements import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    IndeterminateDatatype,
+    QueryError,
+    SyntaxFailure,
+    WrongObjectType,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import COMPARISONS, is_untyped
+from phantomdb.core.plans.facts import VOLATILE, facts
+from phantomdb.core.plans.rewrite import transform
+from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, Type, array
+from phantomdb.core.values.coercion import category, common_type, without_parameters
+from phantomdb.core.values.numbers import read_numeric
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of, within_domains_of
@@ -16,32 +32,6 @@ from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_o
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.binding.subscripts import rectangular
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part, text_of
-from phantomdb.plugin.catalog import VALUE_ID, Domain
-from phantomdb.plugin.errors import (
-    DatatypeMismatch,
-    FeatureNotSupported,
-    IndeterminateDatatype,
-    QueryError,
-    SyntaxFailure,
-    WrongObjectType,
-)
-from phantomdb.plugin.plans import COMPARISONS, VOLATILE, facts, is_untyped, plan, transform
-from phantomdb.plugin.values import (
-    ANY,
-    BIT,
-    BOOL,
-    INT,
-    JSON,
-    REAL,
-    TEXT,
-    Kind,
-    Type,
-    array,
-    category,
-    common_type,
-    read_numeric,
-    without_parameters,
-)
 
 _PREFIXES = {"-": "negate"}
 _MATCHES = {"AEXPR_LIKE": "like", "AEXPR_ILIKE": "ilike", "AEXPR_SIMILAR": "similar to"}

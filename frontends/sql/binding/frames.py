@@ -10,14 +10,19 @@ import weakref
 from collections.abc import Sequence
 from typing import Any
 
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, UndefinedFunction
+from phantomdb.core.files.detection.source import Form
+from phantomdb.core.files.queried import Frame, file_frame, frame_of
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder, BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.given_files import FRAME_PATH, READERS, client_files, is_frame
 from phantomdb.frontends.sql.syntax.parse import Node, location_of
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.errors import FeatureNotSupported, InvalidParameterValue, UndefinedFunction
-from phantomdb.plugin.files import Form, Frame, file_frame, frame_of
-from phantomdb.plugin.plans import ROUTINE, SUBQUERY, EvaluationContext, compile_expression, facts, plan, walk
 
 Rows = tuple[plan.FrameScan, NamedColumns]
 

@@ -8,6 +8,22 @@ from functools import partial
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.catalog.objects import Table, View
+from phantomdb.core.errors.statements import (
+    DuplicateAlias,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    InvalidColumnReference,
+    UndefinedColumn,
+    UndefinedTable,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import ROUTINE, facts
+from phantomdb.core.plans.rewrite import outputs, renumbered, transform
+from phantomdb.core.roles import Role
+from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Type, row
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding import collections
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
@@ -17,21 +33,6 @@ from phantomdb.frontends.sql.binding.missing_rows import optional
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of, part, text_of
-from phantomdb.plugin import access
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import Sequence as SequenceObject
-from phantomdb.plugin.catalog import Table, View
-from phantomdb.plugin.errors import (
-    DuplicateAlias,
-    FeatureNotSupported,
-    InsufficientPrivilege,
-    InvalidColumnReference,
-    UndefinedColumn,
-    UndefinedTable,
-)
-from phantomdb.plugin.plans import ROUTINE, facts, outputs, plan, renumbered, transform
-from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Type, row
 
 _JOINS = {
     "JOIN_INNER": plan.JoinKind.INNER,
@@ -336,8 +337,10 @@ class FromBinder:
             return view.query
         if names.runs_as is None:
             return read_through(view, view.query) if view.owned_by else view.query
-        if access.is_of_roles(view):
-            return access.guard_for_views(names.catalog, names.runs_as).query_of(view)
+        from phantomdb.core.access.guard import guard_for_views, is_of_roles
+
+        if is_of_roles(view):
+            return guard_for_views(names.catalog, names.runs_as).query_of(view)
         return view.query
 
     def _sequence(self, sequence: SequenceObject, alias: str) -> FromItem:
@@ -351,7 +354,7 @@ class FromBinder:
             raise UndefinedTable(
                 f'relation "{schema + "." if schema else ""}{name}" does not exist', position=position, table=name
             )
-        from phantomdb.plugin.postgres import CTID, XMIN, held_as
+        from phantomdb.core.catalog.system.table import CTID, XMIN, held_as
 
         scanned: list[plan.ScanColumn] = []
 

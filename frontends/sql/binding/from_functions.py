@@ -7,6 +7,12 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.extensions import extensions_with_function
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedFunction
+from phantomdb.core.functions.registry import FunctionKind, resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.values import BIGINT, Kind, Type
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.arguments import in_order
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
@@ -20,10 +26,6 @@ from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation
 from phantomdb.frontends.sql.routines.calls import bind_rows, python_function
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
-from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, UndefinedFunction
-from phantomdb.plugin.plans import Builder, FunctionKind, plan, resolve
-from phantomdb.plugin.postgres import extensions_with_function
-from phantomdb.plugin.values import BIGINT, Kind, Type
 
 # Functions whose column has a name of its own.
 _WITH_VALUE = {"jsonb_array_elements", "jsonb_array_elements_text", "json_array_elements", "json_array_elements_text"}

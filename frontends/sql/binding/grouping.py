@@ -18,6 +18,11 @@ from typing import Any, TypeGuard
 
 from msgspec.structs import replace
 
+from phantomdb.core.errors.statements import GroupingError, StatementTooComplex, WindowingError
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import SUBQUERY, facts
+from phantomdb.core.plans.rewrite import substitute, transform, walk
+from phantomdb.core.values import INT
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns
@@ -27,9 +32,6 @@ from phantomdb.frontends.sql.binding.scope import NamedColumns, Scope
 from phantomdb.frontends.sql.binding.select_list import referenced_item
 from phantomdb.frontends.sql.binding.set_returning import SetCalls
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, part, text_of
-from phantomdb.plugin.errors import GroupingError, StatementTooComplex, WindowingError
-from phantomdb.plugin.plans import SUBQUERY, facts, plan, substitute, transform, walk
-from phantomdb.plugin.values import INT
 
 MAX_GROUPING_SETS = 4096
 MAX_CUBE = 12

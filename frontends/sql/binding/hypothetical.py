@@ -6,10 +6,11 @@ dense_rank   1 + the different rows before it    cume_dist      the share of all
 
 from __future__ import annotations
 
+from phantomdb.core.errors.statements import UndefinedFunction
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
-from phantomdb.plugin.errors import UndefinedFunction
-from phantomdb.plugin.plans import facts, plan
 
 HYPOTHETICAL = {"rank", "dense_rank", "percent_rank", "cume_dist"}
 _ONE = {"A_Const": {"ival": {"ival": 1}}}

@@ -6,15 +6,17 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedTable
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.locks import carrying, with_keys
+from phantomdb.core.plans.rewrite import transform
+from phantomdb.core.values import BYTES
 from phantomdb.frontends.sql.syntax.parse import Node, location_of
-from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, UndefinedTable
-from phantomdb.plugin.plans import carrying, plan, transform, with_keys
-from phantomdb.plugin.values import BYTES
 
 if TYPE_CHECKING:
+    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
     from phantomdb.frontends.sql.binding.from_clause import FromItem, Leaf
-    from phantomdb.plugin.plans import Builder
 
 # Of several clauses for one table, the last in each of these orders counts.
 _STRENGTHS = ("LCS_FORKEYSHARE", "LCS_FORSHARE", "LCS_FORNOKEYUPDATE", "LCS_FORUPDATE")

@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.text import parse_trees
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import outputs
+from phantomdb.core.values import BOOL
 from phantomdb.frontends.sql.syntax.parse import names_of
-from phantomdb.plugin.catalog import Table
-from phantomdb.plugin.plans import outputs, plan
-from phantomdb.plugin.text import parse_trees
-from phantomdb.plugin.values import BOOL
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.binders import BaseQueryBinder

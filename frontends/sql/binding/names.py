@@ -6,15 +6,13 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.frontends.sql.binding.collections import CollectionFields
-from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin import access
-from phantomdb.plugin.catalog import (
+from phantomdb.core import context
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.extensions import ALWAYS_THERE, schemas_of_extensions
+from phantomdb.core.catalog.kinds import TYPE_CLASSES
+from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA,
     TEMPORARY_SCHEMA,
-    TYPE_CLASSES,
-    Catalog,
     Domain,
     Function,
     PipelineView,
@@ -23,8 +21,8 @@ from phantomdb.plugin.catalog import (
     Table,
     View,
 )
-from phantomdb.plugin.catalog import Sequence as SequenceObject
-from phantomdb.plugin.errors import (
+from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InsufficientPrivilege,
     NotInThatState,
@@ -34,13 +32,16 @@ from phantomdb.plugin.errors import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.plugin.postgres import ALWAYS_THERE, schemas_of_extensions
-from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import Collation, Composite, Enumeration, Type, UserRange, composed
+from phantomdb.core.types import Collation, UserRange
+from phantomdb.core.values import Composite, Enumeration, Type, composed
+from phantomdb.frontends.sql.binding.collections import CollectionFields
+from phantomdb.frontends.sql.syntax import hints
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.access.rights import Rights
+    from phantomdb.core.roles import AnyRole
     from phantomdb.frontends.sql.syntax.parse import Node
-    from phantomdb.plugin.access import AnyRole, Rights
 
 T = TypeVar("T", bound=SchemaObject)
 Relation = Table | View | SequenceObject
@@ -118,7 +119,9 @@ class Names:
         stored = self.catalog.get(item.id)  # the row type of a table does not tell its owner
         if self.routine is None or not (owner := getattr(stored, "owned_by", "")):
             return True
-        return bool(self.routine.owned_by) and owner in access.rights_of(self.catalog, self.routine.owned_by).names
+        from phantomdb.core.access.rights import rights_of
+
+        return bool(self.routine.owned_by) and owner in rights_of(self.catalog, self.routine.owned_by).names
 
     def require_unhidden(self, name: str, find: Callable[[int], Iterable[SchemaObject | None]]) -> None:
         """For a name that only reaches the object of another role. A definer, or a body in SQL, which may have been
@@ -189,7 +192,7 @@ class Names:
 
     def collation(self, name: list[Node], position: int | None = None) -> Collation:
         """The collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
-        from phantomdb.plugin.ddl import built_in_collation  # few statements need it
+        from phantomdb.core.catalog.collations import built_in_collation  # few statements need it
 
         path = names_of(name)
         schema, last = self.schema_in(path, position), path[-1]
@@ -207,7 +210,7 @@ class Names:
         """The type of a definition that may have COLLATE. Raises UndefinedObject or DatatypeMismatch."""
         if (clause := node.get("collClause")) is None:
             return type_
-        from phantomdb.plugin.ddl import declared_with
+        from phantomdb.core.plans.collations import declared_with
 
         position = clause.get("location")
         return declared_with(type_, self.collation(clause["collname"], position), position)
@@ -241,7 +244,9 @@ class Names:
         if composite is not None:
             self.used.add(composite.id)
             if self.catalog.has_roles and self.checks_calls:
-                access.require_calls_of_domains(self.catalog, composed(composite))
+                from phantomdb.core.access.calls import require_calls_of_domains
+
+                require_calls_of_domains(self.catalog, composed(composite))
         return composite
 
     def range_type(self, path: list[str], position: int | None = None) -> Type | None:
@@ -249,7 +254,7 @@ class Names:
         item = self._type(partial(self.catalog.find_object, (UserRange,)), path, position)
         if item is None:
             return None
-        from phantomdb.plugin.ddl import type_of_range
+        from phantomdb.core.catalog.ranges import type_of_range
 
         self.used.add(item.id)
         return type_of_range(self.catalog, item)
@@ -260,7 +265,9 @@ class Names:
         if domain is not None:
             self.used.add(domain.id)
             if domain.owned_by and self.checks_calls:
-                access.require_calls(self.catalog, domain)
+                from phantomdb.core.access.calls import require_calls
+
+                require_calls(self.catalog, domain)
         return domain
 
     def finds_in_extension(self, extension: str, schema: str = "") -> bool:
@@ -283,7 +290,7 @@ class Names:
 
     def virtual(self, name: str, schema: str) -> Any:
         """A table of information_schema or pg_catalog; pg_catalog is searched without being named."""
-        from phantomdb.plugin.postgres import find_system_table as find
+        from phantomdb.core.catalog.system import find
 
         return find(schema or "pg_catalog", name)
 

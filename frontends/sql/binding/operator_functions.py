@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import cache
 
-from phantomdb.plugin.errors import UndefinedFunction
-from phantomdb.plugin.plans import Builder, is_untyped, plan
-from phantomdb.plugin.values import (
+from phantomdb.core.errors.statements import UndefinedFunction
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder, is_untyped
+from phantomdb.core.values import (
     BIGINT,
     BOOL,
     BYTES,
@@ -25,9 +26,8 @@ from phantomdb.plugin.values import (
     TIMESTAMPTZ,
     Kind,
     Type,
-    common_type,
-    without_parameters,
 )
+from phantomdb.core.values.coercion import common_type, without_parameters
 
 NUMBERS = {"int2": SMALLINT, "int4": INT, "int8": BIGINT, "float4": REAL, "float8": DOUBLE}
 _COMPARED = {

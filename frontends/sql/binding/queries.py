@@ -13,6 +13,20 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
+from phantomdb.core.errors.statements import (
+    DatatypeMismatch,
+    DuplicateAlias,
+    FeatureNotSupported,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import is_untyped, type_of_all
+from phantomdb.core.plans.facts import facts
+from phantomdb.core.plans.locks import locked
+from phantomdb.core.plans.rewrite import outputs, walk
+from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -25,16 +39,6 @@ from phantomdb.frontends.sql.binding.select_list import referenced_item, select_
 from phantomdb.frontends.sql.binding.set_returning import has_set_call, with_set_calls
 from phantomdb.frontends.sql.binding.windows import extract_windows, named_windows
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of, part
-from phantomdb.plugin.errors import (
-    DatatypeMismatch,
-    DuplicateAlias,
-    FeatureNotSupported,
-    InvalidColumnReference,
-    QueryError,
-    SyntaxFailure,
-)
-from phantomdb.plugin.plans import facts, is_untyped, locked, outputs, plan, type_of_all, walk
-from phantomdb.plugin.values import BIGINT, NUMERIC, Kind, Type
 
 _SET_KINDS = {
     "SETOP_UNION": plan.SetKind.UNION,

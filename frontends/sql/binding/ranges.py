@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from phantomdb.core.errors.statements import UndefinedFunction
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.errors import UndefinedFunction
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder

@@ -6,9 +6,10 @@ aggregate of all rows is refused, which always does. Other forms, such as GROUP 
 
 from __future__ import annotations
 
+from phantomdb.core.errors.statements import InvalidRecursion
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.errors import InvalidRecursion
-from phantomdb.plugin.plans import plan, walk
 
 
 def require_ending(step: plan.Node, table: int, position: int | None) -> None:

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.plugin.plans import Operation, facts, plan, transform
-from phantomdb.plugin.values import BYTES, Kind
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
+from phantomdb.core.plans.rewrite import transform
+from phantomdb.core.values import BYTES, Kind
 
 _ADDRESS_KINDS = (Kind.BYTES, Kind.TEXT)
 

@@ -8,11 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.json import calls as json_calls
-from phantomdb.frontends.sql.binding.scope import Relation
-from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, text_of
-from phantomdb.plugin.errors import (
+from phantomdb.core.errors.statements import (
     CannotCoerce,
     DatatypeMismatch,
     FeatureNotSupported,
@@ -20,8 +16,13 @@ from phantomdb.plugin.errors import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import BOOL, TEXT, Type, category, composed, record
+from phantomdb.core.plans import plan
+from phantomdb.core.values import BOOL, TEXT, Type, composed, record
+from phantomdb.core.values.coercion import category
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.json import calls as json_calls
+from phantomdb.frontends.sql.binding.scope import Relation
+from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, text_of
 
 MANY_ROWS = 50  # of a list: fewer are compared one by one
 _UNEQUAL = "unequal number of entries in row expressions"

@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
-from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure
-from phantomdb.plugin.text import quote_ident
 
 _OLD = "before "  # prefix of the columns of the previous row on the path
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from phantomdb.core.errors.statements import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
+from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.rows import RowBinder
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, part, text_of
-from phantomdb.plugin.errors import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
-from phantomdb.plugin.plans import plan
 
 
 def select_item(target: Node, binder: BaseExpressionBinder) -> NamedColumns:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.values import INT, JSON, TEXT, Type
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Node, text_of
-from phantomdb.plugin.errors import FeatureNotSupported
-from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import INT, JSON, TEXT, Type
 
 
 def type_of_part(whole: Type, steps: Sequence[Node]) -> Type:

@@ -11,12 +11,15 @@ from contextlib import suppress
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Column, StoredExpression, Table, View
+from phantomdb.core.catalog.views import ShownRows, shown_rows, view_below
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedColumn
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import renumbered, transform
+from phantomdb.core.values import BOOL
 from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.scope import NamedColumns
-from phantomdb.plugin.catalog import Catalog, Column, ShownRows, StoredExpression, Table, View, shown_rows, view_below
-from phantomdb.plugin.errors import FeatureNotSupported, UndefinedColumn
-from phantomdb.plugin.plans import plan, renumbered, transform
-from phantomdb.plugin.values import BOOL
 
 
 class UpdatableView(Struct, frozen=True):

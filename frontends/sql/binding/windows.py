@@ -8,19 +8,22 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding import clauses as c
-from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.computed import ComputedColumns
-from phantomdb.frontends.sql.binding.set_returning import SetCalls
-from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidPrecedingOrFollowingSize,
     UndefinedObject,
     WindowingError,
 )
-from phantomdb.plugin.plans import Builder, is_untyped, plan, substitute
-from phantomdb.plugin.values import BIGINT, DOUBLE, INTERVAL, Kind, without_parameters
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder, is_untyped
+from phantomdb.core.plans.rewrite import substitute
+from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, Kind
+from phantomdb.core.values.coercion import without_parameters
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.computed import ComputedColumns
+from phantomdb.frontends.sql.binding.set_returning import SetCalls
+from phantomdb.frontends.sql.syntax.parse import Node
 
 _SPANNED = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
 _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)

@@ -12,6 +12,35 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.alteration import (
+    add_column,
+    drop_column,
+    drop_not_null,
+    rename_column,
+    set_default,
+    set_not_null,
+    set_validator,
+)
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.constraints import (
+    add_constraint,
+    add_key_by_index,
+    drop_constraint,
+    rename_constraint,
+    rename_index,
+    set_expiry,
+    set_validity,
+)
+from phantomdb.core.catalog.definition import rename_view_column
+from phantomdb.core.catalog.dependencies import columns_of
+from phantomdb.core.catalog.names import constraint_names
+from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
+from phantomdb.core.catalog.partitions.definition import require_free_column
+from phantomdb.core.catalog.policies import with_conditions
+from phantomdb.core.catalog.spreading import set_spread
+from phantomdb.core.catalog.triggers import enable_all_triggers, enable_triggers, rename_trigger
+from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
 from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled
@@ -41,17 +70,6 @@ from phantomdb.frontends.sql.definitions.views import (
 )
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import Catalog, Sequence, StoredExpression, Table, View, columns_of, constraint_names
-from phantomdb.plugin.ddl import (
-    Change,
-    ValidateCheck,
-    ValidateForeignKey,
-    require_free_column,
-    set_spread,
-    with_conditions,
-)
-from phantomdb.plugin.errors import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
 
 _DROP, _TYPE, _ADD_COLUMN, _COLUMN, _KEY, _CONSTRAINT, _OTHER = range(7)
 _Apply = Callable[[Catalog], Change]
@@ -163,7 +181,7 @@ def _unsupported(command: Node, kind: str) -> FeatureNotSupported:
 
 def _add_constraint(work: Work, table: int, node: Node) -> _Ranked:
     if "indexname" in node:
-        return _KEY, lambda catalog: ddl.add_key_by_index(
+        return _KEY, lambda catalog: add_key_by_index(
             catalog,
             table,
             node["indexname"],
@@ -172,9 +190,9 @@ def _add_constraint(work: Work, table: int, node: Node) -> _Ranked:
     is_for_new_rows = node.get("skip_validation", False)  # NOT VALID: VALIDATE checks the existing ones
 
     def apply(catalog: Catalog) -> Change:
-        change = ddl.add_constraint(catalog, table, bind_constraint_of(work, catalog, table, node))
+        change = add_constraint(catalog, table, bind_constraint_of(work, catalog, table, node))
         if is_for_new_rows and change.work and isinstance(test := change.work[0], _VALIDATIONS):
-            return Change(ddl.set_validity(change.catalog, table, test.name, False))
+            return Change(set_validity(change.catalog, table, test.name, False))
         return change
 
     return _KEY if node["contype"] in ("CONSTR_PRIMARY", "CONSTR_UNIQUE") else _CONSTRAINT, apply
@@ -194,7 +212,7 @@ def _add_column(work: Work, table: int, command: Node) -> list[_Ranked]:
             return Change(catalog)
         bound = bind_column(work, node, x.Columns.of(of))
         missing, is_constant = x.constant(bound.default) if bound.default is not None else (None, True)
-        change = ddl.add_column(catalog, table, bound, missing, fill=not is_constant)
+        change = add_column(catalog, table, bound, missing, fill=not is_constant)
         return filled.with_sequences(work.names, table, change)
 
     def unless_there(rank: int, add: _Apply) -> _Ranked:
@@ -218,7 +236,7 @@ def _drop(work: Work, table: int, command: Node) -> list[_Ranked]:
             return Change(catalog)
         if kind == "column":
             require_free_column(catalog, table, name, "drop")
-        drop = ddl.drop_constraint if kind == "constraint" else ddl.drop_column
+        drop = drop_constraint if kind == "constraint" else drop_column
         cascade = command["behavior"] == "DROP_CASCADE"
         change = drop(catalog, table, name, cascade)
         if kind == "constraint" and name == of.primary_key_name:
@@ -234,7 +252,7 @@ def _default(work: Work, table: int, command: Node) -> list[_Ranked]:
     def drop(catalog: Catalog) -> Change:
         """The default of the column's domain holds again."""
         domain = column_of(catalog.table(table), name).domain
-        return Change(ddl.set_default(catalog, table, name, None if domain is None else catalog.domain(domain).default))
+        return Change(set_default(catalog, table, name, None if domain is None else catalog.domain(domain).default))
 
     if "def" not in command:
         return [(_DROP, drop)]
@@ -243,7 +261,7 @@ def _default(work: Work, table: int, command: Node) -> list[_Ranked]:
         of = catalog.table(table)
         written = Written.behind_word(work.statement, command["def"])
         bound = x.default(work.queries, written, column_of(of, name).type, name, x.Columns.of(of))
-        return filled.with_sequences(work.names, table, Change(ddl.set_default(catalog, table, name, bound)))
+        return filled.with_sequences(work.names, table, Change(set_default(catalog, table, name, bound)))
 
     return [(_CONSTRAINT, apply)]
 
@@ -258,7 +276,7 @@ def _validate(_work: Work, table: int, command: Node) -> list[_Ranked]:
             raise UndefinedObject(
                 f'constraint "{name}" of relation "{of.name}" does not exist', table=of.name, constraint=name
             )
-        catalog = ddl.set_validity(catalog, table, name, True)
+        catalog = set_validity(catalog, table, name, True)
         if any(check.name == name for check in of.checks):
             return Change(catalog, (ValidateCheck(table, name),))
         is_foreign = any(key.name == name for key in of.foreign_keys)
@@ -304,7 +322,7 @@ def _options(work: Work, table: int, command: Node) -> list[_Ranked]:
     if option is None:
         return []
     validator = read_validator(option) if command["subtype"] == "AT_SetRelOptions" else ""
-    return [(_OTHER, lambda catalog: Change(ddl.set_validator(catalog, table, validator)))]
+    return [(_OTHER, lambda catalog: Change(set_validator(catalog, table, validator)))]
 
 
 def _enable_triggers(_work: Work, table: int, command: Node) -> list[_Ranked]:
@@ -312,10 +330,10 @@ def _enable_triggers(_work: Work, table: int, command: Node) -> list[_Ranked]:
     action = command["subtype"]
     is_enabled = action.startswith("AT_Enable")
     if action.endswith("All"):
-        return [(_OTHER, partial(ddl.enable_all_triggers, table=table, is_enabled=is_enabled))]
+        return [(_OTHER, partial(enable_all_triggers, table=table, is_enabled=is_enabled))]
     role = {"AT_EnableAlwaysTrig": "always", "AT_EnableReplicaTrig": "replica"}.get(action, "origin")
     name = command.get("name")
-    return [(_OTHER, partial(ddl.enable_triggers, table=table, name=name, is_enabled=is_enabled, role=role))]
+    return [(_OTHER, partial(enable_triggers, table=table, name=name, is_enabled=is_enabled, role=role))]
 
 
 def _row_security(_work: Work, table: int, command: Node) -> list[_Ranked]:
@@ -362,10 +380,10 @@ _ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
     "AT_DropExpression": lambda work, table, command: [(_DROP, filled.drop_filling(work, table, command))],
     "AT_AddConstraint": lambda work, table, command: [_add_constraint(work, table, command["def"]["Constraint"])],
     "AT_SetNotNull": lambda _, table, command: [
-        (_COLUMN, lambda catalog: ddl.set_not_null(catalog, table, command["name"]))
+        (_COLUMN, lambda catalog: set_not_null(catalog, table, command["name"]))
     ],
     "AT_DropNotNull": lambda _, table, command: [
-        (_DROP, lambda catalog: Change(ddl.drop_not_null(catalog, table, command["name"])))
+        (_DROP, lambda catalog: Change(drop_not_null(catalog, table, command["name"])))
     ],
     "AT_AlterColumnType": lambda work, table, command: [
         (_TYPE, lambda catalog: change_type(work, catalog, table, command["name"], command["def"]["ColumnDef"]))
@@ -410,26 +428,26 @@ def bind_rename_part(work: Work, node: Node) -> None:
     name, if_exists = QualifiedName.of(work.names, node["relation"]), "missing_ok" in node
     if kind == "OBJECT_INDEX":
         if (table := find_index(work, name, if_exists)) is not None:
-            work.add(lambda catalog: Change(ddl.rename_index(catalog, table.id, name.name, new)))
+            work.add(lambda catalog: Change(rename_index(catalog, table.id, name.name, new)))
         return
     relation = find(work, name, if_exists)
     if relation is None:
         return
     if isinstance(relation, View) and kind == "OBJECT_COLUMN":
-        work.add(lambda catalog: Change(ddl.rename_view_column(catalog, relation.id, old, new)))
+        work.add(lambda catalog: Change(rename_view_column(catalog, relation.id, old, new)))
         return
     if isinstance(relation, Table | View) and kind == "OBJECT_TRIGGER":
-        work.add(partial(ddl.rename_trigger, table=relation.id, name=old, new_name=new))
+        work.add(partial(rename_trigger, table=relation.id, name=old, new_name=new))
         return
     if not isinstance(relation, Table):
         raise _wrong_type(name, "table")
-    rename = _rename_column if kind == "OBJECT_COLUMN" else ddl.rename_constraint
+    rename = _rename_column if kind == "OBJECT_COLUMN" else rename_constraint
     work.add(lambda catalog: Change(rename(catalog, relation.id, old, new)))
 
 
 def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
     """Renames the column in the texts of expressions, too: users see them, and a change of type parses them again."""
-    catalog = ddl.rename_column(catalog, table, old, new)
+    catalog = rename_column(catalog, table, old, new)
     of = catalog.table(table)
     column = column_of(of, new).id
 
@@ -473,7 +491,7 @@ def _alter_index(work: Work, name: QualifiedName, if_exists: bool, commands: lis
 
 
 def _set_expiry(catalog: Catalog, table: int, name: str, ttl_s: float | None) -> Change:
-    return Change(ddl.set_expiry(catalog, table, name, ttl_s))
+    return Change(set_expiry(catalog, table, name, ttl_s))
 
 
 def find_index(work: Work, name: QualifiedName, if_exists: bool) -> Table | None:

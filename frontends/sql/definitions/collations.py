@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.collations import create_collation, locale_of_system
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidObjectDefinition,
+    InvalidParameterValue,
+    SyntaxFailure,
+)
+from phantomdb.core.types import Collation
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.ddl import create_collation, locale_of_system
-from phantomdb.plugin.errors import FeatureNotSupported, InvalidObjectDefinition, InvalidParameterValue, SyntaxFailure
-from phantomdb.plugin.values import Collation
 
 _OPTIONS = {"provider", "locale", "lc_collate", "lc_ctype", "deterministic", "version"}
 

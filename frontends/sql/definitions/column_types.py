@@ -8,6 +8,22 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog import alteration
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import columns_of
+from phantomdb.core.catalog.domains import with_domain_checks, without_domain_checks
+from phantomdb.core.catalog.objects import Check, Column, Index, IndexColumn, StoredExpression, Table
+from phantomdb.core.catalog.partitions.definition import require_free_column
+from phantomdb.core.catalog.triggers import uses_column
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import (
+    DatatypeMismatch,
+    DependentObjects,
+    InvalidDefinition,
+    QueryError,
+    UndefinedObject,
+)
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, is_serial, name_of_type, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -15,21 +31,6 @@ from phantomdb.frontends.sql.definitions.columns import plain_collation
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import (
-    Catalog,
-    Check,
-    Column,
-    Index,
-    IndexColumn,
-    StoredExpression,
-    Table,
-    columns_of,
-    uses_column,
-)
-from phantomdb.plugin.ddl import Change, require_free_column, with_domain_checks, without_domain_checks
-from phantomdb.plugin.errors import DatatypeMismatch, DependentObjects, InvalidDefinition, QueryError, UndefinedObject
-from phantomdb.plugin.values import Type
 
 
 def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node) -> Change:
@@ -112,7 +113,7 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
         error.position = None  # it points into their text
         raise
     using = Written.behind_word(work.statement, node["raw_default"]) if "raw_default" in node else None
-    change = ddl.change_type(catalog, after, column, _conversion(queries, of, column, type_, using))
+    change = alteration.change_type(catalog, after, column, _conversion(queries, of, column, type_, using))
     if not is_moved:
         return change
     checked = with_domain_checks(change.catalog, table, column.id)

@@ -7,6 +7,18 @@ from __future__ import annotations
 
 from typing import Any
 
+from phantomdb.core.catalog.constraints import (
+    SELF,
+    CheckDefinition,
+    ConstraintDefinition,
+    ForeignKeyDefinition,
+    KeyDefinition,
+    ReferenceDefinition,
+)
+from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition
+from phantomdb.core.catalog.objects import Action, View
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, is_serial, stored_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -15,19 +27,6 @@ from phantomdb.frontends.sql.definitions.sequences import sequence_options
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.extensions import MARK
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.catalog import Action, View
-from phantomdb.plugin.ddl import (
-    SELF,
-    CheckDefinition,
-    ColumnDefinition,
-    ConstraintDefinition,
-    ForeignKeyDefinition,
-    KeyDefinition,
-    ReferenceDefinition,
-    SequenceDefinition,
-)
-from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure
-from phantomdb.plugin.values import Type
 
 _COLLATIONS = {"C", "POSIX", "ucs_basic"}
 IDENTITIES = {"a": "always", "d": "by default"}

@@ -7,6 +7,12 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.roles import require_role
+from phantomdb.core.catalog.alteration import set_comment
+from phantomdb.core.catalog.objects import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import UndefinedColumn, UndefinedObject, WrongObjectType
+from phantomdb.core.roles import BUILT_IN
 from phantomdb.frontends.sql.definitions.alterations import find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
 from phantomdb.frontends.sql.definitions.extensions import is_only_noted
@@ -14,11 +20,6 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of, 
 from phantomdb.frontends.sql.definitions.objects import classes_of, find_object
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
-from phantomdb.plugin import ddl
-from phantomdb.plugin.access import BUILT_IN, require_role
-from phantomdb.plugin.catalog import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import UndefinedColumn, UndefinedObject, WrongObjectType
 
 Part = TypeVar("Part", Index, Check, ForeignKey, Trigger)
 
@@ -78,7 +79,7 @@ def _on_column(work: Work, path: list[str], text: str) -> None:
     relation = work.names.relation(name.name, name.schema)
     if not isinstance(relation, View):
         column_of(relation, column)
-        work.add(lambda catalog: Change(ddl.set_comment(catalog, relation.id, text, column)))
+        work.add(lambda catalog: Change(set_comment(catalog, relation.id, text, column)))
         return
     if column not in relation.column_names:
         raise UndefinedColumn(f'column "{column}" of relation "{relation.name}" does not exist', column=column)

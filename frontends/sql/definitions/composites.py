@@ -8,20 +8,23 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, type_of
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.catalog import checked_name, columns_with, obstacle_to_storing, parts_of
-from phantomdb.plugin.ddl import Change, convert_column, replace_object
-from phantomdb.plugin.errors import (
+from phantomdb.core.catalog.composites import columns_with, convert_column, obstacle_to_storing
+from phantomdb.core.catalog.dependencies import parts as parts_of
+from phantomdb.core.catalog.kinds.renaming import replace_object
+from phantomdb.core.catalog.names import checked as checked_name
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import (
     DuplicateColumn,
     FeatureNotSupported,
     InvalidDefinition,
     UndefinedColumn,
     UndefinedObject,
 )
-from phantomdb.plugin.values import Composite, Type
+from phantomdb.core.values import Composite, Type
+from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, type_of
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node
 
 
 class _Field(NamedTuple):

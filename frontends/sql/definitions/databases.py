@@ -5,14 +5,23 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+from phantomdb.core.access.owners import with_owner
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.definition import create_database
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.objects import Database
+from phantomdb.core.catalog.templates import copy_database
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import (
+    DependentObjects,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    UndefinedDatabase,
+)
+from phantomdb.core.roles import OWNER
 from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin import access, ddl
-from phantomdb.plugin.access import OWNER
-from phantomdb.plugin.catalog import Catalog, Database
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import DependentObjects, FeatureNotSupported, InsufficientPrivilege, UndefinedDatabase
 
 # The values of options that say what holds anyway.
 _AS_ALL_DATABASES = {
@@ -54,12 +63,12 @@ def bind_create_database(work: Work, node: Node) -> None:
     if "if_not_exists" in chosen and work.names.catalog.database(name) is not None:
         work.notice(f'database "{name}" already exists, skipping')
     elif template is None or template.lower() in _EMPTY_TEMPLATES:
-        _add_database(work, partial(ddl.create_database, name=name), owner)
+        _add_database(work, partial(create_database, name=name), owner)
     else:
         original = work.names.catalog.database(template)
         if work.rights is not None and original is not None and not work.rights.owns(original):
             raise InsufficientPrivilege(f'permission denied to copy database "{template}"')
-        _add_database(work, partial(ddl.copy_database, name=name, template=template), owner)
+        _add_database(work, partial(copy_database, name=name, template=template), owner)
 
 
 def _add_database(work: Work, create: Callable[[Catalog], Change], owner: Node) -> None:
@@ -73,7 +82,7 @@ def _add_database(work: Work, create: Callable[[Catalog], Change], owner: Node) 
 
     def apply(catalog: Catalog) -> Change:
         change = create(catalog)
-        return change._replace(catalog=access.with_owner(change.catalog, change.created, role))
+        return change._replace(catalog=with_owner(change.catalog, change.created, role))
 
     work.add(apply)
 
@@ -99,4 +108,4 @@ def bind_drop_database(work: Work, node: Node) -> None:
         raise DependentObjects("cannot drop the currently open database")
     else:
         work.require_owner(database)
-        work.add(partial(ddl.drop_objects, ids=[database.id], cascade=True))
+        work.add(partial(drop_objects, ids=[database.id], cascade=True))

@@ -6,17 +6,26 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.domains import add_check as add_domain_check
+from phantomdb.core.catalog.domains import create_domain
+from phantomdb.core.catalog.domains import drop_check as drop_domain_check
+from phantomdb.core.catalog.domains import drop_not_null as drop_domain_not_null
+from phantomdb.core.catalog.domains import rename_check as rename_domain_check
+from phantomdb.core.catalog.domains import set_default as set_domain_default
+from phantomdb.core.catalog.domains import set_not_null as set_domain_not_null
+from phantomdb.core.catalog.domains import users as columns_of_domain
+from phantomdb.core.catalog.domains import validate as validate_domain
+from phantomdb.core.catalog.objects import VALUE_ID, Check, Domain
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import SyntaxFailure, UndefinedObject
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.datatypes import domain_of, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import VALUE_ID, Catalog, Check, Domain
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import SyntaxFailure, UndefinedObject
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import Type
 
 
 def bind_create_domain(work: Work, node: Node) -> None:
@@ -42,7 +51,7 @@ def bind_create_domain(work: Work, node: Node) -> None:
                 domain = replace(domain, checks=(*domain.checks, _check(work, domain, item)))
             case _:
                 raise SyntaxFailure("a domain has NOT NULL, DEFAULT and CHECK", position=item.get("location"))
-    work.add(lambda catalog: ddl.create_domain(catalog, domain))
+    work.add(lambda catalog: create_domain(catalog, domain))
 
 
 def _value(type_: Type) -> x.Columns:
@@ -73,27 +82,23 @@ def bind_alter_domain(work: Work, node: Node) -> None:
         if "def" in node:
             written = Written.behind_word(work.statement, node["def"])
             default = x.default(work.queries, written, domain.type, domain.name, _value(domain.type))
-        now(lambda catalog, domain: ddl.set_domain_default(catalog, domain, default))
+        now(lambda catalog, domain: set_domain_default(catalog, domain, default))
     elif kind == "C":
         item = node["def"]["Constraint"]
         check = _check(work, domain, item)
-        now(
-            lambda catalog, domain: ddl.add_domain_check(
-                catalog, domain, check, validates="skip_validation" not in item
-            )
-        )
+        now(lambda catalog, domain: add_domain_check(catalog, domain, check, validates="skip_validation" not in item))
     elif kind == "X":
         if "missing_ok" in node and not any(check.name == node["name"] for check in domain.checks):
             work.notice(f'constraint "{node["name"]}" of domain "{domain.name}" does not exist, skipping')
         else:
-            now(lambda catalog, domain: ddl.drop_domain_check(catalog, domain, node["name"]))
+            now(lambda catalog, domain: drop_domain_check(catalog, domain, node["name"]))
     elif kind == "V":
-        now(lambda catalog, domain: ddl.validate_domain(catalog, domain, node["name"]))
+        now(lambda catalog, domain: validate_domain(catalog, domain, node["name"]))
     elif kind == "O":
-        now(ddl.set_domain_not_null)
+        now(set_domain_not_null)
     else:
-        now(ddl.drop_domain_not_null)
-        for table, column in ddl.columns_of_domain(work.names.catalog, domain.id):
+        now(drop_domain_not_null)
+        for table, column in columns_of_domain(work.names.catalog, domain.id):
             if not (domain.is_nullable or column.is_nullable):
                 work.notice(f'column "{column.name}" of "{table.name}" stays NOT NULL; ALTER TABLE can change that')
 
@@ -101,7 +106,7 @@ def bind_alter_domain(work: Work, node: Node) -> None:
 def bind_rename_check(work: Work, node: Node) -> None:
     """RenameStmt of a domain's constraint."""
     number = find_domain(work, names_of(node["object"]["List"]["items"])).id
-    work.add(lambda catalog: ddl.rename_domain_check(catalog, catalog.domain(number), node["subname"], node["newname"]))
+    work.add(lambda catalog: rename_domain_check(catalog, catalog.domain(number), node["subname"], node["newname"]))
 
 
 def find_domain(work: Work, path: list[str]) -> Domain:

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
+from phantomdb.core.catalog.enumerations import add_label, create_enumeration, rename_label
+from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObject, WrongObjectType
+from phantomdb.core.values import Enumeration
 from phantomdb.frontends.sql.definitions.composites import find_composite
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.ddl import (
-    add_label,
-    create_enumeration,
-    rename_label,
-)
-from phantomdb.plugin.errors import InvalidParameterValue, UndefinedObject, WrongObjectType
-from phantomdb.plugin.values import Enumeration
 
 
 def bind_create_type(work: Work, node: Node) -> None:

@@ -10,15 +10,16 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.constraints import ConstraintDefinition, IndexDefinition, columns_named
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import bind_constraint, timing_of
 from phantomdb.frontends.sql.definitions.indexes import bind_part
 from phantomdb.frontends.sql.definitions.nodes import Written, only, options, pass_over
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.catalog import Catalog, Table
-from phantomdb.plugin.ddl import ConstraintDefinition, IndexDefinition, columns_named
-from phantomdb.plugin.errors import FeatureNotSupported
 
 _CLAUSES = ("access_method", "exclusions", "including", "options", "where_clause", "deferrable", "initdeferred")
 

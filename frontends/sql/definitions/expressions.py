@@ -12,26 +12,22 @@ from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.catalog.dependencies import columns_of
+from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, Column, Function, StoredExpression, Table
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidObjectDefinition
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.registry import Volatility
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
+from phantomdb.core.plans.facts import ROUTINE, facts
+from phantomdb.core.plans.rewrite import transform, walk
+from phantomdb.core.values import ANY, Kind, Type, Value
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.routines.inlining import inlined, versioned
-from phantomdb.plugin.catalog import FLEXIBLE_FIELDS, Column, Function, StoredExpression, Table, columns_of
-from phantomdb.plugin.errors import FeatureNotSupported, InvalidObjectDefinition
-from phantomdb.plugin.plans import (
-    ROUTINE,
-    EvaluationContext,
-    Operation,
-    Volatility,
-    compile_expression,
-    facts,
-    is_immutable_cast,
-    plan,
-    transform,
-    walk,
-)
-from phantomdb.plugin.values import ANY, Kind, Type, Value
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.definitions.nodes import Written
@@ -173,7 +169,7 @@ def _stored(queries: BaseQueryBinder, bound: plan.Expression, written: Written, 
 
 
 def _is_immutable_python(call: plan.Call) -> bool:
-    from phantomdb.plugin.python import declaration_named
+    from phantomdb.core.python_functions.declarations import declaration_named
 
     declaration = declaration_named(call.name)
     return declaration is not None and declaration.volatility is Volatility.IMMUTABLE

@@ -8,12 +8,10 @@ from __future__ import annotations
 
 from functools import partial
 
-from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
-from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, TEMPORARY_SCHEMA
-from phantomdb.plugin.errors import (
+from phantomdb.core.catalog.definition import install_extension, note_extension
+from phantomdb.core.catalog.extensions import EXTENSIONS
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, TEMPORARY_SCHEMA
+from phantomdb.core.errors.statements import (
     DuplicateObject,
     FeatureNotSupported,
     InvalidParameterValue,
@@ -21,7 +19,9 @@ from phantomdb.plugin.errors import (
     UndefinedObject,
     UndefinedSchema,
 )
-from phantomdb.plugin.postgres import EXTENSIONS
+from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node
 
 
 def bind_create_extension(work: Work, node: Node) -> None:
@@ -46,9 +46,9 @@ def bind_create_extension(work: Work, node: Node) -> None:
         schema = None
     public = work.names.catalog.schema(database.id, DEFAULT_SCHEMA)
     if schema is None or (EXTENSIONS[name].is_always_there and public is not None and schema == public.id):
-        work.add(partial(ddl.note_extension, database=database.id, name=name, is_noted=True))
+        work.add(partial(note_extension, database=database.id, name=name, is_noted=True))
     else:
-        work.add(partial(ddl.install_extension, database=database, name=name, schema=schema))
+        work.add(partial(install_extension, database=database, name=name, schema=schema))
 
 
 def _complain(work: Work, name: str, error: QueryError, is_allowed: bool = False) -> None:
@@ -95,7 +95,7 @@ def move_extension(work: Work, name: str, schema: str) -> None:
     _require(work, name)
     if name == "plpgsql":
         raise FeatureNotSupported('extension "plpgsql" does not support SET SCHEMA')
-    work.add(partial(ddl.install_extension, database=work.names.database, name=name, schema=_schema(work, schema)))
+    work.add(partial(install_extension, database=work.names.database, name=name, schema=_schema(work, schema)))
 
 
 def forget_noted(work: Work, name: str) -> bool:
@@ -103,5 +103,5 @@ def forget_noted(work: Work, name: str) -> bool:
     if not is_only_noted(work, name):
         return False
     work.notice(f'the functions of extension "{name}" remain: they are built in')
-    work.add(partial(ddl.note_extension, database=work.names.database.id, name=name, is_noted=False))
+    work.add(partial(note_extension, database=work.names.database.id, name=name, is_noted=False))
     return True

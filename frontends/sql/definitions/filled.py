@@ -6,17 +6,21 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog import alteration
+from phantomdb.core.catalog.alteration import drop_expression, drop_identity, identity_column, set_column
+from phantomdb.core.catalog.catalog import Catalog, relation_named
+from phantomdb.core.catalog.definition import SequenceDefinition
+from phantomdb.core.catalog.objects import Column, Sequence
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Kind
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.columns import IDENTITIES
 from phantomdb.frontends.sql.definitions.nodes import column_of
 from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
 from phantomdb.frontends.sql.definitions.steps import Restart, Work
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import Catalog, Column, Sequence, relation_named
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.plans import Operation, plan
-from phantomdb.plugin.values import Kind
 
 _Apply = Callable[[Catalog], Change]
 
@@ -24,9 +28,9 @@ _Apply = Callable[[Catalog], Change]
 def add_identity(work: Work, table: int, command: Node) -> _Apply:
     node = command["def"]["Constraint"]
     schema = work.names.catalog.schema_by_id(work.names.catalog.table(table).schema).name
-    sequence = ddl.SequenceDefinition(**sequence_options(node.get("options", ()), schema=schema).values)
+    sequence = SequenceDefinition(**sequence_options(node.get("options", ()), schema=schema).values)
     return lambda catalog: Change(
-        ddl.add_identity(catalog, table, command["name"], IDENTITIES[node["generated_when"]], sequence)
+        alteration.add_identity(catalog, table, command["name"], IDENTITIES[node["generated_when"]], sequence)
     )
 
 
@@ -35,9 +39,9 @@ def set_identity(_work: Work, table: int, command: Node) -> _Apply:
     when, chosen = _identity_options(command)
 
     def apply(catalog: Catalog) -> Change:
-        column = ddl.identity_column(catalog, table, command["name"])
+        column = identity_column(catalog, table, command["name"])
         if when:
-            catalog = ddl.set_column(catalog, table, replace(column, identity=when))
+            catalog = set_column(catalog, table, replace(column, identity=when))
         return Change(altered(catalog, column.sequence or 0, chosen))
 
     return apply
@@ -60,7 +64,7 @@ def restarts(work: Work, table: int, commands: list[Node]) -> list[Restart]:
     steps = []
     for command in commands:
         if command["subtype"] == "AT_SetIdentity" and (chosen := _identity_options(command)[1]).is_restarted:
-            column = ddl.identity_column(work.names.catalog, table, command["name"])
+            column = identity_column(work.names.catalog, table, command["name"])
             steps.append(Restart(column.sequence or 0, chosen.restart))
     return steps
 
@@ -78,7 +82,7 @@ def drop_filling(work: Work, table: int, command: Node) -> _Apply:
             kind = "an identity column" if is_identity else "a stored generated column"
             work.notice(f'column "{command["name"]}" of relation "{of.name}" is not {kind}, skipping')
             return Change(catalog)
-        drop = ddl.drop_identity if is_identity else ddl.drop_expression
+        drop = drop_identity if is_identity else drop_expression
         return drop(catalog, table, command["name"])
 
     return apply

@@ -24,6 +24,21 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.constraints import IndexDefinition, columns_named, create_index
+from phantomdb.core.catalog.names import for_relation as name_for_relation
+from phantomdb.core.catalog.names import index_columns as index_column_names
+from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, IndexColumn, Table
+from phantomdb.core.catalog.system.expressions import string_text
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import QueryError, UndefinedColumn, UndefinedObject, WrongObjectType
+from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.indexes.formats import check_index
+from phantomdb.core.indexes.registry import checked_options, has_index_method
+from phantomdb.core.plans import plan
+from phantomdb.core.values import JSON_TEXT, Kind
+from phantomdb.core.values.intervals import read_interval
+from phantomdb.core.values.ordering import interval_key
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import (
     QualifiedName,
@@ -36,20 +51,6 @@ from phantomdb.frontends.sql.definitions.nodes import (
 )
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
-from phantomdb.plugin.catalog import (
-    FLEXIBLE_FIELDS,
-    Catalog,
-    IndexColumn,
-    Table,
-    index_column_names,
-    name_for_relation,
-)
-from phantomdb.plugin.ddl import Change, IndexDefinition, columns_named, create_index
-from phantomdb.plugin.errors import QueryError, UndefinedColumn, UndefinedObject, WrongObjectType
-from phantomdb.plugin.indexes import check_index, checked_options, has_index_method
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.text import quote_ident, string_text
-from phantomdb.plugin.values import JSON_TEXT, Kind, interval_key, read_interval
 
 
 def bind_create_index(work: Work, node: Node) -> None:

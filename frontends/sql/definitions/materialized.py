@@ -6,17 +6,21 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.guard import guard_for_views
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import tables_of
+from phantomdb.core.catalog.objects import Table, View
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.rewrite import renumbered
+from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Clear, Fill, Work
 from phantomdb.frontends.sql.definitions.tables import bind_create_as
 from phantomdb.frontends.sql.definitions.views import view_definition, with_query_anew
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin import access
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import Catalog, Table, View, tables_of
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import DependentObjects, FeatureNotSupported
-from phantomdb.plugin.plans import Builder, plan, renumbered
 
 
 def bind_create_materialized(work: Work, node: Node) -> None:
@@ -96,7 +100,7 @@ def bind_refresh(work: Work, node: Node) -> None:
     builder = Builder()
     source = view.query
     if "skipData" not in node and catalog.has_roles:
-        guard = access.guard_for_views(catalog, table.owned_by or Role.ADMIN)
+        guard = guard_for_views(catalog, table.owned_by or Role.ADMIN)
         source = guard.query_of(replace(view, owned_by=table.owned_by))
     query = renumbered(source, builder.column, work.queries.new_table)
     assignments = tuple(

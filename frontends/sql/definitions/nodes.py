@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.objects import Column, StoredExpression, Table
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of, part
-from phantomdb.plugin.catalog import Column, StoredExpression, Table
-from phantomdb.plugin.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
-from phantomdb.plugin.text import quote_ident
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names

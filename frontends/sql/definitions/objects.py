@@ -4,6 +4,29 @@ from __future__ import annotations
 
 from functools import partial
 
+from phantomdb.core.catalog.catalog import Relation
+from phantomdb.core.catalog.constraints import drop_index
+from phantomdb.core.catalog.kinds import KINDS
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.kinds.renaming import move_object, rename_object
+from phantomdb.core.catalog.objects import (
+    TEMPORARY_SCHEMA,
+    CatalogObject,
+    Database,
+    Extension,
+    Function,
+    Owned,
+    Schema,
+    Table,
+)
+from phantomdb.core.catalog.partitions.tree import partition_of
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    UndefinedFunction,
+    UndefinedObject,
+    UndefinedSchema,
+    WrongObjectType,
+)
 from phantomdb.frontends.sql.access.owners import bind_owner_to
 from phantomdb.frontends.sql.definitions.alterations import bind_rename_part, find, find_index
 from phantomdb.frontends.sql.definitions.extensions import forget_noted, move_extension
@@ -13,27 +36,6 @@ from phantomdb.frontends.sql.partitions.statements import drop_partition
 from phantomdb.frontends.sql.routines.definitions import existing_function
 from phantomdb.frontends.sql.routines.triggers import drop_triggers
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import (
-    KINDS,
-    TEMPORARY_SCHEMA,
-    CatalogObject,
-    Database,
-    Extension,
-    Function,
-    Owned,
-    Relation,
-    Schema,
-    Table,
-    partition_of,
-)
-from phantomdb.plugin.errors import (
-    FeatureNotSupported,
-    UndefinedFunction,
-    UndefinedObject,
-    UndefinedSchema,
-    WrongObjectType,
-)
 
 # Kinds of objects whose CREATE is refused. So DROP ... IF EXISTS, with which migrations tidy up, has nothing to do.
 _NEVER_CREATED = {
@@ -121,7 +123,7 @@ def bind_drop(work: Work, node: Node) -> None:
     elif object_type == "OBJECT_INDEX":
         for name in (QualifiedName.joined(work.names, _path(item)) for item in node["objects"]):
             if (table := find_index(work, name, if_exists)) is not None:
-                work.add(partial(ddl.drop_index, table=table.id, name=name.name, cascade=cascade))
+                work.add(partial(drop_index, table=table.id, name=name.name, cascade=cascade))
     elif classes_of(object_type):
         _drop_objects(work, object_type, node["objects"], if_exists, cascade)
     elif if_exists and object_type in _NEVER_CREATED:
@@ -155,7 +157,7 @@ def _drop_objects(work: Work, object_type: str, nodes: list[Node], if_exists: bo
                 drop_partition(work, view.id, cascade)  # its rows are in a table that stays
         ids.append(item.id)
     if ids:
-        work.add(partial(ddl.drop_objects, ids=ids, cascade=cascade, search_path=work.names.search_path))
+        work.add(partial(drop_objects, ids=ids, cascade=cascade, search_path=work.names.search_path))
 
 
 def _is_meant(work: Work, relation: Relation, object_type: str) -> bool:
@@ -183,7 +185,7 @@ def bind_rename(work: Work, node: Node) -> None:
         if not isinstance(item, classes) and object_type != "OBJECT_TABLE":  # which means any relation, as there
             word = object_type.removeprefix("OBJECT_").lower()
             raise WrongObjectType(f'"{item.name}" is not a {word}', table=item.name)
-        work.add(partial(ddl.rename_object, number=item.id, name=node["newname"]))
+        work.add(partial(rename_object, number=item.id, name=node["newname"]))
 
 
 def bind_set_schema(work: Work, node: Node) -> None:
@@ -200,7 +202,7 @@ def bind_set_schema(work: Work, node: Node) -> None:
         present = names.catalog.schema_by_id(getattr(item, "schema", 0))
         if TEMPORARY_SCHEMA in (present.name, schema.name):
             raise FeatureNotSupported("cannot move objects into or out of temporary schemas")
-        work.add(partial(ddl.move_object, number=item.id, schema=schema.id))
+        work.add(partial(move_object, number=item.id, schema=schema.id))
 
 
 def bind_alter_owner(work: Work, node: Node) -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from phantomdb.core.catalog.ranges import create_range
+from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, WrongObjectType
+from phantomdb.core.values import Type
+from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.ddl import create_range
-from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, WrongObjectType
-from phantomdb.plugin.values import Type, without_parameters
 
 _BY_CODE_POINT = ("C", "POSIX", "default", "ucs_basic")
 

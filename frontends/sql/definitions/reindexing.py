@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from functools import partial
 
+from phantomdb.core.catalog.dependencies import parts as parts_of
+from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.errors.statements import UndefinedObject, UndefinedTable
+from phantomdb.core.indexes.formats import outdated, rebuilt
+from phantomdb.core.indexes.registry import method_of
+from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.replacing import reindexed
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.catalog import Index, Table, parts_of
-from phantomdb.plugin.errors import UndefinedObject, UndefinedTable
-from phantomdb.plugin.indexes import outdated, rebuilt
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.search import method_of
 
 
 def bind_reindex(work: Work, node: Node) -> None:

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from phantomdb.core.access.owners import with_owner
+from phantomdb.core.access.roles import ADMINS, require_role
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.definition import create_schema
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidDefinition, InvalidSchemaDefinition
+from phantomdb.core.roles import BUILT_IN, OWNER
 from phantomdb.frontends.sql.access.roles import current_role, name_of, role_in
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Nested, Work
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
-from phantomdb.plugin import access, ddl
-from phantomdb.plugin.access import ADMINS, BUILT_IN, OWNER, require_role
-from phantomdb.plugin.catalog import Catalog
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import FeatureNotSupported, InvalidDefinition, InvalidSchemaDefinition
 
 # The kinds of elements in the order in which they run, each with the field that names its relation.
 _ELEMENTS = {
@@ -42,8 +44,8 @@ def bind_create_schema(work: Work, node: Node) -> None:
         return
 
     def create(catalog: Catalog) -> Change:
-        change = ddl.create_schema(catalog, database, name)
-        return change._replace(catalog=access.with_owner(change.catalog, change.created, role)) if role else change
+        change = create_schema(catalog, database, name)
+        return change._replace(catalog=with_owner(change.catalog, change.created, role)) if role else change
 
     work.add(create)
     for element in node.get("schemaElts", ()):

@@ -7,14 +7,16 @@ from typing import Any
 
 from msgspec import Struct, field
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.definition import SequenceDefinition, alter_sequence, with_sequence_type
+from phantomdb.core.catalog.objects import Sequence
+from phantomdb.core.catalog.sequence_users import with_sequence_renamed
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure
+from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.definitions.nodes import option_integer, options
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import Catalog, Sequence
-from phantomdb.plugin.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure
-from phantomdb.plugin.text import quote_ident
-from phantomdb.plugin.values import Kind, Type
 
 _NUMBERS = {"increment": "increment", "start": "start", "cache": "cache", "minvalue": "minimum", "maxvalue": "maximum"}
 
@@ -63,7 +65,7 @@ def sequence_options(items: Iterable[Node], *, of_sequence: bool = False, schema
 def altered(catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Catalog:
     """Changes the named options of a sequence."""
     if chosen.type is not None:
-        catalog = ddl.with_sequence_type(catalog, sequence, chosen.type)
+        catalog = with_sequence_type(catalog, sequence, chosen.type)
     if not chosen.values:
         return catalog
     old = catalog.sequence(sequence)
@@ -76,7 +78,7 @@ def altered(catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Catalog
         "cache": old.cache,
         **chosen.values,
     }
-    return ddl.alter_sequence(catalog, sequence, ddl.SequenceDefinition("sequence", **settings))
+    return alter_sequence(catalog, sequence, SequenceDefinition("sequence", **settings))
 
 
 def with_calls_renamed(before: Catalog, after: Catalog, search_path: tuple[str, ...]) -> Catalog:
@@ -86,5 +88,5 @@ def with_calls_renamed(before: Catalog, after: Catalog, search_path: tuple[str, 
         if isinstance(old, Sequence) and isinstance(new, Sequence) and (old.schema, old.name) != (new.schema, new.name):
             schema = after.schema_by_id(new.schema).name
             name = quote_ident(new.name) if schema == "public" else f"{quote_ident(schema)}.{quote_ident(new.name)}"
-            after = ddl.with_sequence_renamed(before, after, old, search_path, name)
+            after = with_sequence_renamed(before, after, old, search_path, name)
     return after

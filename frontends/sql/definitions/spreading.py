@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.spreading import set_spread
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.syntax.extensions import SPREAD
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.catalog import Catalog
-from phantomdb.plugin.ddl import Change, set_spread
-from phantomdb.plugin.errors import FeatureNotSupported
 
 
 def take_clause(node: Node) -> tuple[Node, list[str]]:

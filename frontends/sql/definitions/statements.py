@@ -18,6 +18,32 @@ from functools import partial
 from importlib import import_module
 from itertools import filterfalse, islice
 
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.definition import SequenceDefinition, create_sequence
+from phantomdb.core.catalog.dependencies import tables_of
+from phantomdb.core.catalog.functions import user_of_temporary
+from phantomdb.core.catalog.names import MAX_NAME_BYTES
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Sequence, Table, View
+from phantomdb.core.catalog.partitions.definition import emptied
+from phantomdb.core.catalog.partitions.tree import partition_of, partitioning_of
+from phantomdb.core.catalog.row_types import with_row_types_followed
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    QueryError,
+    SyntaxFailure,
+    UndefinedParameter,
+    WrongObjectType,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.query.notices import Notice
+from phantomdb.core.query.result import Result
+from phantomdb.core.roles import Role
+from phantomdb.core.tables.row_triggers import fire_for_truncate
+from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.values import BIGINT
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.binders import Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -40,33 +66,6 @@ from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_crea
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
-from phantomdb.plugin import ddl
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import (
-    MAX_NAME_BYTES,
-    TEMPORARY_SCHEMA,
-    Catalog,
-    Sequence,
-    Table,
-    View,
-    partition_of,
-    partitioning_of,
-    tables_of,
-    user_of_temporary,
-)
-from phantomdb.plugin.ddl import Change, emptied
-from phantomdb.plugin.errors import (
-    FeatureNotSupported,
-    FieldMismatch,
-    QueryError,
-    SyntaxFailure,
-    UndefinedParameter,
-    WrongObjectType,
-)
-from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.rows import RowTransaction, fire_for_truncate
-from phantomdb.plugin.sessions import Notice, Result
-from phantomdb.plugin.values import BIGINT
 
 # Binders that are loaded when they are first needed, since many programs begin with CREATE TABLE IF NOT EXISTS. By the
 # kind of statement, or by that and the kind of object of a DROP or RENAME.
@@ -240,7 +239,7 @@ def _followed(
     change = partitions.in_step(catalog, apply(catalog))
     _check_temporary(sql, catalog, change.catalog)
     if statement.kind in ("AlterTableStmt", "DropStmt"):
-        change = change._replace(catalog=ddl.with_row_types_followed(catalog, change.catalog))
+        change = change._replace(catalog=with_row_types_followed(catalog, change.catalog))
     if statement.kind in ("RenameStmt", "AlterObjectSchemaStmt"):
         from phantomdb.frontends.sql.stored_texts import with_new_names
 
@@ -330,10 +329,10 @@ def _create_sequence(work: Work, node: Node) -> None:
     if (target := free_name(work, node["sequence"], node)) is not None:
         schema, name = target
         work.add(
-            lambda catalog: ddl.create_sequence(
+            lambda catalog: create_sequence(
                 catalog,
                 schema,
-                ddl.SequenceDefinition(name, **chosen.values),
+                SequenceDefinition(name, **chosen.values),
                 chosen.type or BIGINT,
                 sequence_owner(work, catalog, chosen.owner or []),
             )

@@ -16,12 +16,13 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Owned, Table
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Owned, Table
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import InsufficientPrivilege
-from phantomdb.plugin.plans import plan
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax.parse import Statement

@@ -13,6 +13,50 @@ from collections.abc import Callable
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.composites import composite_of, obstacle_to_storing
+from phantomdb.core.catalog.constraints import (
+    CheckDefinition,
+    ConstraintDefinition,
+    IndexDefinition,
+    KeyDefinition,
+    add_constraint,
+    set_index_state,
+)
+from phantomdb.core.catalog.definition import (
+    ColumnDefinition,
+    SequenceDefinition,
+    TableDefinition,
+    collection,
+    create_table,
+)
+from phantomdb.core.catalog.objects import (
+    ROW_ID,
+    TEMPORARY_SCHEMA,
+    Column,
+    IndexState,
+    Schema,
+    StoredExpression,
+    Table,
+    View,
+)
+from phantomdb.core.catalog.partitions.shown import as_table
+from phantomdb.core.catalog.work import Change, EndAtCommit
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidDefinition,
+    InvalidParameterValue,
+    SyntaxFailure,
+    WrongObjectType,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.rewrite import transform, walk
+from phantomdb.core.tables.collections import compile_validator, validator_document
+from phantomdb.core.values import RECORD, TEXT, Kind, Type, array
+from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -24,43 +68,6 @@ from phantomdb.frontends.sql.definitions.spreading import spread, take_clause
 from phantomdb.frontends.sql.definitions.steps import Fill, Work
 from phantomdb.frontends.sql.partitions.clauses import partitioned
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import (
-    ROW_ID,
-    TEMPORARY_SCHEMA,
-    Catalog,
-    Column,
-    IndexState,
-    Schema,
-    StoredExpression,
-    Table,
-    View,
-    as_table,
-    composite_of,
-    obstacle_to_storing,
-)
-from phantomdb.plugin.ddl import (
-    Change,
-    CheckDefinition,
-    ConstraintDefinition,
-    EndAtCommit,
-    IndexDefinition,
-    KeyDefinition,
-    add_constraint,
-    set_index_state,
-)
-from phantomdb.plugin.documents import compile_validator, validator_document
-from phantomdb.plugin.errors import (
-    FeatureNotSupported,
-    InvalidDefinition,
-    InvalidParameterValue,
-    PhantomError,
-    SyntaxFailure,
-    WrongObjectType,
-)
-from phantomdb.plugin.plans import Builder, plan, transform, walk
-from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import RECORD, TEXT, Kind, Type, array, without_parameters
 
 # The options of INCLUDING, in the order of the parser's bits. COMPRESSION, STATISTICS and STORAGE have nothing to copy.
 _LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATED", "IDENTITY", "INDEXES")
@@ -69,7 +76,7 @@ _LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATE
 class _TableParts(Struct):
     """The definition of a table while it is put together."""
 
-    columns: list[ddl.ColumnDefinition] = field(default_factory=list)
+    columns: list[ColumnDefinition] = field(default_factory=list)
     constraints: list[ConstraintDefinition] = field(default_factory=list)
     indexes: list[IndexDefinition] = field(default_factory=list)
 
@@ -94,7 +101,7 @@ def bind_create_table(work: Work, node: Node, *, bind_partition: Callable[[Work,
     schema, name = target
     if work.statement.is_collection:
         validator = next(map(read_validator, settings), "")
-        work.add(spread(lambda catalog: ddl.create_table(catalog, schema, ddl.collection(name, validator)), hashed))
+        work.add(spread(lambda catalog: create_table(catalog, schema, collection(name, validator)), hashed))
         return
     pass_over(work, settings)
     elements = [part(item) for item in node.get("tableElts", ())]
@@ -197,8 +204,8 @@ def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list
         for constraint in constraints
         if not is_exclusion(constraint)
     ]
-    change = ddl.create_table(
-        catalog, schema, ddl.TableDefinition(name, tuple(definition.columns), tuple(definition.constraints))
+    change = create_table(
+        catalog, schema, TableDefinition(name, tuple(definition.columns), tuple(definition.constraints))
     )
     catalog = change.catalog
     exclusions = [bind_constraint_of(work, catalog, change.created, node) for node in filter(is_exclusion, constraints)]
@@ -311,19 +318,17 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
         )
 
 
-def _copied_column(
-    catalog: Catalog, column: Column, options: set[str], numbers: dict[int, int]
-) -> ddl.ColumnDefinition:
+def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers: dict[int, int]) -> ColumnDefinition:
     default = column.default if "DEFAULTS" in options else None
     generated = column.generated if "GENERATED" in options else None
     sequence = None
     if column.identity and column.sequence is not None and "IDENTITY" in options:
         of = catalog.sequence(column.sequence)
-        sequence = ddl.SequenceDefinition("", of.start, of.increment, of.minimum, of.maximum, of.is_cyclic, of.cache)
+        sequence = SequenceDefinition("", of.start, of.increment, of.minimum, of.maximum, of.is_cyclic, of.cache)
     elif column.sequence is not None and not column.identity and "DEFAULTS" in options:
         of = catalog.sequence(column.sequence)  # serial: the default is the same sequence
         default = StoredExpression(f"nextval('{of.name}')", _next_value(catalog, column.sequence))
-    return ddl.ColumnDefinition(
+    return ColumnDefinition(
         column.name,
         column.type,
         column.is_nullable,
@@ -377,7 +382,7 @@ def bind_create_as(work: Work, node: Node) -> None:
     if len(names) > len(query.names):
         raise SyntaxFailure("too many column names were specified", position=location_of(query_node))
     columns = tuple(
-        ddl.ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
+        ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
         for shown, column in zip([*names, *query.names[len(names) :]], query.columns, strict=True)
     )
 
@@ -392,7 +397,7 @@ def bind_create_as(work: Work, node: Node) -> None:
         ending(
             schema,
             into,
-            lambda catalog: ddl.create_table(catalog, schema, ddl.TableDefinition(name, columns)),
+            lambda catalog: create_table(catalog, schema, TableDefinition(name, columns)),
         )
     )
     if "skipData" in into:

@@ -9,6 +9,25 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.definition import ViewDefinition, create_view, views_over
+from phantomdb.core.catalog.dependencies import require_cascade, tables_of
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table, View
+from phantomdb.core.catalog.triggers import table_for
+from phantomdb.core.catalog.views import is_updatable, with_default
+from phantomdb.core.catalog.work import Change, RebindView, RowWork
+from phantomdb.core.errors.statements import (
+    DependentObjects,
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    InvalidParameterValue,
+    QueryError,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.rewrite import references, renumbered, transform, walk
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.from_clause import read_as_of, read_through
 from phantomdb.frontends.sql.binding.names import Names
@@ -26,29 +45,8 @@ from phantomdb.frontends.sql.definitions.nodes import (
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.tables import free_name
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import (
-    TEMPORARY_SCHEMA,
-    Catalog,
-    Table,
-    View,
-    is_updatable,
-    table_for,
-    tables_of,
-    with_default,
-)
-from phantomdb.plugin.ddl import Change, RebindView, RowWork
-from phantomdb.plugin.errors import (
-    DependentObjects,
-    FeatureNotSupported,
-    GroupingError,
-    InvalidColumnReference,
-    InvalidParameterValue,
-    QueryError,
-)
-from phantomdb.plugin.plans import Builder, plan, references, renumbered, transform, walk
 
-V = TypeVar("V", View, ddl.ViewDefinition)
+V = TypeVar("V", View, ViewDefinition)
 _NO_CHECK = "NO_CHECK_OPTION"
 _NO_QUERY = plan.Query(plan.Values((), ()), (), ())
 
@@ -62,7 +60,7 @@ def bind_create_view(work: Work, node: Node) -> None:
         stop for text, begin, stop in work.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)
     )
     option = "" if node["withCheckOption"] == _NO_CHECK else node["withCheckOption"].partition("_")[0].lower()
-    chosen = _with_options(ddl.ViewDefinition("", (), (), "", _NO_QUERY, (), option), node.get("options", ()))
+    chosen = _with_options(ViewDefinition("", (), (), "", _NO_QUERY, (), option), node.get("options", ()))
     stop = None
     if node["withCheckOption"] != _NO_CHECK:
         stop = next(begin for text, begin, _ in reversed(work.statement.tokens) if text.upper() == "WITH")
@@ -91,7 +89,7 @@ def bind_create_view(work: Work, node: Node) -> None:
     def apply(catalog: Catalog) -> Change:
         if "replace" in node and (replaced := catalog.find((schema,), name.name)) is not None:
             work.require_owner(replaced)
-        return with_views_over(queries.names, ddl.create_view(catalog, schema, definition, "replace" in node))
+        return with_views_over(queries.names, create_view(catalog, schema, definition, "replace" in node))
 
     work.add(apply)
 
@@ -113,7 +111,7 @@ def _with_options(definition: V, items: Iterable[Node], *, are_reset: bool = Fal
     return definition
 
 
-def _require_updatable(view: View | ddl.ViewDefinition, position: int | None = None) -> None:
+def _require_updatable(view: View | ViewDefinition, position: int | None = None) -> None:
     if view.check_option and not is_updatable(view.query):
         raise FeatureNotSupported(
             "WITH CHECK OPTION is supported only on automatically updatable views", position=position
@@ -137,7 +135,7 @@ def alter_view_options(work: Work, view: View, commands: list[Node]) -> None:
         else:
             changed = catalog.with_object(replace(after, query=_read_as(after.query, is_invokers=after.is_invoker)))
         return with_views_over(
-            work.names, Change(changed, tuple([RebindView(over.id) for over in ddl.views_over(changed, view.id)]))
+            work.names, Change(changed, tuple([RebindView(over.id) for over in views_over(changed, view.id)]))
         )
 
     work.add(apply)
@@ -165,7 +163,7 @@ def view_definition(
     is_invoker: bool = False,
     is_kept: bool = False,
     is_roles: bool = False,
-) -> ddl.ViewDefinition:
+) -> ViewDefinition:
     """`is_kept`: the view exists, and keeps to `columns` if a `*` in its text means more by now. `is_roles`: a
     role owns it, so that its rights on the views in it count.
     InvalidColumnReference, and all errors of queries."""
@@ -198,7 +196,7 @@ def view_definition(
         query = _read_as(query, is_invokers=True)
     if has_rights:
         query = transform(query, partial(_view_inlined, queries, is_roles))
-    return ddl.ViewDefinition(
+    return ViewDefinition(
         name,
         shown,
         tuple(column.type for column in query.columns),
@@ -256,8 +254,8 @@ def without_views_grouped_by_key(names: Names, change: Change, table: Table, cas
     DependentObjects: there are some, and `cascade` is false."""
     views = [view for view in change.catalog.dependents(table.id) if _is_ungrouped(names, change.catalog, view)]
     what = f"constraint {table.primary_key_name} on table {table.name}"
-    ddl.require_cascade(cascade, what, [f"view {view.name}" for view in views])
-    dropped = ddl.drop_objects(change.catalog, [view.id for view in views], cascade=True)
+    require_cascade(cascade, what, [f"view {view.name}" for view in views])
+    dropped = drop_objects(change.catalog, [view.id for view in views], cascade=True)
     return Change(dropped.catalog, (*change.work, *dropped.work))
 
 
@@ -273,7 +271,7 @@ def _is_ungrouped(names: Names, catalog: Catalog, view: View) -> bool:
 
 def _rebound(names: Names, catalog: Catalog, view: View) -> Catalog:
     try:
-        return ddl.create_view(catalog, view.schema, _bound_again(names, catalog, view), or_replace=True).catalog
+        return create_view(catalog, view.schema, _bound_again(names, catalog, view), or_replace=True).catalog
     except QueryError as error:
         raise DependentObjects(f'view "{view.name}", which uses it, would no longer fit: {error}') from error
 
@@ -301,7 +299,7 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
     )
 
 
-def _bound_again(names: Names, catalog: Catalog, view: View) -> ddl.ViewDefinition:
+def _bound_again(names: Names, catalog: Catalog, view: View) -> ViewDefinition:
     """The names in its text are looked up in its own schema first."""
     own, statement = catalog.schema_by_id(view.schema).name, Statement(view.text)
     queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]), statement.as_of)

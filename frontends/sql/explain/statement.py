@@ -24,6 +24,15 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import only_reads
+from phantomdb.core.query.explain.trees import ExplainedNode, Operators, Tree, groups_of, of_rows
+from phantomdb.core.query.query_executor import Profile
+from phantomdb.core.query.result import Result, result_of
+from phantomdb.core.values import JSON, TEXT
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters, parameter_values
@@ -32,20 +41,6 @@ from phantomdb.frontends.sql.settings import options_of
 from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of
 from phantomdb.frontends.sql.utility.prepared import prepared_call
-from phantomdb.plugin.catalog import Table
-from phantomdb.plugin.errors import FeatureNotSupported, InvalidParameterValue
-from phantomdb.plugin.plans import (
-    ExplainedNode,
-    Operators,
-    Profile,
-    Tree,
-    groups_of,
-    of_rows,
-    only_reads,
-    plan,
-)
-from phantomdb.plugin.sessions import Result, context, result_of
-from phantomdb.plugin.values import JSON, TEXT
 
 _SWITCHES = ("analyze", "verbose", "costs", "settings", "buffers", "wal", "timing", "summary", "memory")
 _EXECUTORS = {True: "rows", False: "vector (DuckDB over Arrow)"}

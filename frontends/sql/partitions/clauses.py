@@ -4,15 +4,23 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.objects import Bound, Partitioning, StoredExpression, Table
+from phantomdb.core.catalog.partitions.bounds import DEFAULT as DEFAULT_BOUND
+from phantomdb.core.catalog.partitions.bounds import MAXVALUE, MINVALUE
+from phantomdb.core.catalog.partitions.definition import in_step, require_key
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidDefinition,
+    InvalidObjectDefinition,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
-from phantomdb.plugin.catalog import DEFAULT_BOUND, MAXVALUE, MINVALUE, Bound, Partitioning, StoredExpression, Table
-from phantomdb.plugin.ddl import Change, in_step, require_key
-from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, InvalidDefinition, InvalidObjectDefinition
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import Type
 
 
 def partitioned(work: Work, node: Node, change: Change) -> Change:

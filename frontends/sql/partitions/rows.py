@@ -5,21 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 
-from phantomdb.plugin.catalog import (
-    Catalog,
-    Relation,
-    Table,
-    View,
-    descendants,
-    partition_condition,
-    partitioning_of,
-    root_of,
-)
-from phantomdb.plugin.errors import CheckViolation, FeatureNotSupported
-from phantomdb.plugin.files import Batch
-from phantomdb.plugin.plans import EvaluationContext, Evaluator, compile_expression, facts, plan, transform
-from phantomdb.plugin.postgres import id_of, oid
-from phantomdb.plugin.values import OID, Type, Value
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.catalog.catalog import Catalog, Relation
+from phantomdb.core.catalog.objects import Table, View
+from phantomdb.core.catalog.partitions.bounds import condition_of as partition_condition
+from phantomdb.core.catalog.partitions.tree import descendants, partitioning_of, root_of
+from phantomdb.core.catalog.system.oids import id_of, oid
+from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported
+from phantomdb.core.files.values import Batch
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import Evaluator, compile_expression
+from phantomdb.core.plans.facts import facts
+from phantomdb.core.plans.rewrite import transform
+from phantomdb.core.values import OID, Type, Value
 
 
 def table_oid(catalog: Catalog, number: int, columns: Sequence[plan.Expression]) -> plan.Expression:

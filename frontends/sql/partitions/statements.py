@@ -12,6 +12,32 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.constraints import require_same_life
+from phantomdb.core.catalog.objects import ROW_ID, Partitioning, StoredExpression, Table
+from phantomdb.core.catalog.partitions import definition
+from phantomdb.core.catalog.partitions.definition import (
+    altered,
+    attach,
+    declarations_of,
+    detach,
+    inherited_triggers,
+    require_same_types,
+    with_table_for,
+)
+from phantomdb.core.catalog.partitions.tree import partition_of, partitioning_of, root_of
+from phantomdb.core.catalog.system.members import IndexEntry
+from phantomdb.core.catalog.system.objects import directory
+from phantomdb.core.catalog.work import Change, TransferRows
+from phantomdb.core.errors.statements import (
+    DependentObjects,
+    FeatureNotSupported,
+    InvalidDefinition,
+    InvalidObjectDefinition,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.core.values import with_documents
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.column_types import change_type
 from phantomdb.frontends.sql.definitions.expressions import plan_column
@@ -21,28 +47,6 @@ from phantomdb.frontends.sql.definitions.tables import ending, with_constraints
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.partitions.clauses import bind_bound, partitioned
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, part
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import (
-    ROW_ID,
-    Catalog,
-    Partitioning,
-    StoredExpression,
-    Table,
-    partition_of,
-    partitioning_of,
-    root_of,
-)
-from phantomdb.plugin.ddl import Change, TransferRows, require_same_life
-from phantomdb.plugin.errors import (
-    DependentObjects,
-    FeatureNotSupported,
-    InvalidDefinition,
-    InvalidObjectDefinition,
-    UndefinedTable,
-    WrongObjectType,
-)
-from phantomdb.plugin.postgres import IndexEntry, directory
-from phantomdb.plugin.values import with_documents
 
 Apply = Callable[[Catalog], Change]
 
@@ -81,7 +85,7 @@ def _with_hash(catalog: Catalog, number: int) -> Catalog:
 
 def _attached(work: Work, catalog: Catalog, parent: int, table: int, bound: Node) -> Change:
     catalog = _with_hash(_with_hash(catalog, parent), table)
-    return ddl.attach(catalog, parent, table, bind_bound(work, _partitioning(catalog, parent), bound))
+    return attach(catalog, parent, table, bind_bound(work, _partitioning(catalog, parent), bound))
 
 
 def bind_create_partition(work: Work, node: Node, schema: int, name: str) -> None:
@@ -150,7 +154,7 @@ def bind_partition_command(work: Work, node: Node, command: Node) -> None:
     if command["subtype"] != "AT_AttachPartition":
         if partition is None or partition.parent != above:
             raise UndefinedTable(f'relation "{name}" is not a partition of relation "{node["relation"]["relname"]}"')
-        _with_views(work, partial(ddl.detach, number=number))
+        _with_views(work, partial(detach, number=number))
     elif partition is not None:
         raise WrongObjectType(f'"{name}" is already a partition', table=name)
     else:
@@ -183,7 +187,7 @@ def _index(names: Names, name: QualifiedName) -> IndexEntry:
 
 
 def drop_partition(work: Work, number: int, cascade: bool) -> None:
-    _with_views(work, partial(ddl.drop_partition, number=number, cascade=cascade))
+    _with_views(work, partial(definition.drop, number=number, cascade=cascade))
 
 
 # -------------------------------------------------------------------- statements that are written for tables
@@ -236,12 +240,10 @@ def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
             work.notice(
                 "the foreign keys of a partition are checked unless its partitioned table disables all triggers"
             )
-    work.names = work.queries.names = work.names_in(ddl.with_table_for(work.names.catalog, number))
+    work.names = work.queries.names = work.names_in(with_table_for(work.names.catalog, number))
     bind(work, node)
     work.definition.steps = [
-        ChangeCatalog(partial(ddl.altered, number=number, apply=step.apply))
-        if isinstance(step, ChangeCatalog)
-        else step
+        ChangeCatalog(partial(altered, number=number, apply=step.apply)) if isinstance(step, ChangeCatalog) else step
         for step in work.definition.steps
     ]
 
@@ -258,7 +260,7 @@ def _require_not_inherited(names: Names, drop: Node) -> None:
         if kind == "OBJECT_TRIGGER":
             relation = names.catalog.find(names.path(owner[0]), owner[1])
             if relation is not None and partition_of(names.catalog, relation.id):
-                is_inherited = name in ddl.inherited_triggers(names.catalog, relation.id)
+                is_inherited = name in inherited_triggers(names.catalog, relation.id)
         elif names.catalog.find_index(names.path(owner[0]), name) is None:
             with suppress(UndefinedTable):
                 is_inherited = bool(_index(names, QualifiedName(owner[0], name)).parent)
@@ -283,7 +285,7 @@ def _require_own_constraint(names: Names, number: int, command: Node) -> None:
 def _require_own_triggers(catalog: Catalog, number: int, command: Node) -> None:
     """FeatureNotSupported: the command enables or disables a trigger that the partition has from a table above it."""
     is_one = command["subtype"].endswith("Trig")
-    for name in ddl.inherited_triggers(catalog, number):
+    for name in inherited_triggers(catalog, number):
         if command["name"] == name if is_one else command["subtype"] in ("AT_DisableTrigAll", "AT_DisableTrigUser"):
             raise FeatureNotSupported(
                 f'trigger "{name}" cannot be enabled or disabled for one partition; alter the table that declares it'
@@ -308,9 +310,9 @@ def in_step(before: Catalog, change: Change) -> Change:
             isinstance(old, Table)
             and isinstance(new, Table)
             and new.partitioning is not None
-            and (ddl.declarations_of(old) != ddl.declarations_of(new))
+            and (declarations_of(old) != declarations_of(new))
         ):
-            ddl.require_same_types(old, new)
-            after = ddl.in_step(change.catalog, number)
+            require_same_types(old, new)
+            after = definition.in_step(change.catalog, number)
             change = change._replace(catalog=after.catalog, work=(*change.work, *after.work))
     return change

@@ -7,16 +7,10 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql.binding import clauses as c
-from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.call_options import require_plain
-from phantomdb.frontends.sql.binding.scope import NamedColumns
-from phantomdb.frontends.sql.binding.set_returning import columns_of_call
-from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin import access
-from phantomdb.plugin.catalog import Function, leading_arguments
-from phantomdb.plugin.errors import (
+from phantomdb.core import context
+from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.signatures import leading_arguments
+from phantomdb.core.errors.statements import (
     DuplicateColumn,
     FeatureNotSupported,
     GroupingError,
@@ -24,12 +18,18 @@ from phantomdb.plugin.errors import (
     UndefinedFunction,
     WrongObjectType,
 )
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import RECORD, Type, record, row
+from phantomdb.core.plans import plan
+from phantomdb.core.values import RECORD, Type, record, row
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.call_options import require_plain
+from phantomdb.frontends.sql.binding.scope import NamedColumns
+from phantomdb.frontends.sql.binding.set_returning import columns_of_call
+from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.python import PythonFunction
+    from phantomdb.core.python_functions.registered import PythonFunction
 
 
 def python_function(binder: BaseExpressionBinder, call: Node) -> PythonFunction | None:
@@ -143,12 +143,16 @@ def _require_execute(binder: BaseExpressionBinder, function: Function) -> None:
     names = binder.queries.names
     needed = [names.rights] if names.routine is None or function.is_definer else []
     if names.routine is not None and names.routine.owned_by:
-        needed.append(access.rights_of(names.catalog, names.routine.owned_by))
+        from phantomdb.core.access.rights import rights_of
+
+        needed.append(rights_of(names.catalog, names.routine.owned_by))
     for rights in filter(None, needed):
         rights.require_use(function)
         rights.require("execute", function)
     if function.owned_by and names.checks_calls:
-        access.require_calls(names.catalog, function)
+        from phantomdb.core.access.calls import require_calls
+
+        require_calls(names.catalog, function)
 
 
 def _rows(binder: BaseExpressionBinder, invocation: Invocation, name: str) -> plan.TableFunction:

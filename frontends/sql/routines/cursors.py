@@ -11,20 +11,21 @@ from collections.abc import Callable
 from itertools import count
 from typing import NamedTuple
 
-from phantomdb.frontends.sql.routines.embedded import EmbeddedStatement, embedded
-from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part
-from phantomdb.frontends.sql.utility import cursors
-from phantomdb.frontends.sql.utility.cursors import Cursor
-from phantomdb.plugin.errors import (
+from phantomdb.core.errors.statements import (
     ConstantAssigned,
     DuplicateCursor,
     InvalidCursorDefinition,
     NullValueNotAllowed,
     QueryError,
 )
-from phantomdb.plugin.sessions import Result, Row
-from phantomdb.plugin.values import BYTES, REFCURSOR, Type
+from phantomdb.core.query.result import Result, Row
+from phantomdb.core.types.refcursor import REFCURSOR
+from phantomdb.core.values import BYTES, Type
+from phantomdb.frontends.sql.routines.embedded import EmbeddedStatement, embedded
+from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part
+from phantomdb.frontends.sql.utility import cursors
+from phantomdb.frontends.sql.utility.cursors import Cursor
 
 DIRECTIONS = ("FETCH_FORWARD", "FETCH_BACKWARD", "FETCH_ABSOLUTE", "FETCH_RELATIVE")  # as the parser numbers them
 CURRENT_ROW = "current row"  # the name of the variable with the key for WHERE CURRENT OF

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
-from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
-from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
-from phantomdb.frontends.sql.routines.parse import Declaration
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
-from phantomdb.plugin.errors import (
+from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     NullValueNotAllowed,
     SyntaxFailure,
     UndefinedColumn,
     UndefinedTable,
 )
-from phantomdb.plugin.values import TEXT, Type, array, composed
+from phantomdb.core.values import TEXT, Type, array, composed
+from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
+from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
+from phantomdb.frontends.sql.routines.parse import Declaration
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
 
 Declared = tuple[Type | None, int | None]  # a type, and its domain; None: a record
 _Resolve = Callable[[Names], Declared]

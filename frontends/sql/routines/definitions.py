@@ -9,6 +9,42 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.names import checked as checked_name
+from phantomdb.core.catalog.objects import Function, FunctionParameter, StoredExpression
+from phantomdb.core.catalog.signatures import Signature, current_type, signature_of
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import (
+    AmbiguousFunction,
+    DatatypeMismatch,
+    DuplicateFunction,
+    FeatureNotSupported,
+    InvalidFunctionDefinition,
+    QueryError,
+    SyntaxFailure,
+    UndefinedFunction,
+    UndefinedObject,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
+from phantomdb.core.types.polymorphic import can_deduce, deduced, is_polymorphic, polymorphic, variadic_element
+from phantomdb.core.values import (
+    ANY,
+    BIGINT,
+    JSON,
+    JSON_AS_JSONB,
+    JSON_TEXT,
+    NULL,
+    RECORD,
+    REGCLASS,
+    TEXT,
+    VOID,
+    Type,
+    with_documents,
+)
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
@@ -23,46 +59,6 @@ from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of, split
-from phantomdb.plugin import values as v
-from phantomdb.plugin.catalog import (
-    Catalog,
-    Function,
-    FunctionParameter,
-    Signature,
-    StoredExpression,
-    checked_name,
-    current_type,
-    signature_of,
-)
-from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import (
-    AmbiguousFunction,
-    DatatypeMismatch,
-    DuplicateFunction,
-    FeatureNotSupported,
-    InvalidFunctionDefinition,
-    QueryError,
-    SyntaxFailure,
-    UndefinedFunction,
-    UndefinedObject,
-    UndefinedTable,
-    WrongObjectType,
-)
-from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import (
-    ANY,
-    BIGINT,
-    JSON,
-    JSON_AS_JSONB,
-    JSON_TEXT,
-    NULL,
-    RECORD,
-    REGCLASS,
-    TEXT,
-    VOID,
-    Type,
-    with_documents,
-)
 
 KINDS = {
     "OBJECT_FUNCTION": "function",
@@ -106,7 +102,7 @@ def bind_create_function(work: Work, node: Node) -> None:
     function = with_generic_types(_with_result(work.names, function, node.get("returnType")))
     if "sql_body" in node and language != "sql":
         raise InvalidFunctionDefinition("inline SQL function body only valid for language SQL")
-    if "sql_body" in node and any(v.is_polymorphic(parameter.type) for parameter in function.parameters):
+    if "sql_body" in node and any(is_polymorphic(parameter.type) for parameter in function.parameters):
         raise InvalidFunctionDefinition("SQL function with unquoted function body cannot have polymorphic arguments")
     function = _with_options(work, function, [item for item in options if item["defname"] not in ("as", "language")])
     work.add(partial(create_function, work=work, function=function, may_replace="replace" in node))
@@ -149,8 +145,8 @@ def _atomic_body(statement: Statement) -> str:
 def declared_type(names: Names, type_name: Node, *, is_of_aggregate: bool = False) -> tuple[Type, int | None]:
     """The type of a parameter or result, and its domain."""
     name = name_of_type(type_name)
-    if name in v.POLYMORPHIC_FAMILIES and "arrayBounds" not in type_name:
-        return v.polymorphic(name), None
+    if name in POLYMORPHIC_FAMILIES and "arrayBounds" not in type_name:
+        return polymorphic(name), None
     if name == "record" and "arrayBounds" not in type_name:
         return RECORD, None
     if name == "any" and is_of_aggregate:
@@ -184,7 +180,7 @@ def with_parameters(work: Work, function: Function, nodes: Sequence[Node]) -> Fu
         if mode in "ob":
             outputs.append((name or f"column{len(outputs) + 1}", type_, domain))
         if mode != "o":
-            if "v" in modes or (mode == "v" and v.variadic_element(type_) is None):
+            if "v" in modes or (mode == "v" and variadic_element(type_) is None):
                 raise InvalidFunctionDefinition("VARIADIC parameter must be an array, and the last input parameter")
             default = None
             if "defexpr" in body:
@@ -207,14 +203,14 @@ def with_parameters(work: Work, function: Function, nodes: Sequence[Node]) -> Fu
 
 def _default(work: Work, written: Written, type_: Type, name: str) -> StoredExpression:
     """The default of a polymorphic parameter keeps its own type."""
-    if not v.is_polymorphic(type_) and type_ != RECORD:
+    if not is_polymorphic(type_) and type_ != RECORD:
         return x.default(work.queries, written, type_, name, x.Columns("", ()))
     cast = written.node.get("TypeCast")
     is_unknown = cast is not None and name_of_type(cast["typeName"]) == "unknown"  # as pg_dump writes it
     if "isnull" in (cast["arg"] if cast and is_unknown else written.node).get("A_Const", ()):
         return StoredExpression("NULL", plan.Literal(NULL, None))
     own = x.converted(work.queries, written, x.Columns("", ()))
-    if v.deduced([type_], [own.bound.type]) is None:
+    if deduced([type_], [own.bound.type]) is None:
         raise DatatypeMismatch(f"argument of DEFAULT must be type {type_}, not type {own.bound.type}")
     return own
 
@@ -224,12 +220,12 @@ def with_generic_types(function: Function) -> Function:
     declared = [parameter.type for parameter in function.parameters]
     results = [function.result, *[type_ for _, type_ in function.columns]]
     for result in results:
-        if not v.can_deduce(result, declared):
+        if not can_deduce(result, declared):
             raise InvalidFunctionDefinition(
                 "cannot determine result data type",
                 detail=f"A result of type {result} requires an input that tells what type that is.",
             )
-    return replace(function, is_generic=any(v.is_polymorphic(type_) or type_ == RECORD for type_ in declared + results))
+    return replace(function, is_generic=any(is_polymorphic(type_) or type_ == RECORD for type_ in declared + results))
 
 
 def _with_result(names: Names, function: Function, returned: Node | None) -> Function:
@@ -366,7 +362,7 @@ def _check_body(work: Work, catalog: Catalog, function: Function, signature: Sig
     if work.queries.configuration is not None and work.queries.configuration.show("check_function_bodies") == "off":
         return
     path = dict(function.settings).get("search_path")
-    has_open_types = any(v.is_polymorphic(type_) or type_ == RECORD for type_ in signature.arguments)
+    has_open_types = any(is_polymorphic(type_) or type_ == RECORD for type_ in signature.arguments)
     if path is not None or has_open_types:  # names and types are those of the call
         return
     names = work.names_in(catalog)

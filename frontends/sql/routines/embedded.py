@@ -16,6 +16,29 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.errors.statements import (
+    CardinalityViolation,
+    FeatureNotSupported,
+    QueryError,
+    SyntaxFailure,
+    UndefinedParameter,
+)
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.conditions import conjuncts
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, VOLATILE, WRITES, facts, traits_of
+from phantomdb.core.plans.rewrite import substitute, walk
+from phantomdb.core.query.fast.attempts import NeedsSession, needs_session
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.sessions.session import StalePlan
+from phantomdb.core.values import BIGINT, BOOL, TEXT, Composite, Type, record
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -27,34 +50,6 @@ from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Targ
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of
-from phantomdb.plugin.catalog import Catalog
-from phantomdb.plugin.errors import (
-    CardinalityViolation,
-    FeatureNotSupported,
-    FieldMismatch,
-    QueryError,
-    SyntaxFailure,
-    UndefinedParameter,
-)
-from phantomdb.plugin.fast import IS_NULL, WHOLE, Arguments, NeedsSession, needs_session
-from phantomdb.plugin.plans import (
-    CONTEXT,
-    SUBQUERY,
-    VOLATILE,
-    WRITES,
-    Builder,
-    EvaluationContext,
-    Operation,
-    compile_expression,
-    conjuncts,
-    facts,
-    plan,
-    substitute,
-    traits_of,
-    walk,
-)
-from phantomdb.plugin.sessions import Result, StalePlan, context
-from phantomdb.plugin.values import BIGINT, BOOL, TEXT, Composite, Type, record
 
 KEPT_PLANS = 4  # of one statement: for other search paths, or records of other types
 _OF_STEP = FOUND, IS_NULL  # holds the place of a parameter whose value a step gives

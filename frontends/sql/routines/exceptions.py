@@ -6,10 +6,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
-from phantomdb.frontends.sql.routines.conditions import matches, sqlstate_of
-from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
-from phantomdb.frontends.sql.routines.frame import Frame, sql_value
-from phantomdb.plugin.errors import (
+from phantomdb.core.errors.statements import (
     AssertFailure,
     FeatureNotSupported,
     NoActiveHandler,
@@ -18,9 +15,13 @@ from phantomdb.plugin.errors import (
     RaisedException,
     SyntaxFailure,
 )
-from phantomdb.plugin.fast import NeedsSession
-from phantomdb.plugin.sessions import Notice
-from phantomdb.plugin.values import BIGINT, TEXT, Type, output_text
+from phantomdb.core.query.fast.attempts import NeedsSession
+from phantomdb.core.query.notices import Notice
+from phantomdb.core.values import BIGINT, TEXT, Type
+from phantomdb.core.values.casts import output_text
+from phantomdb.frontends.sql.routines.conditions import matches, sqlstate_of
+from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
+from phantomdb.frontends.sql.routines.frame import Frame, sql_value
 
 T = TypeVar("T")
 _INFO, _ERROR = 17, 21  # levels, as PostgreSQL's elog.h numbers them

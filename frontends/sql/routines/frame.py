@@ -9,9 +9,9 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.plugin.catalog import Domain, Function, has_domains_inside, require_domains
-from phantomdb.plugin.errors import (
+from phantomdb.core.catalog.domain_values import has_domains_inside, require_domains
+from phantomdb.core.catalog.objects import Domain, Function
+from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,
     NotInThatState,
@@ -19,24 +19,13 @@ from phantomdb.plugin.errors import (
     QueryError,
     UndefinedColumn,
 )
-from phantomdb.plugin.fast import Attempt, NeedsSession
-from phantomdb.plugin.rows import RowTransaction
-from phantomdb.plugin.values import (
-    BOOL,
-    RECORD,
-    TEXT,
-    VOID,
-    CastContext,
-    Composite,
-    Type,
-    array,
-    can_cast,
-    caster,
-    composed,
-    fields_of,
-    output_text,
-    record_of,
-)
+from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
+from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.values import BOOL, RECORD, TEXT, VOID, Composite, Type, array, composed
+from phantomdb.core.values.casts import caster, fields_of, output_text, record_of
+from phantomdb.core.values.coercion import Context as CastContext
+from phantomdb.core.values.coercion import can_cast
+from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 FOUND = 0  # the slot of that variable
 _NO_TABLES: Mapping[str, tuple[bool, Composite]] = {}

@@ -18,26 +18,21 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.signatures import Signature, instance_of, leading_arguments, signature_of
+from phantomdb.core.errors.statements import InvalidFunctionDefinition, QueryError, UndefinedParameter
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.rewrite import transform, walk
+from phantomdb.core.values import BOOL, RECORD, TEXT, VOID, Type
+from phantomdb.core.values.coercion import Context as CastContext
+from phantomdb.core.values.coercion import can_cast
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.syntax.parse import Statement, split
-from phantomdb.plugin.catalog import Function, Signature, instance_of, leading_arguments, signature_of
-from phantomdb.plugin.errors import InvalidFunctionDefinition, QueryError, UndefinedParameter
-from phantomdb.plugin.plans import (
-    CONTEXT,
-    ELSEWHERE,
-    ROUTINE,
-    SUBQUERY,
-    VOLATILE,
-    facts,
-    plan,
-    transform,
-    walk,
-)
-from phantomdb.plugin.values import BOOL, RECORD, TEXT, VOID, CastContext, Type, can_cast
 
 T = TypeVar("T")
 MAX_NESTING = 16  # of inlined functions in each other
@@ -181,7 +176,9 @@ def _body(
     if function.is_generic:
         function = instance_of(function, [argument.type for argument in call.arguments[2:]])
     language, text = body_of(function)
-    from phantomdb.plugin.catalog import has_domains_inside  # a statement without users' functions does not load it
+    from phantomdb.core.catalog.domain_values import (
+        has_domains_inside,  # a statement without users' functions does not load it
+    )
 
     arguments, signature = call.arguments[3:], signature_of(function, queries.names.catalog)
     if function.is_definer or function.settings or (function.owned_by and (len(around) > 1 or function.is_set)):

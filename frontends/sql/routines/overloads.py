@@ -7,14 +7,10 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from phantomdb.frontends.sql.binding import clauses as c
-from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.built_ins import is_reached
-from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
-from phantomdb.plugin import values as v
-from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Function, Signature, instance_of, signature_of
-from phantomdb.plugin.errors import (
+from phantomdb.core.catalog.extensions import ALWAYS_THERE
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
+from phantomdb.core.catalog.signatures import Signature, instance_of, signature_of
+from phantomdb.core.errors.statements import (
     AmbiguousFunction,
     DatatypeMismatch,
     QueryError,
@@ -22,21 +18,19 @@ from phantomdb.plugin.errors import (
     UndefinedFunction,
     UndefinedObject,
 )
-from phantomdb.plugin.plans import is_untyped, overloads, plan, resolve
-from phantomdb.plugin.postgres import ALWAYS_THERE
-from phantomdb.plugin.values import (
-    RECORD,
-    REGCLASS,
-    CastContext,
-    Kind,
-    Type,
-    array,
-    can_cast,
-    category,
-    is_preferred,
-    same_shape,
-    without_parameters,
-)
+from phantomdb.core.functions.registry import overloads, resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import is_untyped
+from phantomdb.core.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
+from phantomdb.core.types.polymorphic import converted_to, deduced, is_polymorphic, variadic_element
+from phantomdb.core.values import RECORD, REGCLASS, Kind, Type, array
+from phantomdb.core.values.coercion import Context as CastContext
+from phantomdb.core.values.coercion import can_cast, category, is_preferred, same_shape, without_parameters
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.built_ins import is_reached
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
 
 
 class Invocation(NamedTuple):
@@ -136,7 +130,7 @@ def _fitting(
             if (
                 candidate is not None
                 and all(map(partial(fits, binder), values, candidate.types))
-                and not (function.is_generic and v.deduced(candidate.types, _known_types(values)) is None)
+                and not (function.is_generic and deduced(candidate.types, _known_types(values)) is None)
             ):
                 candidates.append(candidate)
     return _best(_visible(candidates), values)
@@ -163,7 +157,7 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
     types, known = signature.arguments, [parameter.name for parameter in function.parameters]
     last = len(types) - 1
     if function.is_variadic and not has_array and len(labels) > last:
-        element = v.variadic_element(types[last])
+        element = variadic_element(types[last])
         if any(labels) or element is None:
             return None
         places = [min(index, last) for index in range(len(labels))]
@@ -179,7 +173,7 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
 
 
 def fits(binder: BaseExpressionBinder, value: plan.Expression, type_: Type) -> bool:
-    if v.is_polymorphic(type_):  # all such arguments decide together
+    if is_polymorphic(type_):  # all such arguments decide together
         return True
     if type_ == RECORD:
         return value.type.name == RECORD.name or value.type.kind is Kind.NULL
@@ -306,26 +300,26 @@ def _instantiated(
     }
     declared, values = [*declared, *[signature.arguments[at] for at in defaults]], [*values, *defaults.values()]
     known = _known_types(values)
-    found = v.deduced(declared, known)
-    if found is not None and any(v.is_polymorphic(type_) and type_.name not in found for type_ in declared):
+    found = deduced(declared, known)
+    if found is not None and any(is_polymorphic(type_) and type_.name not in found for type_ in declared):
         # a text that a program passes is one, unless another argument says otherwise
         known = [value.type if _is_passed_text(value) else type_ for value, type_ in zip(values, known, strict=True)]
-        found = v.deduced(declared, known) or found
+        found = deduced(declared, known) or found
     if found is None:
         raise DatatypeMismatch(f"the arguments of function {function.name} are not all alike", position=position)
     arguments = []
     for value, type_, given in zip(values, declared, known, strict=True):
-        wanted = given if type_ == RECORD and given is not None else v.converted_to(type_, given, found)
+        wanted = given if type_ == RECORD and given is not None else converted_to(type_, given, found)
         if wanted is None:
-            raise _undecided(type_, found.get(v.POLYMORPHIC_FAMILIES[type_.name].elements[0]), position)
+            raise _undecided(type_, found.get(POLYMORPHIC_FAMILIES[type_.name].elements[0]), position)
         is_explicit = is_list(value) or wanted == REGCLASS
         arguments.append(binder.builder.cast(value, wanted, is_explicit=is_explicit, position=position))
     by_place = dict(zip([*places, *defaults], arguments, strict=True))
     if is_spread:
         items = arguments[places[-1] :]
-        if v.is_polymorphic(declared[-1]) and items[0].type.element is not None:
+        if is_polymorphic(declared[-1]) and items[0].type.element is not None:
             raise _undecided(signature.arguments[-1], items[0].type, position)
-        element = items[0].type if v.is_polymorphic(declared[-1]) else declared[-1]
+        element = items[0].type if is_polymorphic(declared[-1]) else declared[-1]
         by_place[places[-1]] = plan.Call(array(without_parameters(element)), "array", tuple(items))
     arguments = [by_place[at] for at in range(len(function.parameters))]
     instance = instance_of(function, [RECORD, *[argument.type for argument in arguments]])

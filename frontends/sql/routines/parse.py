@@ -14,11 +14,11 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_moment
 from phantomdb.frontends.sql.syntax.parse import Node, parsed
-from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedObject
-from phantomdb.plugin.text import sql_text
 
 NO_VALUE = "(DEFAULT)"  # stands for the missing expression of RETURN NEXT;
 _BEFORE_STATEMENT = {"", ";", ">>", "begin", "then", "else", "loop"}

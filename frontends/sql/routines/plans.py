@@ -10,9 +10,10 @@ from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.routines.inlining import inlined
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.access import Rights
-    from phantomdb.plugin.catalog import Catalog
-    from phantomdb.plugin.plans import Builder, plan
+    from phantomdb.core.access.rights import Rights
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.plans import plan
+    from phantomdb.core.plans.builder import Builder
 
 
 def with_bodies(

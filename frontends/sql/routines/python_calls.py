@@ -12,17 +12,22 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction, WrongObjectType
+from phantomdb.core.functions.registry import FunctionKind
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import is_untyped
+from phantomdb.core.plans.rewrite import transform, walk
+from phantomdb.core.python_functions.calls import registered, takes
+from phantomdb.core.python_functions.declarations import declaration_named
+from phantomdb.core.python_functions.registered import PythonFunction, default_of
+from phantomdb.core.values import record
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import columns_of_call
 from phantomdb.frontends.sql.routines.overloads import fits, functions_named, is_list, labels_of
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.errors import FeatureNotSupported, UndefinedFunction, WrongObjectType
-from phantomdb.plugin.plans import FunctionKind, is_untyped, plan, transform, walk
-from phantomdb.plugin.python import PythonFunction, declaration_named, default_of, registered, takes
-from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import record
 
 T = TypeVar("T")
 

@@ -12,6 +12,17 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.definition import views_over
+from phantomdb.core.catalog.dependencies import parts as parts_of
+from phantomdb.core.catalog.functions import calls as calls_function
+from phantomdb.core.catalog.objects import Domain, Function, IndexState, StoredExpression, Table, Trigger, View
+from phantomdb.core.catalog.work import BuildIndex, Change, DropRange, RebindView, RowWork
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -20,22 +31,6 @@ from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.routines.inlining import inlined, versioned
-from phantomdb.plugin.catalog import (
-    Catalog,
-    Domain,
-    Function,
-    IndexState,
-    StoredExpression,
-    Table,
-    Trigger,
-    View,
-    calls_function,
-    parts_of,
-)
-from phantomdb.plugin.ddl import BuildIndex, Change, DropRange, RebindView, RowWork, views_over
-from phantomdb.plugin.errors import QueryError
-from phantomdb.plugin.plans import Builder, plan, walk
-from phantomdb.plugin.values import Type
 
 
 def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:

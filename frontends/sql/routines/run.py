@@ -9,6 +9,26 @@ from collections.abc import Callable, Hashable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, NamedTuple
 
+from phantomdb.core.catalog.catalog import Catalog, Relation
+from phantomdb.core.catalog.domain_values import has_domains_inside
+from phantomdb.core.catalog.objects import Function, Table, Trigger
+from phantomdb.core.catalog.signatures import Signature, signature_of
+from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.errors.statements import (
+    DatatypeMismatch,
+    InvalidFunctionDefinition,
+    NoReturn,
+    QueryError,
+    StatementTooComplex,
+    UndefinedFunction,
+)
+from phantomdb.core.query.fast.attempts import Attempt
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.sessions.session import Session
+from phantomdb.core.roles import Role
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.types.polymorphic import is_polymorphic
+from phantomdb.core.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array, composed
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -25,31 +45,6 @@ from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, Returns, Run, outputs_of
 from phantomdb.frontends.sql.settings import overridden
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, split
-from phantomdb.plugin import values as v
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import (
-    Catalog,
-    Function,
-    Relation,
-    Signature,
-    Table,
-    Trigger,
-    has_domains_inside,
-    signature_of,
-)
-from phantomdb.plugin.errors import (
-    DatatypeMismatch,
-    InvalidFunctionDefinition,
-    NoReturn,
-    QueryError,
-    StatementTooComplex,
-    UndefinedFunction,
-)
-from phantomdb.plugin.fast import Attempt
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.postgres import oid
-from phantomdb.plugin.sessions import Result, Session
-from phantomdb.plugin.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array, composed
 
 CACHED_PROGRAMS = 1000
 _OF_TRIGGERS = {
@@ -143,7 +138,7 @@ def _of_plpgsql(function: Function, signature: Signature, text: str) -> Program:
 
 
 def _may_be_row(type_: Type) -> bool:
-    return type_.name == RECORD.name or v.is_polymorphic(type_)
+    return type_.name == RECORD.name or is_polymorphic(type_)
 
 
 def _of_sql(function: Function, signature: Signature, text: str) -> Program:

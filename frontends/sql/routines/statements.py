@@ -14,6 +14,23 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from phantomdb.core.errors.statements import (
+    ArraySubscriptError,
+    CaseNotFound,
+    ConstantAssigned,
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidCursorDefinition,
+    InvalidParameterValue,
+    NoDataFound,
+    NullValueNotAllowed,
+    SyntaxFailure,
+    TooManyRows,
+    UndefinedObject,
+)
+from phantomdb.core.query.result import Result
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values import INT, RECORD, TEXT, Type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines import cursors, exceptions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
@@ -39,23 +56,6 @@ from phantomdb.frontends.sql.routines.frame import (
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, Declaration, split_assignment
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of, part, split
 from phantomdb.frontends.sql.utility.cursors import NO_SCROLL, Cursor
-from phantomdb.plugin.errors import (
-    ArraySubscriptError,
-    CaseNotFound,
-    ConstantAssigned,
-    DatatypeMismatch,
-    FeatureNotSupported,
-    InvalidCursorDefinition,
-    InvalidParameterValue,
-    NoDataFound,
-    NullValueNotAllowed,
-    SyntaxFailure,
-    TooManyRows,
-    UndefinedObject,
-)
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.sessions import Result
-from phantomdb.plugin.values import INT, RECORD, TEXT, Type
 
 DYNAMIC_TEXTS = 16  # of one EXECUTE, whose plans are kept
 

@@ -6,17 +6,25 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.dependencies import columns_of
+from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger, View
+from phantomdb.core.catalog.triggers import create_trigger, drop_trigger, table_for
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidObjectDefinition,
+    UndefinedFunction,
+    WrongObjectType,
+)
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import COMPARISONS
+from phantomdb.core.plans.conditions import conjuncts
+from phantomdb.core.values import TEXT
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import OLD, OPERATION, StoredExpression, Table, Trigger, View, columns_of, table_for
-from phantomdb.plugin.errors import FeatureNotSupported, InvalidObjectDefinition, UndefinedFunction, WrongObjectType
-from phantomdb.plugin.plans import COMPARISONS, conjuncts, plan
-from phantomdb.plugin.values import TEXT
 
 _INSERT, _DELETE, _UPDATE, _TRUNCATE, _INSTEAD = 4, 8, 16, 32, 64
 _SUPPRESSING = "suppress_redundant_updates_trigger"
@@ -60,7 +68,7 @@ def bind_create_trigger(work: Work, node: Node) -> None:
     trigger = _with_function(work, trigger, names_of(node["funcname"]))
     trigger = replace(trigger, columns=tuple([column_of(table, column).id for column in columns]))
     _require_rows(trigger)
-    work.add(lambda catalog: ddl.create_trigger(catalog, table.id, trigger, "replace" in node))
+    work.add(lambda catalog: create_trigger(catalog, table.id, trigger, "replace" in node))
 
 
 def _require_kind(relation: Table | View, trigger: Trigger, node: Node) -> None:
@@ -178,4 +186,4 @@ def drop_triggers(work: Work, paths: list[list[str]], if_exists: bool) -> None:
             work.notice(f'trigger "{name}" for relation "{table}" does not exist, skipping')
             continue
         number = work.names.relation(table, work.names.schema_in([*schema, table])).id
-        work.add(partial(ddl.drop_trigger, table=number, name=name))
+        work.add(partial(drop_trigger, table=number, name=name))

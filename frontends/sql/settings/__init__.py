@@ -17,6 +17,22 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core.context import POSTGRESQL_VERSION, Configuration
+from phantomdb.core.errors.statements import (
+    ActiveTransaction,
+    FeatureNotSupported,
+    InvalidParameterValue,
+    SyntaxFailure,
+    UndefinedObject,
+)
+from phantomdb.core.query.result import Result, result_of
+from phantomdb.core.roles import Role
+from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
+from phantomdb.core.storage.transactions import Isolation
+from phantomdb.core.values import TEXT, Type
+from phantomdb.core.values.time_zones import canonical_name as canonical_zone
+from phantomdb.core.values.time_zones import name_of_offset
+from phantomdb.core.version import __version__
 from phantomdb.frontends.sql.settings.checks import (
     Setting,
     anything,
@@ -32,24 +48,12 @@ from phantomdb.frontends.sql.settings.checks import (
     whole,
 )
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.errors import (
-    ActiveTransaction,
-    FeatureNotSupported,
-    InvalidParameterValue,
-    SyntaxFailure,
-    UndefinedObject,
-)
-from phantomdb.plugin.frontend import __version__
-from phantomdb.plugin.postgres import POSTGRESQL_VERSION
-from phantomdb.plugin.sessions import LOCK_TIMEOUT_S, Configuration, Isolation, Result, result_of
-from phantomdb.plugin.values import TEXT, Type, canonical_zone, name_of_offset
 
 if TYPE_CHECKING:
     from random import Random
 
-    from phantomdb.plugin.catalog import CatalogObject
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.catalog.objects import CatalogObject
+    from phantomdb.core.query.sessions.session import Session
 
 LEVELS: dict[str, Isolation] = {
     "serializable": "serializable",
@@ -92,7 +96,7 @@ def _encoding(text: str) -> str:
 def _date_style(text: str, before: str = "ISO, MDY") -> str:
     if text.upper() in ("ISO", "ISO, MDY") and before == "ISO, MDY":  # as drivers say when they connect
         return before
-    from phantomdb.plugin.values import read_date_style
+    from phantomdb.core.values.styles import read_date_style
 
     return read_date_style(text, before)
 
@@ -104,7 +108,7 @@ def _interval_style(text: str) -> str:
 
 
 def _text_search_config(text: str) -> str:
-    from phantomdb.plugin.values import text_search_configuration
+    from phantomdb.core.text_search.configurations import configuration as text_search_configuration
 
     try:
         return f"pg_catalog.{text_search_configuration(text).name}"
@@ -445,7 +449,7 @@ class SessionConfiguration:
         return self.show(name) or value
 
     def listed(self, table: str) -> list[dict[str, object]]:
-        from phantomdb.plugin.postgres import type_row
+        from phantomdb.core.catalog.system.types import type_row
 
         if table == "pg_cursors":
             return [
@@ -500,7 +504,7 @@ def options_of(nodes: list[Node], known: Container[str], statement: str) -> dict
 
 
 def _outside_transaction(what: str) -> str:
-    from phantomdb.plugin.sessions import warning
+    from phantomdb.core.query.notices import warning
 
     return warning(f"{what} can only be used in transaction blocks", "25P01")
 
@@ -557,11 +561,12 @@ def begin(session: Session, modes: list[Node]) -> None:
 
 def _written_value(name: str, nodes: list[Node]) -> str:
     if "TypeCast" in nodes[0]:  # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
-        from phantomdb.plugin.values import read_interval, zone_of_interval
+        from phantomdb.core.functions.moments.zones import zone_of_interval
+        from phantomdb.core.values.intervals import read_interval
 
         ahead = zone_of_interval(read_interval(text_of_constant(nodes[0]["TypeCast"]["arg"]))).utcoffset(None)
         return name_of_offset(ahead or timedelta())
-    from phantomdb.plugin.text import quote_ident
+    from phantomdb.core.functions.text.quoting import quote_ident
 
     texts = map(text_of_constant, nodes)
     return ", ".join(map(quote_ident, texts) if name.lower() == "search_path" else texts)

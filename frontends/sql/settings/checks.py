@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.plugin.errors import InvalidParameterValue
+from phantomdb.core.errors.statements import InvalidParameterValue
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.sessions import Session
+    from phantomdb.core.query.sessions.session import Session
 
 Check = Callable[[str], str]
 Effect = Callable[["Session", str], None]

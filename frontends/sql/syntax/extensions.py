@@ -22,8 +22,8 @@ from collections.abc import Collection, Container
 
 from msgspec import Struct, field
 
-from phantomdb.plugin.errors import SyntaxFailure, UndefinedParameter
-from phantomdb.plugin.text import sql_text
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.errors.statements import SyntaxFailure, UndefinedParameter
 
 MAX_PARAMETERS = 65_535
 # Marks placeholders in names and texts for the parser; statements that have such may not contain it.

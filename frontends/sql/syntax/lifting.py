@@ -17,6 +17,9 @@ from contextlib import contextmanager
 from decimal import Decimal
 from typing import Any, NamedTuple
 
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.sql.parameters import (
     PLAIN,
     Parameters,
@@ -26,9 +29,6 @@ from phantomdb.frontends.sql.parameters import (
     passed_types,
 )
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of, part
-from phantomdb.plugin.errors import QueryError
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.text import sql_text
 
 TEXTS_MAX = 100  # of one template, by its fixed values
 LONG_LIST = 1000  # constants in a list that goes as one parameter

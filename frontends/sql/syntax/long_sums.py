@@ -11,7 +11,7 @@ import math
 from bisect import bisect_left
 from typing import Any
 
-from phantomdb.plugin.text import sql_text
+from phantomdb.core._ext.text import sql_text
 
 MOST_TERMS = 200  # a sum with more of them is grouped
 _WITHIN = {b"+", b"-", b"*", b"/", b"%", b"^"}

@@ -21,10 +21,9 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.syntax import long_sums
-from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
-from phantomdb.frontends.sql.syntax.hints import instead
-from phantomdb.plugin.errors import (
+from phantomdb.core._ext.text import parse_trees, sql_text
+from phantomdb.core._ext.text.deep_calls import call_on_stack, may_call_here
+from phantomdb.core.errors.statements import (
     CharacterNotInRepertoire,
     FeatureNotSupported,
     QueryError,
@@ -32,7 +31,9 @@ from phantomdb.plugin.errors import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.plugin.text import call_on_stack, may_call_here, parse_trees, sql_text
+from phantomdb.frontends.sql.syntax import long_sums
+from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
+from phantomdb.frontends.sql.syntax.hints import instead
 
 Node = dict[str, Any]
 location_of, names_of = parse_trees.location_of, parse_trees.names_of

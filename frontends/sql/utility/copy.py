@@ -20,16 +20,9 @@ from typing import IO, TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding.names import table_of
-from phantomdb.frontends.sql.encodings import CODECS
-from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_read_by
-from phantomdb.frontends.sql.settings import options_of, text_of_constant
-from phantomdb.frontends.sql.settings.checks import is_true
-from phantomdb.frontends.sql.syntax.extensions import MARK
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part, query_of, split, text_of
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import View, table_for
-from phantomdb.plugin.errors import (
+from phantomdb.core.catalog.objects import View
+from phantomdb.core.catalog.triggers import table_for
+from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,
     InvalidColumnReference,
@@ -38,25 +31,27 @@ from phantomdb.plugin.errors import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.plugin.files import (
-    FileFormat,
-    appearing,
-    batches_of,
-    encoding_named,
-    export,
-    load_batches,
-    nesting_checked,
-    spooled,
-    write,
-)
-from phantomdb.plugin.sessions import Result
+from phantomdb.core.files.export import appearing, export, write
+from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, spooled
+from phantomdb.core.files.formats.batches import batches_of
+from phantomdb.core.files.loading.load import load_batches
+from phantomdb.core.query.result import Result
+from phantomdb.core.roles import Role
+from phantomdb.frontends.sql.binding.names import table_of
+from phantomdb.frontends.sql.encodings import CODECS
+from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_read_by
+from phantomdb.frontends.sql.settings import options_of, text_of_constant
+from phantomdb.frontends.sql.settings.checks import is_true
+from phantomdb.frontends.sql.syntax.extensions import MARK
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part, query_of, split, text_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.files.detection.source import Form
+    from phantomdb.core.files.values import Batch
+    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.parameters import Parameters
-    from phantomdb.plugin.catalog import Table
-    from phantomdb.plugin.files import Batch, Form
-    from phantomdb.plugin.values import Type
 
 _KINDS = {
     "text": "text",
@@ -110,7 +105,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
         ):
             return _load(sql, statement, table, columns, path, form)
     if table is not None and table.is_flexible and form.kind == "jsonl" and not columns:
-        from phantomdb.plugin.files import export_documents
+        from phantomdb.core.files.documents import export_documents
 
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
@@ -230,7 +225,7 @@ def check_file(file: Any) -> None:
 
 def _form_of(nodes: list[Node]) -> Form | None:
     """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
-    from phantomdb.plugin.files import Form
+    from phantomdb.core.files.detection.source import Form
 
     kind = next(
         (
@@ -267,7 +262,7 @@ def _load(
     detected = _form_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and form.kind == "jsonl":
-        from phantomdb.plugin.files import Form
+        from phantomdb.core.files.detection.source import Form
 
         detected = Form("jsonl")
     if detected is not None:
@@ -276,7 +271,8 @@ def _load(
                 "COPY ... WHERE into a collection, and COPY with a format that is detected with "
                 "WHERE or into a partition or view"
             )
-        from phantomdb.plugin.files import Import, Importer, Name, Quiet
+        from phantomdb.core.files.importing import Import, Importer, Quiet
+        from phantomdb.core.files.names import Name
 
         schema = sql.session.catalog.schema_by_id(table.schema)
         job = Import(path, detected, Name(schema.name, table.name), "append", columns, caller="copy")
@@ -291,7 +287,7 @@ def _load(
         raise kind(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
     with nesting_checked():
         if form.kind == "binary":
-            from phantomdb.plugin.files import binary_batches
+            from phantomdb.core.files.formats.binary import batches as binary_batches
 
             names: Sequence[str] = wanted
             batches = binary_batches(path, names, _types(table, names), form.encoding)

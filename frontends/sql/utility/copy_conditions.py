@@ -5,18 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.files.values import Batch
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import facts
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.definitions.expressions import Columns
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of
-from phantomdb.plugin.errors import FeatureNotSupported
-from phantomdb.plugin.files import Batch
-from phantomdb.plugin.plans import EvaluationContext, compile_expression, facts
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
-    from phantomdb.plugin.catalog import Table
-    from phantomdb.plugin.values import Type
 
 WHERE = Clause("COPY FROM WHERE conditions", subqueries=False)
 

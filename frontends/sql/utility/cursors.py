@@ -13,10 +13,7 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import cast
 
-from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
-from phantomdb.plugin.errors import (
+from phantomdb.core.errors.statements import (
     CursorNotScrollable,
     DuplicateCursor,
     FeatureNotSupported,
@@ -25,8 +22,13 @@ from phantomdb.plugin.errors import (
     QueryError,
     UndefinedCursor,
 )
-from phantomdb.plugin.sessions import Result, Row, RowStream, StoredRows, Workspace, result_of
-from phantomdb.plugin.values import Type, record
+from phantomdb.core.query.result import Result, Row, RowStream, result_of
+from phantomdb.core.query.result.stored import StoredRows
+from phantomdb.core.query.workspace import Workspace
+from phantomdb.core.values import Type, record
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
 
 _BINARY, NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's parsenodes.h
 

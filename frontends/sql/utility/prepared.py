@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
+from phantomdb.core.errors.statements import DuplicateStatement, SyntaxFailure, UndefinedStatement
+from phantomdb.core.plans.builder import type_of_value
+from phantomdb.core.query.result import Result
+from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, query_of
-from phantomdb.plugin.errors import DuplicateStatement, SyntaxFailure, UndefinedStatement
-from phantomdb.plugin.plans import type_of_value
-from phantomdb.plugin.sessions import Result
-from phantomdb.plugin.values import caster
 
 
 def run_prepare(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:

@@ -9,16 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql import settings
-from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.binding.names import Names, table_of
-from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql.settings.checks import is_true
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, part, text_of
-from phantomdb.frontends.sql.utility import prepared
-from phantomdb.plugin.access import Role
-from phantomdb.plugin.catalog import ForeignKey, Index, Table, Trigger, View
-from phantomdb.plugin.errors import (
+from phantomdb.core.catalog.objects import ForeignKey, Index, Table, Trigger, View
+from phantomdb.core.errors.statements import (
     ActiveTransaction,
     FeatureNotSupported,
     NoActiveTransaction,
@@ -26,10 +18,19 @@ from phantomdb.plugin.errors import (
     UndefinedObject,
     WrongObjectType,
 )
-from phantomdb.plugin.sessions import Result, warning
+from phantomdb.core.query.notices import warning
+from phantomdb.core.query.result import Result
+from phantomdb.core.roles import Role
+from phantomdb.frontends.sql import settings
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.binding.names import Names, table_of
+from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.settings.checks import is_true
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, part, text_of
+from phantomdb.frontends.sql.utility import prepared
 
 if TYPE_CHECKING:
-    from phantomdb.plugin.rows import RowTransaction
+    from phantomdb.core.tables.rows import RowTransaction
 
 # Statements that a failed transaction still accepts.
 _ENDINGS = {"TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK", "TRANS_STMT_ROLLBACK_TO"}
@@ -152,7 +153,7 @@ def _constraints(sql: BaseSqlSession, relation: Node) -> list[tuple[int, str]]:
 
 def _lock(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     """LOCK TABLE. It is no query, so it does not fix the transaction's snapshot."""
-    from phantomdb.plugin.rows import lock_table
+    from phantomdb.core.query.sessions.table_locks import lock_table
 
     def work(rows: RowTransaction) -> None:
         names = Names(rows.catalog, sql.session.name, sql.session.search_path)
@@ -204,7 +205,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters:
     names = sql.names()
     tables = [_vacuumed(names, item["VacuumRelation"]) for item in node.get("rels", ())]
     if not is_vacuum or is_true(options.get("analyze", "off"), "analyze"):
-        from phantomdb.plugin.rows import analyze
+        from phantomdb.core.query.planning.statistics import analyze
 
         schemas = names.catalog.schemas(names.database.id)
         rights = sql.session.limits(names.catalog)

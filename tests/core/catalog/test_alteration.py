@@ -12,6 +12,7 @@ from phantomdb.core.catalog import constraints as key
 from phantomdb.core.catalog.catalog import PUBLIC_ID, Catalog
 from phantomdb.core.catalog.constraints import CheckDefinition, ForeignKeyDefinition, IndexDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition
+from phantomdb.core.catalog.kinds.released import drop_relations, rename_relation
 from phantomdb.core.catalog.objects import (
     IndexColumn,
     View,
@@ -28,7 +29,6 @@ from phantomdb.core.values import (
     INT,
     TEXT,
 )
-from phantomdb.plugin.ddl import drop_relations, rename_relation
 from tests.support.tables.catalogs import PRIMARY, columns, find, fresh, make, uses, view_of
 
 # -------------------------------------------------------------------- drop

@@ -23,6 +23,7 @@ from phantomdb.core.catalog.definition import (
     create_table,
 )
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY, counter_key, object_key, statistics_key
+from phantomdb.core.catalog.kinds.released import drop_relations, drop_schema, rename_relation, rename_schema
 from phantomdb.core.catalog.objects import (
     Column,
     ColumnStatistics,
@@ -39,7 +40,6 @@ from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTo
 from phantomdb.core.errors.statements import DuplicateTable, UndefinedSchema, UndefinedTable, WrongObjectType
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, INT, TEXT
-from phantomdb.plugin.ddl import drop_relations, drop_schema, rename_relation, rename_schema
 
 Opener = Callable[..., phantomdb.Database]
 

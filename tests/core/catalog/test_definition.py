@@ -14,6 +14,7 @@ from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import MAIN_ID, PUBLIC_ID
 from phantomdb.core.catalog.constraints import CheckDefinition, ForeignKeyDefinition, IndexDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition, TableDefinition
+from phantomdb.core.catalog.kinds.released import drop_database, drop_relations, drop_schema, rename_schema
 from phantomdb.core.catalog.objects import (
     ROW_ID,
     Action,
@@ -50,7 +51,6 @@ from phantomdb.core.values import (
     decimal,
     varchar,
 )
-from phantomdb.plugin.ddl import drop_database, drop_relations, drop_schema, rename_schema
 from tests.support.tables.catalogs import PRIMARY, columns, find, fresh, make, uses, view_of
 
 # -------------------------------------------------------------------- tables

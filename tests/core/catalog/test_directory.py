@@ -132,6 +132,6 @@ def test_a_view_that_was_stored_with_a_regproc_as_its_name_still_gives_the_name(
     database: Any, monkeypatch: Any
 ) -> None:
     with monkeypatch.context() as earlier:
-        earlier.setattr("phantomdb.plugin.postgres.held_as", lambda type_: type_)
+        earlier.setattr("phantomdb.core.catalog.system.table.held_as", lambda type_: type_)
         database.sql("CREATE VIEW readers AS SELECT typname, typinput FROM pg_type")
     assert database.sql("SELECT typinput FROM readers WHERE typname = '_int4'").scalar() == "array_in"

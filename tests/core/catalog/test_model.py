@@ -20,13 +20,13 @@ from phantomdb.core.catalog import definition as define
 from phantomdb.core.catalog.catalog import MAIN_ID, Catalog
 from phantomdb.core.catalog.constraints import ForeignKeyDefinition, IndexDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import ColumnDefinition, TableDefinition
+from phantomdb.core.catalog.kinds.released import drop_relations, drop_schema, rename_relation
 from phantomdb.core.catalog.objects import IndexColumn, Table
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.values import INT
-from phantomdb.plugin.ddl import drop_relations, drop_schema, rename_relation
 from tests.support.storage import disks
 
 NAMES = ("a", "b", "c")

@@ -10,17 +10,19 @@ import pytest
 import phantomdb
 from phantomdb.core.indexes import registry
 from phantomdb.errors import FeatureNotSupported, InvalidParameterValue, NotInThatState, UndefinedObject
-from phantomdb.plugin.indexes import (
+from phantomdb.plugin import (
+    TEXT,
     EntryReader,
     IndexMethod,
+    Kind,
     OperatorClass,
     OrderedKeys,
     Part,
     Search,
+    Type,
     register_index_method,
     register_operator_class,
 )
-from phantomdb.plugin.values import TEXT, Kind, Type
 
 
 class Endings(IndexMethod):

@@ -14,18 +14,20 @@ import pytest
 
 import phantomdb
 from phantomdb.errors import InvalidLimit
-from phantomdb.plugin.indexes import (
+from phantomdb.plugin import (
+    BIGINT,
     EntryReader,
     IndexMethod,
+    Kind,
     OperatorClass,
     OrderedKeys,
     Part,
     Ranking,
     Search,
+    Type,
     register_index_method,
     register_operator_class,
 )
-from phantomdb.plugin.values import BIGINT, Kind, Type
 
 WHOLE_PARTS = 100
 given: list[bytes] = []  # the row keys that the executor has taken

@@ -236,7 +236,7 @@ def test_a_table_is_marked_for_upkeep_only_while_it_has_a_build_or_a_ttl(db: pha
     house.change(lambda catalog: constraints.drop_index(catalog, plain, "plain_at_idx"))
     assert marks(db) == []
     house.index(plain, 2, ttl_s=5.0)
-    from phantomdb.plugin.ddl import drop_relations
+    from phantomdb.core.catalog.kinds.released import drop_relations
 
     house.change(lambda catalog: drop_relations(catalog, [plain], False))
     assert marks(db) == []

@@ -55,7 +55,7 @@ def test_a_new_index_covers_existing_rows(house: House, numbers: int) -> None:
 
 
 def test_dropping_removes_entries_and_rows(house: House, numbers: int) -> None:
-    from phantomdb.plugin.ddl import drop_relations
+    from phantomdb.core.catalog.kinds.released import drop_relations
 
     index = house.index(numbers, 2)
     house.change(lambda catalog: constraints.drop_index(catalog, numbers, "numbers_a_idx"))

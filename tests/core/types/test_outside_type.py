@@ -14,8 +14,8 @@ import pytest
 
 import phantomdb
 from phantomdb import dbapi
-from phantomdb.plugin.errors import InvalidArgument, InvalidTextRepresentation, UndefinedFunction
-from phantomdb.plugin.values import INT, Cast, CastContext, DataType, Kind, Type, register_type, scalar_function
+from phantomdb.errors import InvalidArgument, InvalidTextRepresentation, UndefinedFunction
+from phantomdb.plugin import INT, Cast, CastContext, DataType, Kind, Type, register_type, scalar_function
 from tests.support.registries import without_traces
 
 

@@ -10,11 +10,13 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from phantomdb.plugin import values
-from phantomdb.plugin.errors import ArraySubscriptError, QueryError
-from phantomdb.plugin.plans import JSON_READERS, JSON_WRITERS, Builder, is_untyped, plan
-from phantomdb.plugin.sessions import context
-from phantomdb.plugin.values import JSON, JSON_AS_JSONB, JSON_TEXT, TEXT, Kind
+from phantomdb.core import context, values
+from phantomdb.core.errors.statements import ArraySubscriptError, QueryError
+from phantomdb.core.functions.json.twins import READERS as JSON_READERS
+from phantomdb.core.functions.json.twins import WRITERS as JSON_WRITERS
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder, is_untyped
+from phantomdb.core.values import JSON, JSON_AS_JSONB, JSON_TEXT, TEXT, Kind
 
 _PARTS = ("->", "#>")
 
@@ -55,7 +57,9 @@ def of_fields(
     if function not in JSON_WRITERS:
         pairs = [part for name, field in zip(names, fields, strict=True) for part in (plan.Literal(TEXT, name), field)]
         return builder.call("jsonb_build_object", pairs)
-    template = ",".join([f"{values.write_json(name).replace('%', '%%')}:%s" for name in names])
+    from phantomdb.core.values.json import write_json
+
+    template = ",".join([f"{write_json(name).replace('%', '%%')}:%s" for name in names])
     return builder.call("json of fields", [plan.Literal(TEXT, f"{{{template}}}"), *fields])
 
 
@@ -95,7 +99,9 @@ def joined(builder: Builder, operands: Sequence[plan.Expression]) -> list[plan.E
 def _may_be_json(operand: plan.Expression) -> bool:
     try:
         if isinstance(operand, plan.Literal):
-            values.caster(TEXT, JSON)(operand.value)
+            from phantomdb.core.values.casts import caster
+
+            caster(TEXT, JSON)(operand.value)
     except QueryError:
         return False
     return True

@@ -13,21 +13,21 @@ from functools import partial
 from itertools import repeat
 from typing import TYPE_CHECKING
 
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedFunction
+from phantomdb.core.plans import plan
+from phantomdb.core.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Type, array
 from phantomdb.frontends.sql.binding.datatypes import name_of_type, type_of
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.binding.subscripts import rectangular
 from phantomdb.frontends.sql.syntax.parse import Node
-from phantomdb.plugin.catalog import Catalog
-from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedFunction
-from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Type, array
 
 if TYPE_CHECKING:
+    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
     from phantomdb.frontends.sql.binding.names import Names
-    from phantomdb.plugin.plans import Builder
 
 POPULATING_SEVERAL = {"jsonb_populate_recordset", "json_populate_recordset"}
 POPULATING = POPULATING_SEVERAL | {"jsonb_populate_record", "json_populate_record"}
@@ -87,7 +87,7 @@ def populated(
 
 def _within_domains(catalog: Catalog, fields: list[plan.Expression], row: Composite) -> list[plan.Expression]:
     """Has each field tested against its domain."""
-    from phantomdb.plugin.catalog import within_domains  # a first statement does not load it
+    from phantomdb.core.catalog.domain_values import within_domains  # a first statement does not load it
 
     current = catalog.get(row.id)
     if not isinstance(current, Composite):

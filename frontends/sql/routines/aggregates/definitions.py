@@ -11,6 +11,20 @@ from functools import cache, partial
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.names import checked as checked_name
+from phantomdb.core.catalog.objects import Aggregate, Function, Transition
+from phantomdb.core.errors.statements import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidFunctionDefinition,
+    SyntaxFailure,
+)
+from phantomdb.core.types import UserRange
+from phantomdb.core.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
+from phantomdb.core.types.polymorphic import can_deduce, is_polymorphic, polymorphic
+from phantomdb.core.values import RECORD, TEXT, VOID, Enumeration, Kind, Type, array, enumerated
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.coercion import same_shape, without_parameters
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
@@ -22,26 +36,6 @@ from phantomdb.frontends.sql.routines.definitions import (
     with_parameters,
 )
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.catalog import Aggregate, Function, Transition, checked_name
-from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, InvalidFunctionDefinition, SyntaxFailure
-from phantomdb.plugin.values import (
-    POLYMORPHIC_FAMILIES,
-    RECORD,
-    TEXT,
-    VOID,
-    Enumeration,
-    Kind,
-    Type,
-    UserRange,
-    array,
-    can_deduce,
-    caster,
-    enumerated,
-    is_polymorphic,
-    polymorphic,
-    same_shape,
-    without_parameters,
-)
 
 _OF_TRANSITION = ("sfunc", "stype", "sspace", "initcond", "finalfunc", "finalfunc_extra", "finalfunc_modify")
 _OF_MOVING = ("minvfunc", *[f"m{name}" for name in _OF_TRANSITION])

@@ -9,17 +9,20 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from typing import Any, NamedTuple
 
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.catalog.objects import Function, Support, Transition
+from phantomdb.core.catalog.signatures import current_type
+from phantomdb.core.errors.statements import NullValueNotAllowed
+from phantomdb.core.plans.evaluate import Evaluator, compile_expression
+from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values import TEXT, Type
+from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.routines.aggregates.support import call_of
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.syntax.parse import Statement
-from phantomdb.plugin.catalog import Function, Support, Transition, current_type
-from phantomdb.plugin.errors import NullValueNotAllowed
-from phantomdb.plugin.fast import Attempt, NeedsSession
-from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.plans import EvaluationContext, Evaluator, compile_expression
-from phantomdb.plugin.values import TEXT, Type, caster
 
 CACHED_FOLDS = 256
 Row = tuple[Any, ...]
