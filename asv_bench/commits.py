@@ -69,8 +69,8 @@ def commit(db: Any, table: str, keys: list[str]) -> float:
 
 def times(folder: Path, commits: int) -> None:
     with (
-        started(folder / "whole", 3, is_spread=False) as whole,
-        started(folder / "spread", 3, is_spread=True) as spread,
+        started(folder / "whole", 3, is_sharded=False) as whole,
+        started(folder / "spread", 3, is_sharded=True) as spread,
         phantomdb.connect(f"phantomdb://{whole.leader}") as plain,
         phantomdb.connect(f"phantomdb://{spread.leader}") as db,
     ):
@@ -128,7 +128,7 @@ def until_written(db: Any, key: str, is_killed: threading.Event) -> float:
 
 
 def recovery(folder: Path) -> None:
-    with started(folder / "five", 5, is_spread=True) as cluster, ThreadPoolExecutor(64) as threads:
+    with started(folder / "five", 5, is_sharded=True) as cluster, ThreadPoolExecutor(64) as threads:
         others, transferred = map(list, zip(*keys_by_group(cluster, 2), strict=True))
         with phantomdb.connect(f"phantomdb://{cluster.leader}") as db:
             for key in others + transferred:

@@ -74,7 +74,7 @@ def load_and_rest(folder: Path, cluster: Cluster, options: argparse.Namespace) -
 
 def grow(folder: Path, options: argparse.Namespace) -> bool:
     """Returns whether growing has given room."""
-    with started(folder / "nodes", 3, is_spread=True) as cluster:
+    with started(folder / "nodes", 3, is_sharded=True) as cluster:
         copy_bytes, fullest_before = load_and_rest(folder, cluster, options)
         for _ in range(2):
             cluster.add_node()
@@ -132,7 +132,7 @@ def main() -> None:
             raise SystemExit(0 if grow(Path(name), options) else 1)
     with (
         tempfile.TemporaryDirectory(dir=options.folder) as name,
-        started(Path(name, "nodes"), 5, is_spread=True) as cluster,
+        started(Path(name, "nodes"), 5, is_sharded=True) as cluster,
     ):
         addresses = [node["address"] for node in ask_once(nodes_at(cluster.leader), "status")["nodes"]]
         if options.idle:

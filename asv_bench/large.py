@@ -39,7 +39,7 @@ def used_s(cluster: Cluster) -> float:
 def first_group_by(folder: Path, nodes: int, rows: int) -> tuple[float, float]:
     """The processor time of all nodes for it, and what they use in as much time without it."""
     with (
-        started(folder, nodes, is_spread=nodes > 1) as cluster,
+        started(folder, nodes, is_sharded=nodes > 1) as cluster,
         phantomdb.connect(f"phantomdb://{cluster.leader}") as db,
     ):
         db.sql("CREATE TABLE sale (id bigint PRIMARY KEY, region int, amount bigint) PARTITION BY HASH (id)")
@@ -82,7 +82,7 @@ def rows_in(db: Any) -> int:
 
 def killed_transaction(folder: Path, megabytes: int, *, is_decided: bool) -> str:
     with (
-        started(folder, 3, is_spread=True) as cluster,
+        started(folder, 3, is_sharded=True) as cluster,
         ThreadPoolExecutor(1) as threads,
         phantomdb.connect(f"phantomdb://{cluster.leader}") as db,
     ):

@@ -167,7 +167,7 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def started(folder: Path, count: int, *, is_spread: bool) -> Iterator[Cluster]:
+def started(folder: Path, count: int, *, is_sharded: bool) -> Iterator[Cluster]:
     cluster = Cluster(folder)
     folder.mkdir()
     try:
@@ -175,7 +175,7 @@ def started(folder: Path, count: int, *, is_spread: bool) -> Iterator[Cluster]:
             cluster.add_node()
         if count > 1:
             cluster.until(lambda status: sum(node["role"] != "learner" for node in status["nodes"]) == count, "status")
-        if is_spread:
+        if is_sharded:
             cluster.until(lambda progress: progress["phase"] == "spread", "spread", None)
         with phantomdb.connect(f"phantomdb://{cluster.leader}") as db:
             db.sql("CREATE TABLE bench_item (id text PRIMARY KEY, value text) PARTITION BY HASH (id)")
@@ -276,14 +276,14 @@ def main() -> None:
     if options.elastic:
         with (
             tempfile.TemporaryDirectory(dir=options.folder) as folder,
-            started(Path(folder, "spread"), 3, is_spread=True) as cluster,
+            started(Path(folder, "spread"), 3, is_sharded=True) as cluster,
         ):
             grow_and_shrink(cluster, options.rows, options.seconds)
         return
     with (
         tempfile.TemporaryDirectory(dir=options.folder) as folder,
-        started(Path(folder, "whole"), 3, is_spread=False) as whole,
-        started(Path(folder, "spread"), 5, is_spread=True) as spread,
+        started(Path(folder, "whole"), 3, is_sharded=False) as whole,
+        started(Path(folder, "spread"), 5, is_sharded=True) as spread,
     ):
         print("| clients | | three nodes | five, spread | ratio |\n|---|---|---|---|---|")
         for clients in json.loads(f"[{options.clients}]"):

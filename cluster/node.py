@@ -157,9 +157,9 @@ class Node:
     def note_unfit(self, nodes: frozenset[int]) -> None:
         """These nodes should lead nothing (faults.py)."""
         self.unfit = nodes
-        self.post(self._spread_unfit)
+        self.post(self._pass_on_unfit)
 
-    def _spread_unfit(self) -> None:
+    def _pass_on_unfit(self) -> None:
         for replica in self.replicas.values():
             replica.raft.unfit = self.unfit
 

@@ -157,6 +157,7 @@ hide(
     "holder",
     "is_holding",
     "is_passing",
+    "is_pessimistic",
     "is_programs",
     "leave_turn",
     "lock",
@@ -167,10 +168,10 @@ hide(
     "release_since",
     "renews",
     "settle",
-    "settles",
     "take_obstacle",
     "term",
     "use",
+    "validate_and_lock",
 )
 hide(TransactionKeyValue, "cover", "get_validated", "own_writes")
 
@@ -187,7 +188,11 @@ class _Joined(KeyTransaction):
         self.follow(transaction)
 
     def follow(self, transaction: Transaction) -> None:
-        self.settles, self.renews, self.is_holding = transaction.settles, transaction.renews, transaction.is_holding
+        self.is_pessimistic, self.renews, self.is_holding = (
+            transaction.is_pessimistic,
+            transaction.renews,
+            transaction.is_holding,
+        )
 
     def __del__(self) -> None:
         pass

@@ -85,7 +85,7 @@ PLUGIN_MODULES = {
             altered, attach, declarations_of, detach, drop as drop_partition, emptied, in_step, inherited_triggers,
             require_free_column, require_key, require_same_types, with_table_for""",
         "core.catalog.policies": "with_conditions, without_policies",
-        "core.catalog.spreading": "set_spread",
+        "core.catalog.sharding": "set_shard_columns as set_spread",
         "core.catalog.triggers": "create_trigger, drop_trigger, enable_triggers, rename_trigger",
         "core.catalog.work": """
             BuildIndex, Change, DropRange, EndAtCommit, RebindView, RowWork, TransferRows, ValidateCheck,

@@ -54,9 +54,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("--spread"):
-        from tests.support.spread_everything import spread_everything
+        from tests.support.shard_everything import shard_everything
 
-        spread_everything(pytest.MonkeyPatch())
+        shard_everything(pytest.MonkeyPatch())
     if config.getoption("--jitter"):
         from tests.support.jitter import delay_thread_starts
 
@@ -65,7 +65,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if config.getoption("--spread"):
-        from tests.support.spread_everything import skip_what_needs_the_root
+        from tests.support.shard_everything import skip_what_needs_the_root
 
         skip_what_needs_the_root(items)
 

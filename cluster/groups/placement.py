@@ -50,7 +50,7 @@ def even_leaders(places: Sequence[Collection[int]], nodes: Sequence[int]) -> lis
     return leaders
 
 
-def mended(
+def repaired(
     before: GroupMap,
     members: Mapping[int, Members],
     is_lost: Callable[[int, int], bool],

@@ -24,7 +24,7 @@ from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.options import Options
 from phantomdb.core.storage.checkpoint import copy_file, link_or_copy
 from phantomdb.core.storage.file_names import LOCK, is_ours, numbered
-from phantomdb.core.storage.spread.splits import copy_trees, is_unchanged, last_split
+from phantomdb.core.storage.sharding.splits import copy_trees, is_unchanged, last_split
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.store_files import as_file_system
 

@@ -17,11 +17,11 @@ from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.groups import steering
+from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.groups.map import Group, GroupMap
 from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed
-from phantomdb.core.storage.spread.splits import Split, TreesChanged, committed_split, copy_trees, drop_trees
+from phantomdb.core.storage.sharding.splits import Split, TreesChanged, committed_split, copy_trees, drop_trees
 
 if TYPE_CHECKING:
     from phantomdb.cluster.groups.folders import Folders
@@ -67,7 +67,7 @@ class Splits:
         with suppress(DatabaseClosed, CommitUnknown):  # a checkpoint replaces the store; it has no majority
             self._last[group.number] = split = committed_split(replica.store, group.number)
             if group.is_new and group.leader == self._node.number and self._has_majority(group):
-                replica.call(steering.campaign_first)
+                replica.call(reconciler.campaign_first)
             if split is not None and split.trees == group.trees:
                 self._finish(known, group, replica, split)
             if group.is_splitting and self.trees(group.number) == group.trees:

@@ -3,7 +3,7 @@
 write buffers   the root keeps its own; the groups together get twice as much, out of `block_cache_bytes`
 block cache     the rest: half of it in equal parts for the root and each group, half by the bytes that they hold
 log             each group keeps its trees' share of `log_kept_bytes`, and so bridges the same absence as the root;
-                at rest none (resting.py)
+                at rest none (log_truncation.py)
 """
 
 from __future__ import annotations

@@ -45,8 +45,8 @@ from phantomdb.core.errors import (
     PhantomError,
     RetryableConflict,
 )
-from phantomdb.core.storage.spread.messages import decode_part
-from phantomdb.core.storage.spread.router import OlderLeader, Return, Step, Work
+from phantomdb.core.storage.sharding.messages import decode_part
+from phantomdb.core.storage.sharding.router import OlderLeader, Return, Step, Work
 
 T = TypeVar("T")
 ABORTED = Stamp(0, Tick())

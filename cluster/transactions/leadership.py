@@ -11,7 +11,7 @@ from phantomdb.cluster.members import node_of
 from phantomdb.cluster.transactions.host import Host, Replica
 from phantomdb.cluster.transactions.requests import Elsewhere, NoAnswer
 from phantomdb.cluster.transactions.tasks import Future, Tasks
-from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.sharding.participant import Participant
 
 T = TypeVar("T")
 READY_S = 1.0  # how long a request waits for a new leader to get ready

@@ -26,7 +26,7 @@ from phantomdb.cluster.transactions.agent import Agent
 from phantomdb.cluster.transactions.tasks import Future, Work
 from phantomdb.core._ext.spread.placer import SmallCommit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.storage.spread.router import NeedsTick, NotNow
+from phantomdb.core.storage.sharding.router import NeedsTick, NotNow
 
 Done = Callable[[PhantomError | None], object]  # None: it is committed; CommitUnknown: it may be
 _Waiting = tuple[SmallCommit, int, bool, Done]  # with the root's term in which it ran, and `needs_tick`

@@ -1,5 +1,5 @@
 """The requests of the protocol. Parts of transactions and requests for rows are the storage's bytes
-(core/storage/spread/messages.py)."""
+(core/storage/sharding/messages.py)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from msgspec import Meta, Struct
 from phantomdb.cluster.messages import Number
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.storage.spread.router import Return, Step
+from phantomdb.core.storage.sharding.router import Return, Step
 
 _NAME = struct.Struct(">QIQ")  # of a transaction: snapshot, coordinator, a number; old ones sort first
 Name = Annotated[bytes, Meta(min_length=_NAME.size, max_length=_NAME.size)]

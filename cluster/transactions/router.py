@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TypeVar
 
-from phantomdb.cluster.groups.keeper import Groups
+from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.groups.map import GroupMap
 from phantomdb.cluster.locks.remote import RemoteTerm
 from phantomdb.cluster.transactions import tasks
@@ -15,9 +15,9 @@ from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.storage.spread import routing
-from phantomdb.core.storage.spread.participant import Participant
-from phantomdb.core.storage.spread.router import NOT_HERE, Return, Step, TreesMoved, Work, WouldBlock
+from phantomdb.core.storage.sharding import routing
+from phantomdb.core.storage.sharding.participant import Participant
+from phantomdb.core.storage.sharding.router import NOT_HERE, Return, Step, TreesMoved, Work, WouldBlock
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.support import stopping
 
@@ -27,9 +27,9 @@ RELEASE_S = 5.0  # for the groups to answer that they have released something
 
 
 class ClusterRouter:
-    """Implements core.storage.spread.router.Router."""
+    """Implements core.storage.sharding.router.Router."""
 
-    def __init__(self, transactions: Transactions, groups: Groups, has_older_nodes: Callable[[], bool]) -> None:
+    def __init__(self, transactions: Transactions, groups: GroupManager, has_older_nodes: Callable[[], bool]) -> None:
         self.has_older_nodes = has_older_nodes
         self._transactions, self._groups, self._root = transactions, groups, groups.node.root
         agent = transactions.agent

@@ -13,7 +13,7 @@ from math import inf
 from typing import Any, TypeVar
 
 from phantomdb.cluster.frames import Report
-from phantomdb.cluster.groups.keeper import Groups
+from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.groups.map import Group
 from phantomdb.cluster.members import FORMAT_OF_GROUPS
 from phantomdb.cluster.replica import LocalReplica
@@ -22,7 +22,7 @@ from phantomdb.cluster.transactions.host import Replica
 from phantomdb.cluster.transactions.requests import Handler, Method, NoAnswer, report
 from phantomdb.cluster.transactions.tasks import Future, Work
 from phantomdb.core.errors import NotLeader, PhantomError
-from phantomdb.core.storage.spread.router import WouldBlock
+from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support import stopping
 
 Q = TypeVar("Q")
@@ -35,7 +35,7 @@ THREADS_MAX = 32  # for work that waits for a disk; more of it waits in line
 class _NodeHost:
     """Implements Host."""
 
-    def __init__(self, groups: Groups) -> None:
+    def __init__(self, groups: GroupManager) -> None:
         self._node, self._groups, self.number = groups.node, groups, groups.node.number
         self.threads = ThreadPoolExecutor(THREADS_MAX, "phantomdb-requests")
         self.now, self.nodes, self.leader = time.monotonic, groups.nodes, groups.leader
@@ -80,7 +80,7 @@ class _NodeHost:
         return future
 
 
-def _note_error(groups: Groups, group: int, error: Exception) -> bool:
+def _note_error(groups: GroupManager, group: int, error: Exception) -> bool:
     replica = groups.replica(group)
     return replica is None or groups.note_error(replica, error)
 
@@ -89,7 +89,7 @@ class Transactions:
     """Create it before the node starts, and close it after the node has stopped. Any thread may call the methods of the
     first part; `agent` and all that it has are for the loop."""
 
-    def __init__(self, groups: Groups) -> None:
+    def __init__(self, groups: GroupManager) -> None:
         self._node = node = groups.node
         self._host = _NodeHost(groups)
         self.agent = Agent(self._host, int.from_bytes(os.urandom(7)))

@@ -35,11 +35,11 @@ from phantomdb.cluster.transactions.requests import Later, Requests, report
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.cluster.transactions.ticks import Ticks
 from phantomdb.core.errors import DatabaseClosed, GroupUnavailable, NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.indexes.spread import answer_search
-from phantomdb.core.storage.spread.claimed import LOST
-from phantomdb.core.storage.spread.messages import HAS_CLAIMS, decode_part
-from phantomdb.core.storage.spread.participant import OUTCOMES, Participant
-from phantomdb.core.storage.spread.router import ALL_TREES, TREE_COUNT, ClaimsLost, MustWait, NeedsTick, TreesMoved
+from phantomdb.core.indexes.sharding import answer_search
+from phantomdb.core.storage.sharding.claimed import LOST
+from phantomdb.core.storage.sharding.messages import HAS_CLAIMS, decode_part
+from phantomdb.core.storage.sharding.participant import OUTCOMES, Participant
+from phantomdb.core.storage.sharding.router import ALL_TREES, TREE_COUNT, ClaimsLost, MustWait, NeedsTick, TreesMoved
 
 T = TypeVar("T")
 SWEPT_KEY = OUTCOMES  # outcomes of transactions with a snapshot below its value may be gone

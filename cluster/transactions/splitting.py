@@ -1,4 +1,4 @@
-"""What a group's leader does for a split: two entries of its log (core/storage/spread/splits.py).
+"""What a group's leader does for a split: two entries of its log (core/storage/sharding/splits.py).
 
 split       when nothing is prepared or claimed (draining.py), the group gives up the upper half of its trees
 hand over   when the new group has its majority, the replicas may drop them
@@ -15,7 +15,7 @@ from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.serving import Serving
 from phantomdb.cluster.transactions.tasks import Work
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.sharding.participant import Participant
 
 
 class Splitting:

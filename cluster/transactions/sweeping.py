@@ -24,7 +24,7 @@ from phantomdb.cluster.transactions.requests import report
 from phantomdb.cluster.transactions.serving import SWEPT_KEY, Serving
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.storage.spread.participant import OUTCOMES, Participant
+from phantomdb.core.storage.sharding.participant import OUTCOMES, Participant
 
 SWEEP_S = 10.0
 ROWS = 2000  # in one entry

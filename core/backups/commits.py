@@ -14,7 +14,7 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.storage.feed import open_feed
-from phantomdb.core.storage.spread.changes import BATCH_BYTES_MAX, Changes
+from phantomdb.core.storage.sharding.changes import BATCH_BYTES_MAX, Changes
 
 if TYPE_CHECKING:
     from phantomdb.core.backups.files import Commit, Write

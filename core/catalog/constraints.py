@@ -30,7 +30,7 @@ from phantomdb.core.catalog.objects import (
     StoredExpression,
     Table,
 )
-from phantomdb.core.catalog.spreading import require_in_key
+from phantomdb.core.catalog.sharding import require_in_key
 from phantomdb.core.catalog.work import (
     BuildIndex,
     Change,

@@ -381,7 +381,7 @@ class Table(PublicStruct, frozen=True):
     has_row_security: bool = False
     forces_row_security: bool = False  # its policies apply to its owner, too, unless that is the admin
     policies: tuple[Policy, ...] = ()
-    spread_by: tuple[int, ...] = ()  # column ids of PARTITION BY HASH: spreading.py
+    spread_by: tuple[int, ...] = ()  # column ids of PARTITION BY HASH: sharding.py
     partitioning: Partitioning | None = None
     key_formats: tuple[str, ...] = ()  # of the columns of the primary key: core/indexes/formats.py
     # DISABLE TRIGGER ALL: changes of its rows neither check foreign keys nor start their actions

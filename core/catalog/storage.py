@@ -269,7 +269,7 @@ class CatalogCache:
             mark, version = core.mark(), self.at(transaction).version
             keys.put(VERSION_KEY, version_row(version))
             keys.delete(transaction._draft_key)
-            if not transaction.settle():
+            if not transaction.validate_and_lock():
                 core.rollback_to(mark)
 
     def as_of(self, timestamp: int) -> Catalog:
@@ -312,7 +312,7 @@ class CatalogCache:
         self._require_format(before, catalog, encoded)
         if (
             transaction.holder.locks_tables
-            and transaction.settles
+            and transaction.is_pessimistic
             and not (transaction.is_holding or transaction.holder.has_older_nodes)
         ):
             transaction._draft_key = transaction._draft_key or draft_key(os.urandom(8))

@@ -14,7 +14,7 @@ from phantomdb.core.storage.building import building, discard
 from phantomdb.core.storage.checkpoint import files_of_copies, link_files
 from phantomdb.core.storage.history import begin_history, database_of
 from phantomdb.core.storage.memory_disk import MemoryDisk
-from phantomdb.core.storage.spread.backup import copy_rows
+from phantomdb.core.storage.sharding.backup import copy_rows
 from phantomdb.core.storage.timestamps import AsOf, moment_of, timestamp_of
 
 if TYPE_CHECKING:

@@ -36,7 +36,7 @@ class Batch(NamedTuple):
 
 
 class Feed(Protocol):
-    """FeedCursor, or on a node of a cluster the SpreadFeed. For one thread at a time."""
+    """FeedCursor, or on a node of a cluster the ShardedFeed. For one thread at a time."""
 
     @property
     def position_ts(self) -> int:
@@ -75,9 +75,9 @@ def open_feed(
     open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes)
     if prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
         return open_own()
-    from phantomdb.core.storage.spread.feed import SpreadFeed
+    from phantomdb.core.storage.sharding.feed import ShardedFeed
 
-    return SpreadFeed(store, from_ts, most_batch_bytes, open_own, wanted)
+    return ShardedFeed(store, from_ts, most_batch_bytes, open_own, wanted)
 
 
 def _own_cursor(store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int) -> FeedCursor:

@@ -65,7 +65,7 @@ class LocalStore(StoreFiles):
         self.engine.installer = weakref.WeakMethod(self._install)
         self._take_options(named, is_of_cluster=options.replicated or self.tree.log_start is not None)
         if self.tree.log_start is not None:
-            from phantomdb.core.storage.spread.rules import find_rules
+            from phantomdb.core.storage.sharding.rules import find_rules
 
             find_rules(self.engine)
         if options.replicated:
@@ -94,7 +94,7 @@ class LocalStore(StoreFiles):
         """For subclasses: the engine is there, and no version has been given up yet."""
 
     @property
-    def is_spread(self) -> bool:
+    def is_sharded(self) -> bool:
         """Whether this is the root of a cluster that has groups."""
         return (routing := self.engine.routing) is not None and bool(routing.router.owners())
 

@@ -95,14 +95,14 @@ class KeyTransaction(Resource):
         )
         if prefix is not None:
             self.kv = TransactionKeyValue(self.core, prefix, self.term, self.holder)
-        self.settles = False  # each statement ends with settle()
+        self.is_pessimistic = False  # each statement ends with settle()
         self.renews = isolation == "read committed"  # each statement sees what is committed by then
         self.is_holding = False  # also locks what it has read
         if self.renews:
             self._claim()
 
     def _claim(self) -> None:
-        self.settles = True
+        self.is_pessimistic = True
         self.core.claim(self.holder.enter())
 
     def begin_waiting(self) -> None:
@@ -110,7 +110,7 @@ class KeyTransaction(Resource):
         serializable one stays optimistic."""
         if self.isolation != "serializable":
             self.holder.locks_tables = True
-            if not self.settles:
+            if not self.is_pessimistic:
                 self._claim()
 
     def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
@@ -171,10 +171,12 @@ class KeyTransaction(Resource):
             self.holder.wait_for_end(conflict.holder, timeout_s)
         return conflict.holder > 0
 
-    def settle(self, *, timeout_s: float | None = None) -> bool:
-        """Ends a statement of a transaction that `settles`. False: the caller must undo and repeat it, because others
-        have changed what it has seen, or because another transaction had locked some of it and has now ended.
-        RetryableConflict: a wait was too long, or a deadlock; or there is such a change, and the snapshot must stay."""
+    def validate_and_lock(self, *, timeout_s: float | None = None) -> bool:
+        """Ends a statement of a pessimistic transaction: validates the statement's reads, and locks its writes.
+
+        Returns False if the caller must undo and repeat the statement, because others have changed what it has seen,
+        or because another transaction had locked some of its rows and has now ended. Raises RetryableConflict after a
+        deadlock or too long a wait, and if what the statement has seen has changed but the snapshot must stay."""
         holder = self.holder
         timeout_s = holder.patience_s if timeout_s is None else timeout_s
         holder.check_turn()
@@ -196,6 +198,8 @@ class KeyTransaction(Resource):
             time.sleep(FIRST_PAUSE_S)
         return number == 0
 
+    settle = validate_and_lock  # its name in 0.2.0
+
     def _pass(self) -> None:
         """The statement stands without its claims. Until it has them, the snapshot stays and the commit validates."""
         self.holder.stop_settling()
@@ -204,7 +208,7 @@ class KeyTransaction(Resource):
     def pass_table_lock(self) -> None:
         """Called when a statement goes on without a lock on a table, because a neighbour is in its way. What it reads
         instead is not claimed while that neighbour is open, which must stay free to change it."""
-        if self.settles and not self.is_holding:
+        if self.is_pessimistic and not self.is_holding:
             self._passed = self.holder.neighbours()
             self._pass()
 
@@ -227,7 +231,7 @@ class KeyTransaction(Resource):
         self.core.rollback_to(0)
         self._claim()
         self.renews = True
-        return self.settle()
+        return self.validate_and_lock()
 
     def leave_turn(self) -> None:
         """Lets the next statement run, when the one that settle() has had repeated does not write the key after all."""

@@ -31,7 +31,7 @@ from phantomdb.core.tables.rows import HIDDEN, TableStore
 from phantomdb.core.values import Value, documents_reader
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.spread.feed import SpreadFeed
+    from phantomdb.core.storage.sharding.feed import ShardedFeed
 
 
 class RowChange(NamedTuple):
@@ -123,7 +123,7 @@ class RowDecoder:
         self._row_keys = KeySpace(tables.store.engine, ROWS_PREFIX)
         self._catalog, self._version = self._catalog_as_of(timestamp)
         self._before = self._row_keys.snapshot_at(timestamp) if with_old else None
-        self._old_rows = OldRows(cast("SpreadFeed", feed), self._is_wanted) if hasattr(feed, "upcoming") else None
+        self._old_rows = OldRows(cast("ShardedFeed", feed), self._is_wanted) if hasattr(feed, "upcoming") else None
 
     def _is_wanted(self, key: bytes) -> bool:
         number = int.from_bytes(key[:ID_BYTES], "big")

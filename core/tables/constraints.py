@@ -246,11 +246,11 @@ class Reference(ReferenceRule):
         which the statement's end then notices."""
         transaction = rows.transaction
         holder, engine = transaction.holder, transaction.core.engine
-        if not transaction.settles or transaction.is_holding or holder.has_older_nodes or self._has_intervals:
+        if not transaction.is_pessimistic or transaction.is_holding or holder.has_older_nodes or self._has_intervals:
             return False
         if len(parents) > REQUESTED_LOCKS_MAX and (engine.has_rules or transaction.term.is_remote):
             return False
-        in_all_groups = rows.has_spread_children(self.parent.table.id)
+        in_all_groups = rows.has_sharded_children(self.parent.table.id)
         keys = [bytes([ROWS_PREFIX]) + key for key in parents]
         if not all(holder.lock_row(key, RowMode.UPDATE, 0.0, in_all_groups=in_all_groups) for key in keys):
             return False
@@ -261,7 +261,7 @@ class Reference(ReferenceRule):
             return True
         latest = TransactionCore(engine, False, 0, 0)
         try:
-            has_all_commits = transaction.term.is_remote or rows.is_spread(self.child.table.id)  # its reads wait
+            has_all_commits = transaction.term.is_remote or rows.is_sharded(self.child.table.id)  # its reads wait
             if not has_all_commits and committed.changed_since(latest.snapshot_timestamp, start, stop):
                 return False
             return set(self.scan_children(latest, start, stop, parents)) <= set(found)

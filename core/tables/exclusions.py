@@ -162,7 +162,7 @@ class Exclusion:
         footprint.row_count += 1
         if footprint.row_count <= EXACT_ROWS_MAX:
             return []
-        if rows.transaction.settles:
+        if rows.transaction.is_pessimistic:
             if len(footprint.prefixes) >= PREFIXES_MAX:
                 return [(self.index.keys.start, self.index.keys.stop)]
             footprint.prefixes.add(prefix)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.storage.feed import Change
-    from phantomdb.core.storage.spread.feed import SpreadFeed
+    from phantomdb.core.storage.sharding.feed import ShardedFeed
 
 ROWS_AHEAD = 1024
 
@@ -21,7 +21,7 @@ ROWS_AHEAD = 1024
 class OldRows:
     """`is_wanted` tells the keys whose old rows the reader will ask for. It must note() each commit of the feed."""
 
-    def __init__(self, feed: SpreadFeed, is_wanted: Callable[[bytes], bool]) -> None:
+    def __init__(self, feed: ShardedFeed, is_wanted: Callable[[bytes], bool]) -> None:
         self._feed, self._is_wanted = feed, is_wanted
         self._rows: dict[bytes, bytes | None] = {}
         self._fetch_count = feed.fetch_count

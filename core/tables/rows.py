@@ -121,7 +121,7 @@ class _Catalogs(CatalogCache):
         before = self.at(transaction)
         super().change(transaction, catalog, private)
         if self._engine.has_rules:
-            from phantomdb.core.tables.spread_rules import follow_catalog
+            from phantomdb.core.tables.sharding_rules import follow_catalog
 
             follow_catalog(self._layouts, transaction.core, before, catalog)
 
@@ -220,7 +220,7 @@ class RowTransaction(RowsFields):
     def use_for_writing(self, relation: int) -> None:
         """Takes the lock of a statement that changes a table or sequence. Raises as after_lock()."""
         holder = self.transaction.holder
-        if holder.locks_tables or self.transaction.settles:
+        if holder.locks_tables or self.transaction.is_pessimistic:
             self.after_lock(holder.use_table(relation, Mode.ROW_EXCLUSIVE))
 
     def write_to(self, table: int, relations: Iterable[int]) -> None:
@@ -247,7 +247,7 @@ class RowTransaction(RowsFields):
 
     def _keep_same(self, keys: TransactionKeySpace, key: bytes) -> None:
         """Ensures that the value of `key` is still the same at commit, under any isolation level."""
-        if self.transaction.settles and not self.transaction.is_holding:
+        if self.transaction.is_pessimistic and not self.transaction.is_holding:
             cover_validated(keys, key, key + b"\0")
         else:
             get_validated(keys, key)
@@ -255,7 +255,7 @@ class RowTransaction(RowsFields):
     def fence_all(self, relations: Iterable[int], *, writes: bool) -> None:
         """Reads the fences of the relations that a statement names. In a transaction that settles its statements, one
         that only reads needs none: the commit does not depend on it."""
-        if writes or not self.transaction.settles or self.transaction.is_holding:
+        if writes or not self.transaction.is_pessimistic or self.transaction.is_holding:
             for relation in relations:
                 if relation not in self.fenced:
                     self.fence(relation)
@@ -287,7 +287,7 @@ class RowTransaction(RowsFields):
             self.after_lock(holder.lock(("relation", table), Mode.ROW_SHARE))
         new = [lock for lock in locks if not holder.holds_row(*lock)]
         timeout_s = holder.patience_s if waits else 0.0
-        in_all_groups = locks[0][1] is RowMode.UPDATE and self.has_spread_children(table)
+        in_all_groups = locks[0][1] is RowMode.UPDATE and self.has_sharded_children(table)
         for key, mode in new:
             if not holder.lock_row(key, mode, timeout_s, in_all_groups=in_all_groups):
                 holder.unlock(new)
@@ -308,14 +308,14 @@ class RowTransaction(RowsFields):
         if self.has_changed(locks):
             self.validate_row(locks)
 
-    def has_spread_children(self, table: int) -> bool:
+    def has_sharded_children(self, table: int) -> bool:
         """Whether a group may commit a row that refers to the table. It looks for a parent of the root in its node's
         replica, which has no locks."""
         return self.transaction.core.engine.has_rules and any(
-            self.is_spread(child.id) for child, _ in self.catalog.referencing(table)
+            self.is_sharded(child.id) for child, _ in self.catalog.referencing(table)
         )
 
-    def is_spread(self, table: int) -> bool:
+    def is_sharded(self, table: int) -> bool:
         """Whether the table's rows lie in groups."""
         core = self.transaction.core
         routing = core.engine.routing

@@ -92,7 +92,7 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
             case RewriteRows():
                 _rewrite(rows, item)
             case MoveRows():
-                from phantomdb.core.tables.spreading import move_rows
+                from phantomdb.core.tables.sharding import move_rows
 
                 move_rows(rows, item.table)
             case ConvertColumn():

@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY
-from phantomdb.core.catalog.spreading import set_spread
+from phantomdb.core.catalog.sharding import set_shard_columns
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.storage.names import check_name, create, find
 
@@ -29,7 +29,7 @@ def shard(session: Session, rows: RowTransaction, table: Table, key: object) -> 
         raise CommandNotSupported(f'a collection is spread by {{"_id": "hashed"}} only, not by {", ".join(names)}')
     if names == [FLEXIBLE_KEY] and not table.has_hidden_key and table.column(FLEXIBLE_KEY) is None:
         names = [table.column_by_id(number).name for number in table.primary_key]
-    session.define(rows, partial(set_spread, table=table.id, columns=names))
+    session.define(rows, partial(set_shard_columns, table=table.id, columns=names))
 
 
 def run_command(session: Session, document: Mapping[str, object]) -> dict[str, object]:
@@ -52,7 +52,7 @@ def run_command(session: Session, document: Mapping[str, object]) -> dict[str, o
         elif table is None:
             raise NamespaceNotFound(f"ns does not exist: {target}")
         else:
-            session.define(rows, partial(set_spread, table=table.id, columns=()))
+            session.define(rows, partial(set_shard_columns, table=table.id, columns=()))
 
     session.run(work)
     return {"collectionsharded": f"{session.name}.{name}", "ok": 1.0} if command == "shardCollection" else {"ok": 1.0}

@@ -140,7 +140,7 @@ def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
         )
     typer.echo()
     print_table("", ["group", "bytes>", "requests/s>", *(f"node {number}" for number in numbers)], rows)
-    typer.echo(_spread_verdict(spread))
+    typer.echo(_sharding_verdict(spread))
     balance = spread["balance"]
     for node in balance["draining"]:
         held = len(_held(node, spread))
@@ -179,7 +179,7 @@ def _split_text(split: dict[str, Any]) -> str:
     )
 
 
-def _spread_verdict(spread: dict[str, Any]) -> str:
+def _sharding_verdict(spread: dict[str, Any]) -> str:
     survives = spread["survives"]
     if spread["phase"] != "spread":
         return "The tables are being spread: phantomdb cluster spread shows how far that is."

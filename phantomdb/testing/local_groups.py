@@ -22,10 +22,10 @@ from typing import TypeVar
 
 from phantomdb.core._ext.spread.state import ROOM, keep_versions, oldest_snapshot
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.indexes.spread import answer_search
-from phantomdb.core.storage.spread.participant import Participant
-from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, TREE_COUNT, MustWait, NeedsTick, Return, Step, Work
-from phantomdb.core.storage.spread.routing import attach
+from phantomdb.core.indexes.sharding import answer_search
+from phantomdb.core.storage.sharding.participant import Participant
+from phantomdb.core.storage.sharding.router import ALL_TREES, ROOT, TREE_COUNT, MustWait, NeedsTick, Return, Step, Work
+from phantomdb.core.storage.sharding.routing import attach
 from phantomdb.core.storage.store import LocalStore
 
 T = TypeVar("T")

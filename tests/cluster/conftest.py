@@ -11,7 +11,7 @@ import pytest
 
 if TYPE_CHECKING:
     from tests.support.cluster.servers import Nearby
-    from tests.support.cluster.spread_nodes import Cluster
+    from tests.support.cluster.sharded_nodes import Cluster
 
 
 @pytest.fixture
@@ -33,8 +33,8 @@ def nodes(tmp_path: Path) -> Iterator[list[Nearby]]:
 @pytest.fixture
 def three(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     """The same, with what tests of groups need."""
-    from tests.support.cluster.spread_nodes import Cluster
+    from tests.support.cluster.sharded_nodes import Cluster
 
-    monkeypatch.setattr("phantomdb.cluster.groups.keeper.STAY_S", 0.5)
+    monkeypatch.setattr("phantomdb.cluster.groups.manager.STAY_S", 0.5)
     with closing(Cluster(tmp_path)) as cluster:
         yield cluster.begin(3)

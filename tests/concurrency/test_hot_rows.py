@@ -50,8 +50,10 @@ def test_each_waiter_runs_again_once(db: phantomdb.Database, queue: Queue, monke
     first = begun(db, ADD)
     sessions = [begun(db) for _ in range(6)]
     waiting = [queue(session, ADD) for session in sessions]
-    runs, settle = [], KeyTransaction.settle
-    monkeypatch.setattr(KeyTransaction, "settle", lambda self, **more: runs.append(1) or settle(self, **more))
+    runs, original = [], KeyTransaction.validate_and_lock
+    monkeypatch.setattr(
+        KeyTransaction, "validate_and_lock", lambda self, **more: runs.append(1) or original(self, **more)
+    )
     first.execute("COMMIT")
     for session, future in zip(sessions, waiting, strict=True):
         future.result(60)

@@ -9,15 +9,15 @@ from random import Random
 import pytest
 
 import phantomdb
-from phantomdb.core.tables.spreading import spread_tables
+from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.searches import assert_searches, change, create
 
 
-@pytest.mark.parametrize("is_spread", [False, True])
+@pytest.mark.parametrize("is_sharded", [False, True])
 @pytest.mark.parametrize("cache_bytes", [100_000, 8 << 20])
 def test_each_search_agrees_with_its_snapshot(
-    request: pytest.FixtureRequest, is_spread: bool, cache_bytes: int
+    request: pytest.FixtureRequest, is_sharded: bool, cache_bytes: int
 ) -> None:
     done = threading.Event()
 
@@ -34,9 +34,9 @@ def test_each_search_agrees_with_its_snapshot(
             transaction.rollback()
 
     with phantomdb.open(":memory:", block_cache_bytes=cache_bytes) as db, ThreadPoolExecutor(5) as threads:
-        if is_spread:
+        if is_sharded:
             request.addfinalizer(LocalGroups(db.store).close)
-            spread_tables(db.queries.tables)
+            shard_tables(db.queries.tables)
         create(db, Random(0), "PARTITION BY HASH (id)", 1500)
         writers = [threads.submit(write, Random(seed)) for seed in (1, 2)]
         try:

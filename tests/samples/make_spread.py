@@ -11,9 +11,9 @@ from pathlib import Path
 from phantomdb.cluster import identity
 from phantomdb.cluster.groups.splits import Splits
 from phantomdb.core.errors import NotLeader
-from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.sharding.participant import Participant
 from tests.support.cluster.servers import eventually
-from tests.support.cluster.spread_nodes import Cluster, begin_split, split
+from tests.support.cluster.sharded_nodes import Cluster, begin_split, split
 
 
 def refuse(*_arguments: object, **_options: object) -> int:
@@ -21,7 +21,7 @@ def refuse(*_arguments: object, **_options: object) -> int:
 
 
 cluster = Cluster(Path(sys.argv[1]).absolute()).begin(3)
-cluster.spread_accounts()
+cluster.sharded_accounts()
 with cluster.connect() as db:
     db.sql(
         "CREATE TABLE line (account int REFERENCES account, id int, name text UNIQUE, PRIMARY KEY (account, id)) "

@@ -49,7 +49,7 @@ MUTATIONS = {
     ),
     # locks across groups
     "a statement claims its reads whoever is writing there": Mutation(
-        "core/storage/spread/participant.py",
+        "core/storage/sharding/participant.py",
         "return self._leading.settle(checks, _claimed(part) if part.flags & BY_RANGES else checks, fresh)",
         'outcome = self._leading.settle(checks, Checks(0, b"", part.writes, False), fresh)\n'
         '        return outcome or self._leading.hold(held.holding, Checks(0, part.reads, b"", False), 0) or 0',

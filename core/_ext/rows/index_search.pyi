@@ -8,7 +8,7 @@ from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.core.indexes.spread.group import Group
+from phantomdb.core.indexes.sharding.group import Group
 
 @final
 class EntryReader:

@@ -1,6 +1,6 @@
 """The engine of a group, or of the root, as its leader serves other nodes: the steps that must be atomic.
 
-Reads and writes are batches (batches.pyi). The exceptions are those of core/storage/spread/router.py.
+Reads and writes are batches (batches.pyi). The exceptions are those of core/storage/sharding/router.py.
 """
 
 from typing import Self, final

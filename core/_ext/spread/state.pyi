@@ -1,9 +1,9 @@
-"""What an engine knows of spread tables, for core/storage/spread/."""
+"""What an engine knows of spread tables, for core/storage/sharding/."""
 
 from typing import Final
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core.storage.spread.routing import Routing
+from phantomdb.core.storage.sharding.routing import Routing
 
 ROOM: Final[int]
 """The timestamps that a tick reserves after its own: 64 microseconds."""

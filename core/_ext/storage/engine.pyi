@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any, Final, Self
 
 from phantomdb.core._ext.storage.disk.files import FileSystem
-from phantomdb.core.storage.spread.routing import Routing
+from phantomdb.core.storage.sharding.routing import Routing
 
 DURABILITIES: Final[dict[str, int]]
 """The number that Engine takes for each value of the option `durability`."""

@@ -41,7 +41,7 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.policies import describe_policy, policies_using, without_policies
 from phantomdb.core.catalog.row_types import views_reading
-from phantomdb.core.catalog.spreading import require_unused
+from phantomdb.core.catalog.sharding import require_unused
 from phantomdb.core.catalog.triggers import drop_trigger
 from phantomdb.core.catalog.triggers import uses_column as trigger_uses
 from phantomdb.core.catalog.views import with_default

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.search.bm25 import ScoredTerm
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.indexes.layout import IndexLayout
-    from phantomdb.core.indexes.spread.asking import InGroups
+    from phantomdb.core.indexes.sharding.asking import InGroups
     from phantomdb.core.indexes.text.search import Field
 
 _ORDER = Condition(0, bm25.SCORE, (plan.Literal(BYTES, None),), plan.FALSE)
@@ -44,7 +44,7 @@ class TextLists:
             return
         self.mapping, self._field = mapping_of(index), fields_of(reader, layout.keys)
         if table.spread_by:
-            from phantomdb.core.indexes.spread import asking
+            from phantomdb.core.indexes.sharding import asking
 
             self._groups = asking.InGroups(METHOD, index, table)
 

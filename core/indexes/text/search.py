@@ -23,7 +23,7 @@ from phantomdb.core.text_search.queries import NOT, Operator, Term
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.index_search import EntryReader
     from phantomdb.core._ext.search.postings import Postings
-    from phantomdb.core.indexes.spread.messages import Counts
+    from phantomdb.core.indexes.sharding.messages import Counts
 
 K1, B = 1.2, 0.75  # the usual parameters of BM25
 NO_ROWS = rows_of(())

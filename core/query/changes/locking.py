@@ -135,7 +135,7 @@ def _take(session: SessionState, rows: RowTransaction, lock: plan.RowLock, parts
             session.repetition.note_lock(part, is_new=is_new)
     session.note_lock(rows, parts[0])
     _require_current(session, rows, lock, parts, has_waited=has_waited)
-    if transaction.holder.is_programs and not transaction.settles:  # it may lose the lock: LockHolder.displace()
+    if transaction.holder.is_programs and not transaction.is_pessimistic:  # it may lose the lock: LockHolder.displace()
         rows.validate_row(parts)
     return True
 

@@ -10,7 +10,7 @@ from phantomdb.core.functions.properties import COMPARISONS, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
-from phantomdb.core.storage.spread.router import NotNow
+from phantomdb.core.storage.sharding.router import NotNow
 from phantomdb.core.values import Kind
 
 _PARTS = (

@@ -29,7 +29,7 @@ from phantomdb.core.values import BIGINT, DOUBLE, TEXT
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.search.bm25 import ScoredTerm
-    from phantomdb.core.indexes.spread.asking import InGroups
+    from phantomdb.core.indexes.sharding.asking import InGroups
     from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -53,7 +53,7 @@ class _Scorer:
         self._field = self._parts.field(self._reader, self._keys, number)
         self._groups: InGroups | None = None
         if table.spread_by:
-            from phantomdb.core.indexes.spread import asking
+            from phantomdb.core.indexes.sharding import asking
 
             self._groups = asking.InGroups(METHOD, index, table)
         self._order = Condition(number, SCORE, (plan.Literal(TEXT, None),), plan.Literal(DOUBLE, None))

@@ -188,7 +188,7 @@ class ChangeHub:
                     reader = _Reader(self.tables, self._wanted_until)
                     self._start_anew(reader.position_ts)
                 except GroupUnavailable as error:
-                    self._fail_spread(error, reader.reached_ts if batch is None else batch.timestamp - 1)
+                    self._fail_sharded(error, reader.reached_ts if batch is None else batch.timestamp - 1)
                     if batch is not None:  # its old rows could not be read, so nobody has got it
                         self._start_anew(batch.timestamp)
         except DatabaseClosed:
@@ -264,16 +264,16 @@ class ChangeHub:
         for watcher in self._everybody():
             watcher._fail(error)
 
-    def _fail_spread(self, error: GroupUnavailable, since: int) -> None:
+    def _fail_sharded(self, error: GroupUnavailable, since: int) -> None:
         """Ends the subscriptions that need the groups. Those to tables of the root go on."""
         routing = self.tables.store.engine.routing
         assert routing is not None
         with self._mutex:
-            streams = [stream for stream in self._streams if routing.rules.any_spread(stream._wanted, since)]
+            streams = [stream for stream in self._streams if routing.rules.any_sharded(stream._wanted, since)]
             watchers = [
                 watcher
                 for watcher, dependencies in self._watchers.items()
-                if routing.rules.any_spread({dependency.table for dependency in dependencies}, since)
+                if routing.rules.any_sharded({dependency.table for dependency in dependencies}, since)
             ]
             self._streams.difference_update(streams)
             for watcher in watchers:

@@ -6,16 +6,16 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.plans import plan
-from phantomdb.core.storage.spread.pages import groups_of
-from phantomdb.core.storage.spread.router import ALL_TREES
-from phantomdb.core.tables.spread_rules import hashed_positions
+from phantomdb.core.storage.sharding.pages import groups_of
+from phantomdb.core.storage.sharding.router import ALL_TREES
+from phantomdb.core.tables.sharding_rules import hashed_positions
 
 if TYPE_CHECKING:
     from phantomdb.core.indexes.access import Access
-    from phantomdb.core.storage.spread.routing import Routing
+    from phantomdb.core.storage.sharding.routing import Routing
     from phantomdb.core.tables.layout import TableLayout
 
-# In rows of a scan. Many keys and ranges share a trip (core/storage/spread/fetching.py); this is what remains for each.
+# In rows of a scan. Many keys and ranges share a trip (core/storage/sharding/fetching.py); this is the rest for each.
 KEY_COST = 10.0
 RANGE_COST = 25.0  # in each group that is asked
 
@@ -59,6 +59,6 @@ class Trips:
 
 def trips_of(routing: Routing | None, layout: TableLayout) -> Trips | None:
     """None: the table lies in the root."""
-    if routing is None or not routing.rules.is_spread(layout.table.id):
+    if routing is None or not routing.rules.is_sharded(layout.table.id):
         return None
     return Trips(routing, layout)

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_operators import Operator
     from phantomdb.core._ext.rows.row_reader import RowReader
     from phantomdb.core.indexes.access import Access
-    from phantomdb.core.indexes.spread.asking import InGroups
+    from phantomdb.core.indexes.sharding.asking import InGroups
     from phantomdb.core.plans import plan
     from phantomdb.core.query.rows.parts import Assembly, Preparer
     from phantomdb.core.tables.layout import TableLayout
@@ -142,7 +142,7 @@ def _searcher(assembly: Assembly, layout: TableLayout, access: Access) -> Search
     method = _method(layout, access)
     searching: IndexMethod | InGroups = method
     if layout.table.spread_by and method.searches_in_groups:
-        from phantomdb.core.indexes.spread import asking
+        from phantomdb.core.indexes.sharding import asking
 
         searching = asking.InGroups(method, access.index, layout.table)
     return Searcher(

@@ -475,7 +475,7 @@ class Session(DefiningSession):
         self.renew(rows)
         mark, catalog = transaction.core.mark(), rows.catalog
         try:
-            if transaction.settles and uses_rows and not self.is_enclosed:
+            if transaction.is_pessimistic and uses_rows and not self.is_enclosed:
                 return self._run_settled(function, transaction, rows)
             if rows.awaits_snapshot and uses_rows and not self.depth:
                 with Repetition(self, None):
@@ -560,14 +560,16 @@ class Session(DefiningSession):
             except QueryError as error:
                 if isinstance(error, IntegrityViolation) and transaction.renews and repetition.count < MAX_REPEATS:
                     rows.undo(mark)
-                    repetition.is_stale |= not transaction.settle()  # the row in its way may be on its way out
+                    repetition.is_stale |= (
+                        not transaction.validate_and_lock()
+                    )  # the row in its way may be on its way out
                 if not repetition.is_stale and (not self._is_behind_lock or repeats == MAX_REPEATS):
                     raise
             finally:
                 self.is_enclosed = False
             if self._is_behind_lock and repeats < MAX_REPEATS:
                 repeats += 1
-            elif not repetition.is_stale and (not self.may_write or transaction.settle()):
+            elif not repetition.is_stale and (not self.may_write or transaction.validate_and_lock()):
                 return result  # a reader locks nothing
             repetition.drop()
             rows.undo(mark)
@@ -585,7 +587,7 @@ class Session(DefiningSession):
             return
         if rows.has_deferred_triggers:  # as a statement, which can be cancelled
             self.run(lambda _rows: rows.pending.fire_triggers(), writes=False)
-        if rows.transaction.settles:
+        if rows.transaction.is_pessimistic:
             self.renew(rows)
             self._run_settled(self._run_deferred, rows.transaction, rows)
         else:
@@ -763,7 +765,7 @@ class Session(DefiningSession):
         transaction = self._transaction
         return not (
             transaction is not None
-            and transaction.settles
+            and transaction.is_pessimistic
             and isinstance(statement, plan.Query)
             and facts(statement.plan).traits & (WRITES | MODIFIES) == WRITES
             and not any(isinstance(part, plan.Scan) for part in walk(statement.plan))

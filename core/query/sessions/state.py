@@ -738,14 +738,16 @@ class SessionState(SessionFields):
             rows.awaits_snapshot = transaction.core.refresh()
         if rows.keeps_snapshot:
             transaction.holder.forget_reads()
-        if transaction.settles:
+        if transaction.is_pessimistic:
             rows.fenced.clear()  # each statement validates its own definitions
         if transaction.renews or rows.awaits_snapshot:
             rows.catalog = self.caught_up(rows, rows.catalog)
 
     def _renewed(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
         """An earlier `catalog` of this transaction, for a rollback. The snapshot may have moved since."""
-        may_have_moved = rows.transaction.settles or (self._owns_transaction and not rows.transaction._changes_catalog)
+        may_have_moved = rows.transaction.is_pessimistic or (
+            self._owns_transaction and not rows.transaction._changes_catalog
+        )
         return self.caught_up(rows, catalog) if may_have_moved and not self.is_enclosed else catalog
 
     def caught_up(self, rows: RowTransaction, catalog: Catalog) -> Catalog:

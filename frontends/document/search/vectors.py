@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.indexes.conditions import Condition
 from phantomdb.core.indexes.method import Search
 from phantomdb.core.indexes.registry import method_of
-from phantomdb.core.indexes.spread.asking import InGroups
+from phantomdb.core.indexes.sharding.asking import InGroups
 from phantomdb.core.plans import plan
 from phantomdb.core.types.vectors.data_types import Halfvec, Vector
 from phantomdb.core.types.vectors.documents import vector_at, vector_of

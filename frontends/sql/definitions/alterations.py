@@ -37,7 +37,7 @@ from phantomdb.core.catalog.names import constraint_names
 from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
 from phantomdb.core.catalog.partitions.definition import require_free_column
 from phantomdb.core.catalog.policies import with_conditions
-from phantomdb.core.catalog.spreading import set_spread
+from phantomdb.core.catalog.sharding import set_shard_columns
 from phantomdb.core.catalog.triggers import enable_all_triggers, enable_triggers, rename_trigger
 from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
 from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
@@ -60,7 +60,7 @@ from phantomdb.frontends.sql.definitions.nodes import (
     with_renamed_column,
 )
 from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
-from phantomdb.frontends.sql.definitions.spreading import spread_action
+from phantomdb.frontends.sql.definitions.sharding import sharding_action
 from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Restart, Work
 from phantomdb.frontends.sql.definitions.tables import read_validator
 from phantomdb.frontends.sql.definitions.views import (
@@ -161,8 +161,8 @@ def _wrong_type(name: QualifiedName, kind: str) -> WrongObjectType:
 
 def _action(work: Work, table: int, command: Node) -> list[_Ranked]:
     only(work, command, "subtype", "name", "def", "behavior", "missing_ok")
-    if (hashed := spread_action(command)) is not None:
-        return [(_OTHER if hashed else _DROP, partial(set_spread, table=table, columns=hashed))]
+    if (hashed := sharding_action(command)) is not None:
+        return [(_OTHER if hashed else _DROP, partial(set_shard_columns, table=table, columns=hashed))]
     bind = _ACTIONS.get(command["subtype"])
     if bind is None:
         raise _unsupported(command, "OBJECT_TABLE")

@@ -64,7 +64,7 @@ from phantomdb.frontends.sql.definitions.columns import bind_column, bind_constr
 from phantomdb.frontends.sql.definitions.exclusions import bind_constraint_of, is_exclusion
 from phantomdb.frontends.sql.definitions.filled import with_sequences
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options, pass_over
-from phantomdb.frontends.sql.definitions.spreading import spread, take_clause
+from phantomdb.frontends.sql.definitions.sharding import spread, take_clause
 from phantomdb.frontends.sql.definitions.steps import Fill, Work
 from phantomdb.frontends.sql.partitions.clauses import partitioned
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part

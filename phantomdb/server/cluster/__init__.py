@@ -8,7 +8,7 @@ membership.py    which nodes vote, and who leaves
 gossip.py        addresses and conditions (condition.py), which the nodes tell each other
 options.py       the options that belong to the data, the same on all nodes
 comparison.py    finds a node whose data differs, by digests (digest.py), and has it rebuilt
-status.py        the cluster as one node sees it; figures.py and operations.py show that over HTTP
+status.py        the cluster as one node sees it; metrics.py and operations.py show that over HTTP
 relay.py         forwards HTTP to the leader, and waits for none that has a successor (succession.py)
 request_term.py  ends an HTTP request's statements with the term
 groups/          its part in the groups that hold spread tables

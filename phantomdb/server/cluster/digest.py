@@ -11,8 +11,8 @@ import msgspec
 
 from phantomdb.core._ext.spread.own_data import own_rows
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.storage.spread.participant import OUTCOMES, PREPARED, prepared_stamps
-from phantomdb.core.storage.spread.rules import PLACED, TABLES
+from phantomdb.core.storage.sharding.participant import OUTCOMES, PREPARED, prepared_stamps
+from phantomdb.core.storage.sharding.rules import PLACED, TABLES
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore

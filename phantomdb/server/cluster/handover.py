@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.groups import steering
+from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.transactions.draining import LONGEST_DRAIN_S, LOOK_S, drain_times
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.core.errors import PhantomError
@@ -92,7 +92,7 @@ class Handover:
                 before &= self._ask_all(0)
             if not is_due():
                 break
-            if not self._node.call(lambda raft, _now: steering.fit_successor(raft)):  # all of them lag
+            if not self._node.call(lambda raft, _now: reconciler.fit_successor(raft)):  # all of them lag
                 time.sleep(LOOK_S)
                 break
             is_last = is_overdue()
@@ -115,7 +115,7 @@ class Handover:
 
     def _transfer(self) -> int:
         def begin(raft: Raft, now: float) -> int:
-            if successor := steering.fit_successor(raft):
+            if successor := reconciler.fit_successor(raft):
                 raft.transfer(successor, now)
             return successor
 

@@ -2,7 +2,7 @@
 
     disks, stores, clock, a signal --> its fault --> gossip --> every node's `unfit`
                                            |                        '--> no leadership and no new replica for them
-                                           '--> its groups go (groups/keeper.py), and then the root (handover.py)
+                                           '--> its groups go (groups/manager.py), and then the root (handover.py)
 
 The same thread keeps the process and the root's engine on the cluster's time.
 """
@@ -18,7 +18,7 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.faults import OF_DISKS, REASONS
-from phantomdb.cluster.groups import steering
+from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.transactions.draining import LONGEST_DRAIN_S, PATIENCE_S
 from phantomdb.core._ext.spread.state import set_epoch
@@ -29,7 +29,7 @@ from phantomdb.server.cluster.condition import WRONG_CLOCK_S
 
 if TYPE_CHECKING:
     from phantomdb.cluster.faults import Fault
-    from phantomdb.cluster.groups.keeper import Groups
+    from phantomdb.cluster.groups.manager import GroupManager
     from phantomdb.cluster.identity import Identity
     from phantomdb.cluster.replica import LocalReplica
     from phantomdb.cluster.transactions.draining import Draining
@@ -63,7 +63,7 @@ class Health:
     """One thread runs watch(), and another lead_or_leave(). Any thread may use the rest."""
 
     def __init__(
-        self, identity: Identity, groups: Groups, gossip: Gossip, draining: Draining, handover: Handover
+        self, identity: Identity, groups: GroupManager, gossip: Gossip, draining: Draining, handover: Handover
     ) -> None:
         self._identity, self._groups, self._node, self._gossip = identity, groups, groups.node, gossip
         self._conditions, self._draining, self._handover = gossip.conditions, draining, handover
@@ -238,4 +238,4 @@ class Health:
 
 
 def _can_leave(replica: LocalReplica) -> bool:
-    return bool(steering.fit_followers(replica.raft))
+    return bool(reconciler.fit_followers(replica.raft))

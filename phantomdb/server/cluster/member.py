@@ -20,7 +20,7 @@ from phantomdb.cluster import members as formats
 from phantomdb.cluster.activity import ClusterActivity
 from phantomdb.cluster.faults import PASSING, REASONS
 from phantomdb.cluster.groups.folders import Folders
-from phantomdb.cluster.groups.keeper import Groups
+from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.identity import Identity, packed
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.locks.granting import Granting
@@ -54,7 +54,7 @@ from phantomdb.server.cluster.groups import moves
 from phantomdb.server.cluster.groups import status as groups_status
 from phantomdb.server.cluster.groups.comparison import GroupComparison
 from phantomdb.server.cluster.groups.restoring import Restoring
-from phantomdb.server.cluster.groups.spreading import Spreading
+from phantomdb.server.cluster.groups.sharding import Sharding
 from phantomdb.server.cluster.handover import Handover
 from phantomdb.server.cluster.health import Health
 from phantomdb.server.cluster.options import SharedOptions
@@ -98,8 +98,8 @@ class Member:
         folders = Folders(served.directory, identity.owner)
         transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, None if keys is None else keys.all[0])
         self.node = Node(self.replica, store_log, transport, self._replace, lease_reads=lease_reads)
-        self.groups = Groups(self.node, folders, served.fail, identity.zones)
-        self._spreading = Spreading(self.groups, self._spread_tables)
+        self.groups = GroupManager(self.node, folders, served.fail, identity.zones)
+        self._sharding = Sharding(self.groups, self._shard_tables)
         self._addresses_changed = threading.Event()
         self.gossip = Gossip(served, identity, self.node, self._addresses_changed.set)
         if keys is not None:
@@ -266,14 +266,14 @@ class Member:
         return self.router.attach(self.node.log.store)
 
     @property
-    def is_spread(self) -> bool:
+    def is_sharded(self) -> bool:
         """Whether there are groups. Until then a statement costs least at the leader."""
-        return self._served.database.store.is_spread
+        return self._served.database.store.is_sharded
 
     def keeps(self, unreachable: Collection[str]) -> bool:
         """Whether a client that cannot reach these addresses stays at this node, even if it does not lead."""
         leader = self.identity.locations.get(self.node.raft.leader)
-        return self.is_spread or (leader is not None and shown(host_of(leader.client)) in unreachable)
+        return self.is_sharded or (leader is not None and shown(host_of(leader.client)) in unreachable)
 
     def down(self) -> list[str | None]:
         """The addresses of the nodes that do not answer this one."""
@@ -420,7 +420,7 @@ class Member:
                 self.node.log.store.raise_format(self._allowed_format())  # the leader may define what only it has
                 self._resume_upkeep()
                 if self.node.root.is_leading:
-                    self._spreading.tick()
+                    self._sharding.tick()
                 if now >= next_look:
                     next_look = now + LOOK_S
                     self._join_again()
@@ -434,10 +434,10 @@ class Member:
             return FORMAT_OF_TYPES
         return FORMAT_OF_ROLES if used >= formats.FORMAT_OF_GROUPS else FORMAT_REPLICATED
 
-    def _spread_tables(self, note: Callable[[str, int, int], object]) -> None:
-        from phantomdb.core.tables.spreading import spread_tables
+    def _shard_tables(self, note: Callable[[str, int, int], object]) -> None:
+        from phantomdb.core.tables.sharding import shard_tables
 
-        spread_tables(self._served.database.queries.tables, note)
+        shard_tables(self._served.database.queries.tables, note)
 
     def _resume_upkeep(self) -> None:
         """A new leader takes over what the last one has left: builds of indexes, temporary tables, expired rows. It
@@ -490,14 +490,14 @@ class Member:
             "moment": self._moment,
             "digest": self._digest,
             "renew": self._renew_keys,
-            "spread": self._spread,
+            "spread": self._shard,
             "group_moments": self.group_comparison.moments,
             "group_digests": self.group_comparison.digests,
             "restore": self._restore,
             "restored": lambda: (self._restoring.done, self._restoring.total),
         }
-        if what in moves.ORDERS:
-            return self._order(what, *arguments)
+        if what in moves.ADMIN_COMMANDS:
+            return self._run_command(what, *arguments)
         if what in OF_NODES:
             self._require_cluster(arguments[0])
             arguments = arguments[1:]
@@ -623,15 +623,15 @@ class Member:
             self._change(lambda raft, now: raft.change(raft.members.voters, raft.members.learners, now, format_))
         return format_
 
-    def _spread(self, copies: int | None) -> object:
+    def _shard(self, copies: int | None) -> object:
         self._lead()
         self.require()
-        return msgspec.to_builtins(self._spreading.ask(copies))
+        return msgspec.to_builtins(self._sharding.ask(copies))
 
-    def _order(self, name: str, *arguments: object) -> None:
+    def _run_command(self, name: str, *arguments: object) -> None:
         self._lead()
         self.require()
-        moves.order(self.groups, name, *arguments)
+        moves.run_command(self.groups, name, *arguments)
 
     def _restore(self, path: str) -> None:
         if not self.runs_anywhere:

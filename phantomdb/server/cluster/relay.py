@@ -124,7 +124,7 @@ class Relay:
             MAX_STALENESS_S.set(max_staleness_s)
             await self._app(scope, receive, send)
         elif (
-            member.is_spread
+            member.is_sharded
             and member.is_sound
             and passed_on is None
             and scope["path"].startswith(STATEMENTS)

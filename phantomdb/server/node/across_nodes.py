@@ -20,7 +20,7 @@ from phantomdb.core.support.events import Waker
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.tasks import Future
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.storage.spread.router import Work
+    from phantomdb.core.storage.sharding.router import Work
     from phantomdb.server.cluster.member import Member
 
 Resume = Callable[[bool], object]  # called with whether there is a tick

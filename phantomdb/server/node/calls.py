@@ -285,7 +285,7 @@ class Calls(SessionCalls):
             if self._version > 1:
                 about["address"] = member.identity.locations[member.replica].client
                 about["leader"] = getattr(member.identity.locations.get(member.node.raft.leader), "client", None)
-            if member.is_spread:
+            if member.is_sharded:
                 about["is_spread"] = True
             if self._version > 1 and identity is None:  # it may be asking about a silent node
                 about["down"] = member.down()
@@ -425,7 +425,7 @@ class Calls(SessionCalls):
 
     def _routed(self, route: Route | None) -> Answer:
         member = None if self._server.host is None else self._server.host.member
-        return Done([None, []] if member is None or not member.is_spread else [route, routes.leaders(member)])
+        return Done([None, []] if member is None or not member.is_sharded else [route, routes.leaders(member)])
 
     def call_isolation(self, level: str) -> Answer:
         """Set the isolation level for BEGIN and for single statements."""

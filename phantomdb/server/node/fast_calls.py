@@ -85,7 +85,7 @@ class FastCalls:
             answers.calls.pop("kv", None)
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
         # Only at this level does a commit validate all that its statement has read.
-        may_be_early = session.default_isolation == "serializable" and self._store.is_spread
+        may_be_early = session.default_isolation == "serializable" and self._store.is_sharded
         answers.needs_only_tick = self._placement.needs_only_tick if may_be_early else None
         answers.is_inside = inner is not None or session.all_rows is not None
         if not answers.is_inside:
@@ -111,10 +111,10 @@ class FastCalls:
             counted = partial(fast.counted_read, self._calls.session, fast.read)
             self._answers.learn(number, classes, counted, fast.version_row, fast.tag, partial(self._inside, fast))
         elif type(fast) is FastChange:
-            is_spread = self._store.is_spread and bool(fast.catalog.table(fast.table).spread_by)
+            is_sharded = self._store.is_sharded and bool(fast.catalog.table(fast.table).spread_by)
             # Sequences and functions read what no commit validates.
-            is_early = is_spread and not (fast.takes_numbers or fast.needs_attempt)
-            routed = number if is_spread or self._store.term.is_remote else None
+            is_early = is_sharded and not (fast.takes_numbers or fast.needs_attempt)
+            routed = number if is_sharded or self._store.term.is_remote else None
             self._answers.learn(number, classes, None, b"", "", partial(self._change, fast, routed, is_early), is_early)
         elif text in _CONTROL:
             self._answers.learn(number, classes, None, b"", "", partial(self._control, text))

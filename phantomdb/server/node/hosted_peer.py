@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.errors.statements import SessionTerminated
-from phantomdb.core.storage.spread.router import WouldBlock
+from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
 if TYPE_CHECKING:

@@ -112,7 +112,7 @@ class NodeHost:
                 raise NotLeader(_TERM_OVER)
             self._forget_term()
             self._term, self._forget_term = term, term.watch(self._note_end_of_term)
-        self._is_near = term is None or not self._server.database.store.is_spread
+        self._is_near = term is None or not self._server.database.store.is_sharded
 
     def _note_end_of_term(self) -> None:
         self._is_near = False

@@ -48,7 +48,7 @@ class Placement:
     def is_only_at_leaders(self) -> bool:
         """Whether each of the client's connections commits at a leader and in its log, so that no fence is needed."""
         member = None if self._host is None else self._host.member
-        return not self._reads_anywhere and self._unreachable is None and (member is None or not member.is_spread)
+        return not self._reads_anywhere and self._unreachable is None and (member is None or not member.is_sharded)
 
     def needs_only_tick(self, *, in_transaction: bool = False) -> bool:
         """Whether a call of a session without locks may run at this follower once the node has a tick."""
@@ -94,7 +94,7 @@ class Placement:
     def has_new_routes(self) -> bool:
         """Whether tables are spread, and this node leads other groups than at the last call of this method."""
         member = None if self._host is None else self._host.member
-        if member is None or not member.is_spread or member.leadership_changes == self._changes_told:
+        if member is None or not member.is_sharded or member.leadership_changes == self._changes_told:
             return False
         self._changes_told = member.leadership_changes
         return True

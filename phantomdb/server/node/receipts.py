@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
 
 PREFIX = 0x72  # b"r", of their keys in the store
-SPREAD_PREFIX = 0x73  # b"s", of those in groups
+SHARDED_PREFIX = 0x73  # b"s", of those in groups
 SESSION_BYTES = 16
 WINDOW_MAX = 100  # unanswered calls that a client may have to repeat
 ANSWER_BYTES_MAX = 1 << 16  # a longer one is not kept
@@ -173,13 +173,13 @@ class Receipts:
         if self._fence_key is not None:
             if root.get_validated(self._fence_key) not in (None, self._fence):  # an old one may have been swept
                 raise NotLeader("this session has gone on at another node")
-            if getattr(transaction, "settles", False):  # a claim on a key that was read only forbids deleting it
+            if getattr(transaction, "is_pessimistic", False):  # a claim on a key that was read only forbids deleting it
                 root.cover(self._fence_key, self._fence_key + b"\0", True)
         key, row = self._key(self._number), _row(self._number, int(clock.unix_s()), answer)
         if (tree := core.written_tree()) < 0:
             root.put(key, row)
         else:
-            TransactionKeySpace(core, SPREAD_PREFIX).put(key + bytes((tree,)), row)
+            TransactionKeySpace(core, SHARDED_PREFIX).put(key + bytes((tree,)), row)
 
     @property
     def session_state(self) -> tuple[bytes, int, dict[int, Wire | None], bytes | None, bytes | None]:
@@ -279,7 +279,7 @@ def require_identity(identity: bytes) -> None:
 def keyspaces(database: Database) -> list[KeySpace]:
     """Where receipts are, the root's first."""
     store = database.store
-    return [KeySpace(store.engine, prefix) for prefix in ((PREFIX, SPREAD_PREFIX) if store.is_spread else (PREFIX,))]
+    return [KeySpace(store.engine, prefix) for prefix in ((PREFIX, SHARDED_PREFIX) if store.is_sharded else (PREFIX,))]
 
 
 def fence_key(identity: bytes) -> bytes:

@@ -21,7 +21,7 @@ from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, Ret
 from phantomdb.core.support import clock
 from phantomdb.protocol.errors import AnswerLost
 from phantomdb.protocol.values import packed
-from phantomdb.server.node.receipts import PREFIX, SPREAD_PREFIX, fence_key, head, keyspaces, require_identity
+from phantomdb.server.node.receipts import PREFIX, SHARDED_PREFIX, fence_key, head, keyspaces, require_identity
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
@@ -123,7 +123,7 @@ class Sessions:
             self._sweep(clock.unix_s() - KEPT_S)
 
     def _sweep(self, oldest: float) -> None:
-        for prefix, space in zip((PREFIX, SPREAD_PREFIX), keyspaces(self._database), strict=False):
+        for prefix, space in zip((PREFIX, SHARDED_PREFIX), keyspaces(self._database), strict=False):
             old = [key for key, row in space.scan() if head(row)[1] < oldest]
             for start in range(0, len(old), SWEPT):
                 with contextlib.suppress(RetryableConflict), self._database.transaction() as transaction:

@@ -117,9 +117,9 @@ async def get(call: Call[None]) -> Response:
         now = CollectorRegistry()
         now.register(_Figures(service))
         if service.host is not None and (member := service.host.member) is not None:
-            from phantomdb.server.cluster.figures import ClusterFigures
+            from phantomdb.server.cluster.metrics import ClusterMetrics
 
-            now.register(ClusterFigures(member))
+            now.register(ClusterMetrics(member))
         if (backups := call.request.app.state.backups) is not None:
             now.register(backups)
         return generate_latest(now)

@@ -49,7 +49,7 @@ class Constraints:
         await session.begin()
         for number in random.sample(range(NUMBERS), random.choice([1, 1, 2])):
             statement = random.choice(statements)
-            if session.settles:
+            if session.is_pessimistic:
                 await _settled(session, statement, number)
             else:
                 writes |= await statement(session, number)

@@ -15,7 +15,7 @@ from phantomdb.cluster.transactions.host import Replica
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core._ext.spread.leading import LeadingEngine
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.storage.spread.router import NotNow
+from phantomdb.core.storage.sharding.router import NotNow
 from phantomdb.core.storage.timestamps import COUNTER_BITS, LOGICAL_BITS
 from phantomdb.testing.process import Process
 from phantomdb.testing.transactions.replica import SimulatedReplica

@@ -16,7 +16,7 @@ from phantomdb.cluster.replica import ANSWER_S, ROOT
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.options import Options
 from phantomdb.core.storage.memory_disk import CrashMode, MemoryFileSystem
-from phantomdb.core.storage.spread.splits import copy_trees
+from phantomdb.core.storage.sharding.splits import copy_trees
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.testing.process import Process
 

@@ -11,8 +11,8 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.core._ext.spread.batches import decode, encode, encode_range
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CommitUnknown, PhantomError, RetryableConflict
-from phantomdb.core.storage.spread.claimed import LOST
-from phantomdb.core.storage.spread.messages import (
+from phantomdb.core.storage.sharding.claimed import LOST
+from phantomdb.core.storage.sharding.messages import (
     HAS_CLAIMS,
     LOCKS_READS,
     ONLY_LOCKS,
@@ -22,7 +22,7 @@ from phantomdb.core.storage.spread.messages import (
     decode_page,
     encode_request,
 )
-from phantomdb.core.storage.spread.router import SLOTS_PER_TREE, TREE_COUNT, Step, Work
+from phantomdb.core.storage.sharding.router import SLOTS_PER_TREE, TREE_COUNT, Step, Work
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.testing.transactions.history import Key, Table, Transaction, prefix_of
 from phantomdb.testing.transactions.node import SimulatedNode
@@ -49,7 +49,7 @@ class Session:
     def __init__(self, node: SimulatedNode, record: Transaction, isolation: Isolation = "serializable") -> None:
         self.node, self.record, self._isolation = node, record, isolation
         self._agent, self._root = node.agent, node.replicas[ROOT]
-        self.settles = self.locks_reads = isolation == "read committed"
+        self.is_pessimistic = self.locks_reads = isolation == "read committed"
         self._read: set[Key] = set()  # and not claimed yet
         self._parents: set[Key] = set()  # likewise, and they only have to exist
         self._ranges: set[tuple[Table, int]] = set()  # likewise
@@ -94,7 +94,7 @@ class Session:
     async def lock(self, key: Key) -> bool:
         """FOR UPDATE NOWAIT. False: another transaction holds the key."""
         group, snapshot = self.node.owner(key.group), self.record.snapshot
-        flags = self._flags(group) | (not self.settles) * ONLY_LOCKS
+        flags = self._flags(group) | (not self.is_pessimistic) * ONLY_LOCKS
         batch = batch_of([key], bytes((READ_VALUE, FOR_UPDATE)))
         part = Part(snapshot, self.record.number, _trees([key]), flags, batch, b"").encode()
         outcome = await self._agent.coordinator.lock(Work(snapshot, {group: part}, (), self.record.number), self._held)
@@ -159,7 +159,7 @@ class Session:
 
     def _flags(self, group: int) -> int:
         flags = (self._isolation != "serializable") * VALIDATES_WRITES | self.locks_reads * LOCKS_READS
-        return flags | HAS_CLAIMS | (not self.settles) * ONLY_LOCKS if group in self._held else flags
+        return flags | HAS_CLAIMS | (not self.is_pessimistic) * ONLY_LOCKS if group in self._held else flags
 
     def _work(self, writes: set[Key], others: Iterable[int] = (), *, has_reads: bool = True) -> Work:
         number, snapshot = self.record.number, self.record.snapshot
@@ -173,7 +173,7 @@ class Session:
             {
                 group: Part(
                     snapshot,
-                    number if self.settles or group in self._held else 0,
+                    number if self.is_pessimistic or group in self._held else 0,
                     self._all_trees(group) if scanned else _trees(read[group] + parents[group] + written[group]),
                     self._flags(group),
                     batch_of(read[group])
@@ -184,7 +184,7 @@ class Session:
                 for group in sorted({*others, *read, *parents, *written, *scanned})
             },
             writers,
-            number if self.settles or self._held else 0,
+            number if self.is_pessimistic or self._held else 0,
         )
 
     def _guard(self, writes: set[Key]) -> None:

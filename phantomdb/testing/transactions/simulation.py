@@ -352,7 +352,7 @@ class TransactionSimulation(Scene):
         await session.begin()
         if await session.lock(random.choice(self.keys[::KEYS])):
             await session.node.agent.tasks.sleep(random.choice([0.01, 0.1, 1.0]))
-            if session.settles:
+            if session.is_pessimistic:
                 await session.begin()
                 await session.settle(writes)
                 await session.commit()

@@ -6,11 +6,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.frames import TREES
-from phantomdb.cluster.groups import steering
+from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.groups.map import Group
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import report
-from phantomdb.core.storage.spread.splits import committed_split, drop_trees
+from phantomdb.core.storage.sharding.splits import committed_split, drop_trees
 
 if TYPE_CHECKING:
     from phantomdb.testing.transactions.cluster import Cluster
@@ -59,12 +59,12 @@ class Splits:
             node.known = sorted(self._cluster.places.keys() - {ROOT})
         for group in node.known:
             if group in node.replicas:
-                self._steer(node, group)
+                self._reconcile(node, group)
             elif node.number in self._cluster.places[group]:
                 self._make(node, self._made[group])
         node.turn()
 
-    def _steer(self, node: SimulatedNode, group: int) -> None:
+    def _reconcile(self, node: SimulatedNode, group: int) -> None:
         replica, splitting, trees = node.replicas[group], node.agent.splitting, self._trees(group)
         split = committed_split(replica.store, group)
         if replica.is_leading and split and split.trees < trees:
@@ -94,4 +94,4 @@ class Splits:
             node.first_trees[group.number] = group.trees
             replica.start(self._cluster.settings)
             if node.number == group.leader:
-                steering.campaign_first(replica.raft, node.now())
+                reconciler.campaign_first(replica.raft, node.now())

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from phantomdb.cluster.groups import balancer, orders, steering
+from phantomdb.cluster.groups import admin_commands, balancer, reconciler
 from phantomdb.cluster.groups.map import Group, GroupMap
-from phantomdb.cluster.groups.placement import first_map, group_count, mended, with_splits
+from phantomdb.cluster.groups.placement import first_map, group_count, repaired, with_splits
 from phantomdb.cluster.groups.view import Led, View
 from phantomdb.cluster.members import Members, node_of
 from phantomdb.core.errors import InvalidArgument
@@ -58,7 +58,7 @@ class World:
         self.zones[self._newest] = f"zone {self._newest % self._zone_count}" if self._zone_count else ""
 
     def order(self, name: str, *arguments: Any) -> None:
-        self.maps.append(getattr(orders, name)(self.map, self.view, *arguments))
+        self.maps.append(getattr(admin_commands, name)(self.map, self.view, *arguments))
 
     def sound(self, group: int) -> set[int]:
         return {replica for replica in self.has_data[group] if self.silent_s.get(node_of(replica)) == 0}
@@ -72,7 +72,7 @@ class World:
                 continue
             if is_prompt or self.random.random() < 0.6:
                 self._known_at[number] = len(self.maps) - 1
-            self._steer(self.maps[self._known_at[number]].by_number[number])
+            self._reconcile(self.maps[self._known_at[number]].by_number[number])
             if is_prompt or self.random.random() < 0.6:
                 noise = self.random.uniform(0.98, 1.02)
                 self._reported[number] = Led(
@@ -81,7 +81,7 @@ class World:
                     int(self.bytes[number] * noise),
                     self._splits.get(number),
                 )
-        after = mended(
+        after = repaired(
             self.map,
             {number: led.members for number, led in self._reported.items()},
             lambda _, replica: node_of(replica) not in self.silent_s,
@@ -115,7 +115,7 @@ class World:
         self.bytes[number] = self.bytes[group.parent] = self.bytes[group.parent] // 2
         self._known_at[number] = len(self.maps) - 1
 
-    def _steer(self, group: Group) -> None:
+    def _reconcile(self, group: Group) -> None:
         number, before = group.number, self.members[group.number]
         if (
             group.is_splitting
@@ -135,7 +135,7 @@ class World:
             leading=SimpleNamespace(peers=peers, first=1),
             term_index=SimpleNamespace(newest=SimpleNamespace(last=1)),
         )
-        voters, learners = steering.next_members(group, raft) or (before.voters, before.learners)
+        voters, learners = reconciler.next_members(group, raft) or (before.voters, before.learners)
         if not any(map(before.is_gone, voters + learners)):
             self.members[number] = Members(voters, learners, (), max(before.newest_id, *voters, *learners))
         after = self.members[number]
@@ -227,7 +227,7 @@ def test_the_balancer_converges_for_many_seeds(first: int) -> None:
 @pytest.mark.parametrize(
     ("name", "mutant", "failure"),
     [
-        ("phantomdb.cluster.groups.steering._has_caught_up", lambda *_: True, "was taken"),
+        ("phantomdb.cluster.groups.reconciler._has_caught_up", lambda *_: True, "was taken"),
         ("phantomdb.cluster.groups.balancer.TOLERANCE", -0.1, "does not come to rest"),
     ],
 )

@@ -9,7 +9,7 @@ import psycopg
 import pymongo
 
 from tests.support.cluster.servers import spread, status
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 
 KEYS = range(20)  # some lie in each group
 

@@ -19,7 +19,7 @@ from phantomdb.cluster import members
 from phantomdb.core.errors import InvalidArgument, NodeFolder
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, Server, are_equal, eventually, groups_are_whole, spread, status
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 
 
 def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -> None:
@@ -68,7 +68,7 @@ def test_spreading_waits_for_finalize(tmp_path: Path, monkeypatch: pytest.Monkey
 
 @pytest.mark.long
 def test_the_next_leader_of_the_root_finishes_the_spreading(three: Cluster) -> None:
-    three.nodes[1].host.member._spreading.tick = lambda: None
+    three.nodes[1].host.member._sharding.tick = lambda: None
     assert ask(nodes_at(three.any.address), "spread", None)["phase"] == "founding"
     three.stop(1)
     eventually(lambda: three.groups(2).refresh().phase == "spread")
@@ -80,7 +80,7 @@ def test_the_next_leader_of_the_root_finishes_the_spreading(three: Cluster) -> N
 
 
 def test_a_replica_far_behind_gets_tables_while_its_server_goes_on(three: Cluster) -> None:
-    three.spread_accounts()
+    three.sharded_accounts()
     three.stop(3)
     with three.connect() as db:
         for _ in range(12):
@@ -94,7 +94,7 @@ def test_a_replica_far_behind_gets_tables_while_its_server_goes_on(three: Cluste
 
 
 def test_a_replica_whose_folder_is_gone_comes_back_under_another_number(three: Cluster) -> None:
-    three.spread_accounts()
+    three.sharded_accounts()
     three.stop(2)
     shutil.rmtree(three.folder / "2" / "groups" / "16.1000002")
     three.start(2)
@@ -104,7 +104,7 @@ def test_a_replica_whose_folder_is_gone_comes_back_under_another_number(three: C
 
 @pytest.mark.long
 def test_a_node_that_takes_the_place_of_a_lost_one_gets_its_groups(three: Cluster) -> None:
-    three.spread_accounts()
+    three.sharded_accounts()
     three.stop(3)
     three.start(4)
     ask(nodes_at(three.any.address), "remove", 3)
@@ -113,7 +113,7 @@ def test_a_node_that_takes_the_place_of_a_lost_one_gets_its_groups(three: Cluste
 
 
 def test_a_change_of_the_map_moves_a_replica_even_the_leader(three: Cluster) -> None:
-    three.spread_accounts()
+    three.sharded_accounts()
     ask(nodes_at(three.any.address), "balance", True, None)
     three.start(4)
     old = three.leader(24).raft.replica
@@ -144,7 +144,7 @@ def test_groups_share_threads_and_the_budgets_of_memory(three: Cluster) -> None:
         return sum(thread.name == name for thread in threading.enumerate())
 
     before = count("phantomdb-flush"), count("phantomdb-groups-flush")
-    three.spread_accounts()
+    three.sharded_accounts()
     assert (count("phantomdb-flush"), count("phantomdb-groups-flush")) == (before[0], before[1] + 3)
     options = three.any.host.database.options
     allowed = options.block_cache_bytes + options.memtable_bytes
@@ -188,7 +188,7 @@ def test_five_replicas_survive_two_killed_nodes_even_while_they_are_made(tmp_pat
 @pytest.mark.long
 def test_what_prepared_transactions_have_stored_is_freed(tmp_path: Path) -> None:
     with closing(Cluster(tmp_path, retention_s=4.0, value_file_bytes=2 << 20)) as cluster:
-        cluster.begin(3).spread_accounts()
+        cluster.begin(3).sharded_accounts()
         with cluster.connect() as db:
             for first in range(100, 3100, 300):
                 db.sql(

@@ -176,7 +176,7 @@ def test_a_cluster_grows_to_five_and_shrinks_to_three_under_kills(
     bank = Bank([f"{processes.url}?read=nearest", processes.url])
     with (
         closing(Subscriber(processes.url, since)) as subscriber,
-        closing(Workload(processes.url, tmp_path / "history", is_spread=True)) as lists,
+        closing(Workload(processes.url, tmp_path / "history", is_sharded=True)) as lists,
     ):
         processes.limit_groups(4)
         for number in (4, 5):

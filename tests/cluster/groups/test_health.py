@@ -14,25 +14,25 @@ import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, nodes_at
 from phantomdb.cluster.faults import Fault, failures_survived
-from phantomdb.cluster.groups import keeper
+from phantomdb.cluster.groups import manager
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core.errors import DiskFull, InvalidArgument, WritesStopped
 from phantomdb.core.filesystems import FaultyFileSystem
 from phantomdb.core.storage.file_names import table_name
-from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.server.cluster import health
-from phantomdb.server.cluster.figures import ClusterFigures
+from phantomdb.server.cluster.metrics import ClusterMetrics
 from tests.support.cluster.servers import Nearby, eventually, status
-from tests.support.cluster.spread_nodes import ACCOUNTS, SMALL_LOG, Cluster
+from tests.support.cluster.sharded_nodes import ACCOUNTS, SMALL_LOG, Cluster
 
 
 @pytest.fixture
 def cluster(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     monkeypatch.setattr(health, "HOLD_S", 1.5)
-    monkeypatch.setattr(keeper, "REOPEN_S", 0.5)
-    three.spread_accounts()
+    monkeypatch.setattr(manager, "REOPEN_S", 0.5)
+    three.sharded_accounts()
     eventually(three.leaders_are_as_mapped)
     return three
 
@@ -66,7 +66,7 @@ def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, m
         assert "Node 3 has a disk that is full" in said
         assert "Survives no further failure until all disks can take more" in said
         assert "Spread tables survive no further failure" in said
-        figures = {metric.name: metric for metric in ClusterFigures(cluster.nodes[3].host.member).collect()}
+        figures = {metric.name: metric for metric in ClusterMetrics(cluster.nodes[3].host.member).collect()}
         assert [one.labels["fault"] for one in figures["phantomdb_cluster_fault"].samples if one.value] == ["disk_full"]
         with pytest.raises(InvalidArgument, match="node 3 should not lead now: its disk is full"):
             ask(nodes_at(cluster.any.address), "transfer", 3)

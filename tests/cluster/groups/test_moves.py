@@ -22,7 +22,7 @@ from phantomdb.cluster.replica import LocalReplica
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import eventually, status
-from tests.support.cluster.spread_nodes import ACCOUNTS, Cluster
+from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
 
 
 def command(cluster: Cluster, name: str, *words: object) -> str:
@@ -48,7 +48,7 @@ def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluste
     assert "holds no groups" in command(three, "drain", 2)
     with pytest.raises(InvalidArgument, match="has no groups"):
         order(three, "balance", True, None)
-    three.spread_accounts()
+    three.sharded_accounts()
     with pytest.raises(InvalidArgument, match="no place to go"):
         order(three, "drain", 2)
     three.start(4)
@@ -77,7 +77,7 @@ def test_a_leader_that_has_to_leave_waits_for_read_committed(
     three: Cluster, monkeypatch: pytest.MonkeyPatch, loses_replica: bool
 ) -> None:
     monkeypatch.setattr("phantomdb.cluster.transactions.draining.PATIENCE_S", 3600.0)
-    three.spread_accounts()
+    three.sharded_accounts()
     order(three, "balance", True, None)
     eventually(three.leaders_are_as_mapped)
     group = three.groups(1).map.by_number[8]
@@ -157,7 +157,7 @@ def test_status_names_a_zone_whose_loss_stops_something() -> None:
 def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(
     three: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    three.spread_accounts()
+    three.sharded_accounts()
     assert "balancing is paused" in command(three, "balance", "--pause")
     with three.connect() as db:
         for _ in range(12):
@@ -189,7 +189,7 @@ def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(
 
 def test_a_new_replica_gets_a_checkpoint_if_the_log_has_lost_a_large_value(tmp_path: Path) -> None:
     with closing(Cluster(tmp_path, log_kept_bytes=64 << 20, retention_s=0)) as three:
-        three.begin(3).spread_accounts()
+        three.begin(3).sharded_accounts()
         order(three, "balance", True, None)
         with three.connect() as db:
             db.sql("UPDATE account SET note = ?", [os.urandom(9000)])
@@ -207,7 +207,7 @@ def test_a_new_replica_gets_a_checkpoint_if_the_log_has_lost_a_large_value(tmp_p
 
 def test_a_node_that_is_dead_for_long_is_replaced(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("phantomdb.cluster.groups.orders.REPLACE_AFTER_S_MIN", 0)
-    three.spread_accounts()
+    three.sharded_accounts()
     three.stop(3)
     eventually(lambda: "after 300 s its replicas are replaced" in command(three, "status"))
     command(three, "balance", "--replace-after-s", 3)

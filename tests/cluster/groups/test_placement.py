@@ -9,7 +9,7 @@ import pytest
 
 from phantomdb.cluster.groups import map as maps
 from phantomdb.cluster.groups.map import GroupMap
-from phantomdb.cluster.groups.placement import first_map, mended
+from phantomdb.cluster.groups.placement import first_map, repaired
 from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
 from phantomdb.core.errors import CorruptionError
 
@@ -43,8 +43,8 @@ def test_the_fullest_of_five_nodes_has_five_eighths_of_the_trees() -> None:
 
 def test_replicas_of_a_lost_node_are_placed_on_other_nodes() -> None:
     before = first_map([1, 2, 3, 4, 5], 3)
-    assert mended(before, members_of(before), lambda *_: False, [1, 2, 3, 4, 5, 6], {}) == before
-    after = mended(before, members_of(before), lambda _, replica: node_of(replica) == 2, [1, 3, 4, 5, 6], {})
+    assert repaired(before, members_of(before), lambda *_: False, [1, 2, 3, 4, 5, 6], {}) == before
+    after = repaired(before, members_of(before), lambda _, replica: node_of(replica) == 2, [1, 3, 4, 5, 6], {})
     for old, new in zip(before.groups, after.groups, strict=True):
         if 2 in old.nodes:
             assert new.leaving == (SERIAL_STEP + 2,) and new.leader != 2
@@ -52,20 +52,20 @@ def test_replicas_of_a_lost_node_are_placed_on_other_nodes() -> None:
         else:
             assert new == old
     assert sum(6 in group.nodes for group in after.groups) >= 4
-    assert mended(after, members_of(before), lambda *_: False, [1, 3, 4, 5, 6], {}) == after, "not removed yet"
-    assert not any(group.leaving for group in mended(after, members_of(after), lambda *_: False, [], {}).groups)
+    assert repaired(after, members_of(before), lambda *_: False, [1, 3, 4, 5, 6], {}) == after, "not removed yet"
+    assert not any(group.leaving for group in repaired(after, members_of(after), lambda *_: False, [], {}).groups)
 
 
 def test_a_group_without_a_leader_stays_as_it_is() -> None:
     before = first_map([1, 2, 3], 3)
-    assert mended(before, {}, lambda _, replica: node_of(replica) == 2, [1, 3, 4], {}) == before
+    assert repaired(before, {}, lambda _, replica: node_of(replica) == 2, [1, 3, 4], {}) == before
 
 
 def test_a_group_that_found_no_place_gets_its_copy_later() -> None:
     before = first_map([1, 2, 3], 3)
-    fewer = mended(before, members_of(before), lambda _, replica: node_of(replica) == 3, [1, 2], {})
+    fewer = repaired(before, members_of(before), lambda _, replica: node_of(replica) == 3, [1, 2], {})
     assert all(len(group.replicas) == 2 for group in fewer.groups)
-    whole = mended(fewer, members_of(fewer), lambda *_: False, [1, 2, 4], {})
+    whole = repaired(fewer, members_of(fewer), lambda *_: False, [1, 2, 4], {})
     assert all(group.nodes == (1, 2, 4) for group in whole.groups)
 
 
@@ -74,7 +74,7 @@ def test_a_move_that_is_given_up_after_its_end_costs_no_copy() -> None:
     group = before.groups[0]
     moved = group.without(SERIAL_STEP + 1).with_replica_on(4)
     given_up = before.with_group(msgspec.structs.replace(group, leaving=moved.replicas[-1:], serial=moved.serial))
-    after = mended(given_up, members_of(before.with_group(moved)), lambda *_: False, [2, 3, 4], {})
+    after = repaired(given_up, members_of(before.with_group(moved)), lambda *_: False, [2, 3, 4], {})
     assert after.groups[0].replicas == moved.replicas
 
 

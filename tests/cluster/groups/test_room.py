@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.cluster.servers import eventually, spread, status
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 
 DATA_BYTES, COMMITS = 20_000_000, 10
 
@@ -31,7 +31,7 @@ def test_five_nodes_at_rest_hold_three_copies(tmp_path: Path, row_bytes: int, mo
         return sum(max(replica["bytes"] or 0 for replica in group["replicas"]) for group in groups)
 
     monkeypatch.setattr("phantomdb.core.storage.shared_threads.CHECK_S", 0.5)
-    monkeypatch.setattr("phantomdb.cluster.groups.resting.REST_S", 1)
+    monkeypatch.setattr("phantomdb.cluster.groups.log_truncation.REST_S", 1)
     monkeypatch.setattr("phantomdb.cluster.store_checkpoints.KEPT_S", 5)
     rows = DATA_BYTES // row_bytes
     with closing(Cluster(tmp_path, log_kept_bytes=256 << 20, log_segment_bytes=16 << 20, retention_s=5)) as cluster:

@@ -8,7 +8,7 @@ import pytest
 
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import eventually, spread, status
-from tests.support.cluster.spread_nodes import Cluster, begin_split, is_over
+from tests.support.cluster.sharded_nodes import Cluster, begin_split, is_over
 from tests.support.searches import IN_GROUPS, assert_searches, change, create, watch_methods
 
 

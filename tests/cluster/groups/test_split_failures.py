@@ -12,7 +12,7 @@ import pytest
 from phantomdb.cluster.transactions.draining import DRAIN_S
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.serving import Serving
-from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.history import Key
 from phantomdb.testing.transactions.splits import Splits
@@ -102,7 +102,7 @@ def test_a_split_without_a_majority_is_taken_back() -> None:
         scene.drop(A, [(2, 1), (2, 3)])
         splits.wish(A)
         scene.until(lambda: scene.participant(A).is_handing_over)
-        with mock.patch.object(Splits, "_steer"):
+        with mock.patch.object(Splits, "_reconcile"):
             scene.until(lambda: scene.leader_of(A) not in (None, scene.machines[2]))
             record = scene.change([U1], [U1])
             assert record.outcome == "committed" and UPPER not in scene.places

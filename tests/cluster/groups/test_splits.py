@@ -23,7 +23,7 @@ from phantomdb.cluster.groups.splits import Splits
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import eventually, status
-from tests.support.cluster.spread_nodes import ACCOUNTS, Cluster, begin_split, is_over, split
+from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster, begin_split, is_over, split
 
 
 def command(cluster: Cluster, name: str, *words: object) -> str:
@@ -52,7 +52,7 @@ def copies_by_checkpoint(caplog: pytest.LogCaptureFixture) -> list[tuple[int, in
 
 @pytest.mark.long
 def test_a_fifth_node_doubles_the_groups(three: Cluster) -> None:
-    three.spread_accounts()
+    three.sharded_accounts()
     three.start(4)
     three.start(5)
     eventually(lambda: len(status(three.any)["spread"]["groups"]) == 8)
@@ -67,7 +67,7 @@ def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
     three: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level("INFO", "phantomdb.cluster")
-    three.spread_accounts()
+    three.sharded_accounts()
     notes = {number: os.urandom(9000) for number in range(1, ACCOUNTS + 1)}  # for value files
     with three.connect(1) as db, three.connect(2) as other, db.changes(["account"], timeout_s=120) as stream:
         db.sql("CREATE TABLE event (id int PRIMARY KEY) PARTITION BY HASH (id)")
@@ -109,7 +109,7 @@ def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
 
 @pytest.mark.long
 def test_a_call_that_is_sent_again_after_a_split_takes_effect_once(three: Cluster) -> None:
-    three.spread_accounts()
+    three.sharded_accounts()
     calls = [
         (os.urandom(16), ("sql", f"UPDATE account SET money = money + 1 WHERE id = {number}", []))
         for number in range(1, ACCOUNTS + 1)
@@ -128,7 +128,7 @@ def test_status_shows_each_step_and_a_truncate_waits_for_the_last(
     three: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("phantomdb.cluster.transactions.leaders.PATIENCE_S", 120)
-    three.spread_accounts()
+    three.sharded_accounts()
     with three.connect(1) as db, three.connect(2) as other, ThreadPoolExecutor() as threads:
         db.sql("CREATE TABLE event (id int PRIMARY KEY) PARTITION BY HASH (id)")
         db.sql("INSERT INTO event SELECT generate_series(1, 500)")
@@ -161,7 +161,7 @@ def test_a_replica_that_was_away_uses_its_own_files_if_they_are_as_at_the_split(
     three: Cluster, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch, truncates: bool
 ) -> None:
     caplog.set_level("INFO", "phantomdb.cluster")
-    three.spread_accounts()
+    three.sharded_accounts()
     with three.connect(1) as db:
         db.sql("CREATE TABLE event (id int PRIMARY KEY) PARTITION BY HASH (id)")
         db.sql("INSERT INTO event SELECT generate_series(1, 500)")
@@ -181,7 +181,7 @@ def test_a_replica_that_was_away_uses_its_own_files_if_they_are_as_at_the_split(
 @pytest.mark.long
 @pytest.mark.parametrize("survivor", ["has not heard of it", "has only the parent", "has an old map"])
 def test_a_lone_survivor_recovers_all_rows(three: Cluster, monkeypatch: pytest.MonkeyPatch, survivor: str) -> None:
-    three.spread_accounts()
+    three.sharded_accounts()
     eventually(three.is_whole)
     if survivor == "has an old map":
         three.stop(3)

@@ -13,7 +13,7 @@ from phantomdb.client.database import RemoteDatabase
 from phantomdb.server.cluster.member import Member
 from tests.support.cluster.lock_clients import Clients, NodeClient, lead_root
 from tests.support.cluster.servers import eventually, spread
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import SETUP
 
 # way: the tables that are spread, and the nodes of a test's clients. Node 1 leads the root.

@@ -14,7 +14,7 @@ from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.core.errors import RetryableConflict
 from tests.support.cluster.lock_clients import Clients, NodeClient
 from tests.support.cluster.servers import eventually
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import LEVELS, ROW, SCHEDULES, WAITING_LEVELS
 from tests.support.waiting import PATIENCE_S
 

@@ -8,7 +8,7 @@ from phantomdb.client.database import RemoteDatabase
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import ExclusionViolation
 from tests.support.cluster.lock_clients import Clients, lead_root
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.exclusion_schedules import SCHEDULES, TABLE, book
 
 pytestmark = pytest.mark.long

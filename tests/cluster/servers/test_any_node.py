@@ -92,8 +92,8 @@ def test_a_client_that_cannot_reach_the_leader_stays_at_a_follower(
 def test_a_follower_sends_clients_to_the_leader_until_tables_are_spread(cluster: list[Nearby]) -> None:
     lead(cluster, 1)
     follower = cluster[1]
-    assert Raw(follower, unreachable=[]).is_welcome == follower.host.member.is_spread
-    assert Raw(follower, unreachable=[cluster[2].address]).is_welcome == follower.host.member.is_spread
+    assert Raw(follower, unreachable=[]).is_welcome == follower.host.member.is_sharded
+    assert Raw(follower, unreachable=[cluster[2].address]).is_welcome == follower.host.member.is_sharded
     assert not Raw(follower).is_welcome, "a client of an older version takes any node that answers for the leader"
 
 
@@ -283,7 +283,7 @@ def test_a_client_of_an_older_version_connects_without_a_commit_until_tables_are
     lead(cluster, 1)
     identity, database = os.urandom(16), cluster[0].host.database
     assert Raw(cluster[0], session=identity).is_welcome
-    assert (keyspaces(database)[0].get(fence_key(identity)) is not None) == database.store.is_spread
+    assert (keyspaces(database)[0].get(fence_key(identity)) is not None) == database.store.is_sharded
 
 
 def test_a_call_that_was_held_up_commits_nothing_in_a_later_term(

@@ -17,7 +17,7 @@ from phantomdb.core.errors import NotLeader
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.cluster import comparison
 from phantomdb.server.cluster.digest import slice_digest
-from phantomdb.server.cluster.figures import ClusterFigures
+from phantomdb.server.cluster.metrics import ClusterMetrics
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 
 ROWS = {b"key %04d" % number: b"right %04d" % number for number in range(300)}
@@ -55,7 +55,7 @@ def spoil(db: Any, monkeypatch: pytest.MonkeyPatch, *nodes: Nearby) -> None:
 def figures(node: Nearby) -> dict[tuple[str, str], float]:
     return {
         (sample.name.removeprefix("phantomdb_cluster_"), sample.labels.get("node", "")): sample.value
-        for metric in ClusterFigures(node.host.member).collect()
+        for metric in ClusterMetrics(node.host.member).collect()
         for sample in metric.samples
     }
 

@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.core.errors.statements import FeatureNotSupported
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 
 
 def test_a_copy_of_a_cluster_is_an_ordinary_database_and_a_node_has_no_url(tmp_path: Path) -> None:

@@ -18,7 +18,7 @@ from phantomdb.core.errors import NotLeader
 from phantomdb.core.support import stopping
 from phantomdb.server.node.calls import Calls
 from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
-from tests.support.cluster.spread_nodes import ACCOUNTS, Cluster
+from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
 
 LEVELS = "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"
 HOUR_S = 3600
@@ -46,7 +46,7 @@ def leaving(cluster: Cluster, number: int, timeout_s: float = HOUR_S) -> Iterato
 
 
 def test_a_leader_waits_for_the_transactions_of_other_nodes_at_each_level(three: Cluster) -> None:
-    three.spread_accounts()
+    three.sharded_accounts()
     eventually(three.leaders_are_as_mapped)
     with ExitStack() as stack:
         links = [stack.enter_context(postgres(three.nodes[2].address)) for _ in range(12)]
@@ -185,8 +185,8 @@ def changes_at(server: Server, stack: ExitStack) -> list[Callable[[], object]]:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("is_spread", [False, True])
-def test_restarting_all_nodes_in_turn_fails_no_transaction_of_the_others(tmp_path: Path, is_spread: bool) -> None:
+@pytest.mark.parametrize("is_sharded", [False, True])
+def test_restarting_all_nodes_in_turn_fails_no_transaction_of_the_others(tmp_path: Path, is_sharded: bool) -> None:
     with ExitStack() as processes:
         servers: list[Server] = []
         for number in (1, 2, 3):
@@ -196,7 +196,7 @@ def test_restarting_all_nodes_in_turn_fails_no_transaction_of_the_others(tmp_pat
         with postgres(servers[0].address) as link:
             link.execute("CREATE TABLE account (id int PRIMARY KEY, money int) PARTITION BY HASH (id)")
             link.execute("INSERT INTO account SELECT n, 0 FROM generate_series(1, 20) n")
-        if is_spread:
+        if is_sharded:
             spread(servers[0])
         for index, stopped in enumerate(servers):
             other = servers[index - 1]
@@ -204,6 +204,6 @@ def test_restarting_all_nodes_in_turn_fails_no_transaction_of_the_others(tmp_pat
                 assert stopped.stop() == 0
                 stopped.start("--join", other.address)
                 eventually(lambda other=other: all(node["is_alive"] for node in status(other)["nodes"]))
-                eventually(lambda other=other: not is_spread or groups_are_whole(other))
+                eventually(lambda other=other: not is_sharded or groups_are_whole(other))
         with postgres(servers[0].address) as link:
             assert link.execute("SELECT sum(money) FROM account").fetchone() == (0,)

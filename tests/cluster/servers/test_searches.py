@@ -12,7 +12,7 @@ import phantomdb
 from phantomdb.cluster.members import Members
 from tests.support import searches
 from tests.support.cluster.servers import Nearby, are_equal, eventually
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.indexes import column
 from tests.support.searches import RARE, SEARCHES, assert_searches, change
 from tests.support.storage.replicas import Node

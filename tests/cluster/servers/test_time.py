@@ -16,7 +16,7 @@ from phantomdb.core.storage.timestamps import moment_of
 from phantomdb.server.cluster import cluster_time, condition
 from phantomdb.server.cluster.cluster_time import SECOND_NS, ClusterTime, machine_epoch_ns
 from tests.support.cluster.servers import eventually, spread, status
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 
 HOUR_S = 3600
 SESSIONS = """

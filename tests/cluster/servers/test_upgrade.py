@@ -137,7 +137,7 @@ def test_a_rolling_upgrade_keeps_spread_tables_whole(tmp_path: Path, stack: Exit
     released = built(WITH_GROUPS)
     servers, url = three_nodes(released, tmp_path, stack)
     spread(servers[1])
-    workload = Workload(url, tmp_path / "history", python=released.python, is_spread=True)
+    workload = Workload(url, tmp_path / "history", python=released.python, is_sharded=True)
     stack.callback(workload.close)
     with phantomdb.connect(url) as db:
         db.sql("CREATE TABLE file (id integer PRIMARY KEY, body bytea) PARTITION BY HASH (id)")

@@ -21,8 +21,8 @@ from phantomdb.cluster.transactions.sweeping import SWEEP_S, Sweeping
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.cluster.transactions.ticks import Ticks
 from phantomdb.core.errors import CommitUnknown, GroupUnavailable, RetryableConflict, SnapshotTooOld
-from phantomdb.core.storage.spread.participant import Participant
-from phantomdb.core.storage.spread.router import Step
+from phantomdb.core.storage.sharding.participant import Participant
+from phantomdb.core.storage.sharding.router import Step
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions import simulation
 from phantomdb.testing.transactions.history import Key

@@ -25,10 +25,10 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.node.peer import Peer
-from phantomdb.server.node.receipts import SPREAD_PREFIX
+from phantomdb.server.node.receipts import SHARDED_PREFIX
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import Nearby, Server, are_equal, eventually, groups_are_whole, spread, status
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 
 TABLES = """DROP TABLE IF EXISTS item, kind, other;
     CREATE TABLE kind (id int PRIMARY KEY, price int); INSERT INTO kind VALUES (1, 10);
@@ -180,14 +180,14 @@ def test_a_local_commit_fails_when_the_leader_of_the_root_changes(cluster: Clust
     outcomes, key = SimpleQueue[PhantomError | None](), b"late" + bytes((group,))
     member.transactions.catch_up()
     core = TransactionCore(engine, True, 0, 1 << 20)
-    TransactionKeySpace(core, SPREAD_PREFIX).put(key, b"")
+    TransactionKeySpace(core, SHARDED_PREFIX).put(key, b"")
     assert commits.add(engine.routing.small_commit(core), outcomes.put, True)
     term = member.node.raft.term
     eventually(lambda: ask(nodes_at(node.address), "transfer", None))
     eventually(lambda: member.node.raft.term > term and status(node)["leader"])
     commits.hand_over()
     assert isinstance(outcomes.get(timeout=120), RetryableConflict | NotLeader)
-    assert KeySpace(engine, SPREAD_PREFIX).get(key) is None
+    assert KeySpace(engine, SHARDED_PREFIX).get(key) is None
 
 
 def test_a_batch_shares_its_rounds_and_may_outgrow_a_room(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -205,12 +205,12 @@ def test_a_batch_shares_its_rounds_and_may_outgrow_a_room(cluster: Cluster, monk
     node.host.member.require()
     for key in keys:
         core = TransactionCore(engine, True, 0, 1 << 20)
-        TransactionKeySpace(core, SPREAD_PREFIX).put(key, b"")
+        TransactionKeySpace(core, SHARDED_PREFIX).put(key, b"")
         assert commits.add(engine.routing.small_commit(core), outcomes.put, True)
     commits.hand_over()
     assert [outcomes.get(timeout=120) for _ in keys] == [None] * len(keys)
     assert 3 <= rounds.count(group) < 50
-    spread_keys = KeySpace(engine, SPREAD_PREFIX)
+    spread_keys = KeySpace(engine, SHARDED_PREFIX)
     assert len(list(spread_keys.scan(b"batch", b"batci"))) == len(keys)
     spread_keys.delete_range(b"batch", b"batci")
 

@@ -18,7 +18,7 @@ from phantomdb.cluster.transactions.requests import Method
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import CommitUnknown, ForkedProcess, GroupUnavailable, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import StatementCancelled
-from phantomdb.core.storage.spread.router import WouldBlock
+from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support import stopping
 from phantomdb.core.tables import work
 from phantomdb.server.failures import status_of

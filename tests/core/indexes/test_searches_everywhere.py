@@ -10,7 +10,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.spread.batches import writes_of
-from phantomdb.core.tables.spreading import spread_tables
+from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.errors import FeatureNotSupported
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.indexes import column
@@ -26,7 +26,7 @@ def docs(request: pytest.FixtureRequest) -> Iterator[phantomdb.Database]:
     with phantomdb.open(":memory:", retention_s=600, memtable_bytes=1 << 20) as db, ExitStack() as stack:
         if request.param == "spread":
             stack.callback(LocalGroups(db.store).close)
-            spread_tables(db.queries.tables)
+            shard_tables(db.queries.tables)
         create(db, Random(0), "PARTITION BY HASH (id)")
         db.sql(RARE)
         yield db

@@ -16,7 +16,7 @@ from phantomdb.core._ext.search.vector_search import Candidates
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.indexes.vectors import ranking, training
 from phantomdb.core.tables import work
-from phantomdb.core.tables.spreading import spread_tables
+from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.errors import InvalidVector, QueryError, RetryableConflict
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.vectors import OPERATORS, clustered, create, distances, insert, is_ranked, recall, sets_of
@@ -461,7 +461,7 @@ def test_rows_that_change_during_the_build_are_entered_once(
 def test_a_spread_table_is_searched_in_all_groups() -> None:
     vectors = clustered(1500, 40)
     with phantomdb.open("/db", file_system=MemoryFileSystem()) as db, closing(LocalGroups(db.store, 4)):
-        spread_tables(db.queries.tables)
+        shard_tables(db.queries.tables)
         db.sql(create(db, 40, clause="PARTITION BY HASH (id)"))
         insert(db, vectors)
         assert recall(db, vectors, vectors[:10] + 0.5) >= 0.97

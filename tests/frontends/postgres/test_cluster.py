@@ -36,9 +36,9 @@ def connect(node: Nearby) -> closing[psycopg.Connection[Any]]:
     return closing(psycopg.connect(f"postgresql://any@{node.address}/main", autocommit=True))
 
 
-@pytest.mark.parametrize("is_spread", [False, pytest.param(True, marks=pytest.mark.long)])
-def test_each_node_sees_what_the_others_have_committed(nodes: list[Nearby], is_spread: bool) -> None:
-    if is_spread:
+@pytest.mark.parametrize("is_sharded", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_each_node_sees_what_the_others_have_committed(nodes: list[Nearby], is_sharded: bool) -> None:
+    if is_sharded:
         spread(nodes[0])
     with ExitStack() as stack:
         clients = [stack.enter_context(connect(node)) for node in nodes]
@@ -133,10 +133,10 @@ def test_no_commit_is_lost_or_denied_when_the_leader_changes(nodes: list[Nearby]
     assert set(entries) - set(unknown) == set(confirmed) and total == len(entries)
 
 
-@pytest.mark.parametrize("is_spread", [False, pytest.param(True, marks=pytest.mark.long)])
-def test_clients_of_all_nodes_take_turns_at_one_row(nodes: list[Nearby], is_spread: bool) -> None:
+@pytest.mark.parametrize("is_sharded", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_clients_of_all_nodes_take_turns_at_one_row(nodes: list[Nearby], is_sharded: bool) -> None:
     """Half of the statements may find, after their wait, that the row no longer matches."""
-    if is_spread:
+    if is_sharded:
         spread(nodes[0])
 
     def add(node: Nearby) -> int:

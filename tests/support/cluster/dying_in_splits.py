@@ -15,21 +15,25 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from phantomdb.cluster.groups import balancer, keeper
+from phantomdb.cluster.groups import balancer, manager
 from phantomdb.cluster.groups.folders import Folders
 from phantomdb.core.storage import checkpoint
 from phantomdb.core.storage.background import Background
-from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.sharding.participant import Participant
 
 LIMIT = "limit"
 # After which call each comes, and if it does, by the call's arguments and result.
 STEPS: dict[str, tuple[object, str, Callable[..., object]]] = {
     "the split is in the leader's log": (Participant, "split", lambda *_: True),
-    "the map has both halves": (keeper.Groups, "change", lambda *call: any(one.is_new for one in call[-1].groups)),
-    "the new store has its first mark": (keeper, "begin_group", lambda log, *_: log.start),
+    "the map has both halves": (
+        manager.GroupManager,
+        "change",
+        lambda *call: any(one.is_new for one in call[-1].groups),
+    ),
+    "the new store has its first mark": (manager, "begin_group", lambda log, *_: log.start),
     "the hand-over is in the leader's log": (Participant, "hand_over", lambda *_: True),
     "the split is committed": (
-        keeper.Splits,
+        manager.Splits,
         "reported",
         lambda splits, group, last: (
             last and last[1] < splits._folders.made[group].trees and splits._last[group].is_handing_over

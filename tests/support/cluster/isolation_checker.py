@@ -150,13 +150,15 @@ class Workload:
         levels: Sequence[str] = LEVELS,
         python: Sequence[str] = (sys.executable,),
         *,
-        is_spread: bool = False,
+        is_sharded: bool = False,
     ) -> None:
         self._file, self._levels = file, levels
         with file.open("wb") as output:
             program = Path(__file__).with_name("isolation_workload.py")
             self._process = subprocess.Popen(
-                [*python, program, url, ",".join(levels), *["spread"] * is_spread], stdin=subprocess.PIPE, stdout=output
+                [*python, program, url, ",".join(levels), *["spread"] * is_sharded],
+                stdin=subprocess.PIPE,
+                stdout=output,
             )
         self.goes_on()
 

@@ -10,7 +10,7 @@ from phantomdb.core.activity.backends import Backends
 from phantomdb.core.storage.locks import LockTable
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import eventually, status
-from tests.support.cluster.spread_nodes import Cluster
+from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import Client
 from tests.support.waiting import PATIENCE_S, until
 

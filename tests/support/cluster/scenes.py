@@ -16,7 +16,7 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.horizon import SILENT_S
 from phantomdb.cluster.transactions.sweeping import SWEEP_S
 from phantomdb.cluster.transactions.tasks import Future
-from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.testing.transactions.history import Key, Transaction
 from phantomdb.testing.transactions.sessions import Session

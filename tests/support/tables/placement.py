@@ -9,7 +9,7 @@ from phantomdb.core._ext.spread.batches import decode
 from phantomdb.core._ext.spread.leading import LeadingEngine
 from phantomdb.core.catalog.keys import id_range
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.storage.spread.router import ROOT
+from phantomdb.core.storage.sharding.router import ROOT
 from phantomdb.testing.local_groups import LocalGroups
 
 
@@ -37,7 +37,7 @@ def counts(db: phantomdb.Database, groups: LocalGroups, name: str, index: str = 
     return {group: len(keys) for group, keys in keys_by_place(groups, item.id).items()}
 
 
-def is_spread(places: dict[int, int], total: int) -> bool:
+def is_sharded(places: dict[int, int], total: int) -> bool:
     return ROOT not in places and len(places) == 4 and sum(places.values()) == total
 
 

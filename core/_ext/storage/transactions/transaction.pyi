@@ -6,7 +6,7 @@ from typing import Self, TypeAlias
 from typing_extensions import Buffer
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core.storage.spread.claimed import Claimed
+from phantomdb.core.storage.sharding.claimed import Claimed
 
 _Pairs: TypeAlias = Mapping[bytes, Buffer | None] | Iterable[tuple[Buffer, Buffer | None]]
 

@@ -1,7 +1,7 @@
 """A server's part in the groups of spread tables, above cluster/groups/.
 
-spreading.py     `cluster spread`: makes the groups, and moves the declared tables into them
+sharding.py     `cluster spread`: makes the groups, and moves the declared tables into them
 comparison.py    finds a replica whose data differs; `cluster verify`
 restoring.py     a backup goes into a new cluster
-status.py        which node holds and leads what, and what may fail; figures.py has that for /metrics
+status.py        which node holds and leads what, and what may fail; metrics.py has that for /metrics
 """

@@ -15,18 +15,18 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from phantomdb.cluster.frames import GroupNumber
-from phantomdb.cluster.groups import steering
+from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.messages import Number
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
-from phantomdb.core.storage.spread.splits import trees_at
+from phantomdb.core.storage.sharding.splits import trees_at
 from phantomdb.server.cluster.comparison import DAMAGED, PAUSE_S, SHARE, SLICE_BYTES, WAIT_MS, Result
 from phantomdb.server.cluster.digest import OF_GROUP, Moment, digest, moment_of, slice_digest
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.groups.keeper import Groups
+    from phantomdb.cluster.groups.manager import GroupManager
     from phantomdb.cluster.replica import LocalReplica
     from phantomdb.cluster.transactions.service import Transactions
     from phantomdb.core.storage.store import LocalStore
@@ -55,7 +55,7 @@ MOMENT = Method("groups.moment", int, Moment, is_repeatable=True)
 class GroupComparison:
     """One thread calls turn(), `pause_s` after the previous one."""
 
-    def __init__(self, groups: Groups, transactions: Transactions) -> None:
+    def __init__(self, groups: GroupManager, transactions: Transactions) -> None:
         self._groups, self._transactions = groups, transactions
         self.pause_s = PASS_PAUSE_S
         self._group = -1  # that is being compared
@@ -82,7 +82,7 @@ class GroupComparison:
         began = time.thread_time()
         results = {own: self._answer(0, Slice(Which(group, own), moment, self._position))}
         pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
-        for replica in {*leader.call(lambda raft, _now: steering.current(raft))} - {own}:
+        for replica in {*leader.call(lambda raft, _now: reconciler.current(raft))} - {own}:
             with suppress(PhantomError):  # it misses this slice
                 results[replica] = self._transactions.ask(
                     node_of(replica), COMPARE, Slice(Which(group, replica), moment, self._position)

@@ -8,21 +8,21 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
-from phantomdb.cluster.groups import balancer, orders
+from phantomdb.cluster.groups import admin_commands, balancer
 from phantomdb.cluster.groups.map import Group, GroupMap
 from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import InvalidArgument, RetryableConflict
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.groups.keeper import Groups
+    from phantomdb.cluster.groups.manager import GroupManager
     from phantomdb.cluster.groups.view import View
 
-ORDERS: dict[str, Callable[..., GroupMap]] = {
-    "drain": orders.drain,
-    "cancel_drain": orders.cancel_drain,
-    "move": orders.move,
-    "lead": orders.lead,
-    "balance": orders.balance,
+ADMIN_COMMANDS: dict[str, Callable[..., GroupMap]] = {
+    "drain": admin_commands.drain,
+    "cancel_drain": admin_commands.cancel_drain,
+    "move": admin_commands.move,
+    "lead": admin_commands.lead,
+    "balance": admin_commands.balance,
 }
 REPORT_S, PAUSE_S = 2.5, 0.05  # within the first, every node that is up has reported
 
@@ -61,13 +61,13 @@ class Balance(Struct):
     is_at_rest: bool
 
 
-def order(groups: Groups, name: str, *arguments: object) -> None:
+def run_command(groups: GroupManager, name: str, *arguments: object) -> None:
     """For the root's leader: commit what is asked for; the cluster does the rest. Raises InvalidArgument."""
     deadline = time.monotonic() + REPORT_S
     while True:
         known, view = groups.refresh(), groups.view()
         try:
-            if (changed := ORDERS[name](known, view, *arguments)) != known:
+            if (changed := ADMIN_COMMANDS[name](known, view, *arguments)) != known:
                 groups.change(changed)
             return
         except RetryableConflict:  # with a step of the balancer
@@ -85,7 +85,7 @@ def order(groups: Groups, name: str, *arguments: object) -> None:
         time.sleep(PAUSE_S)
 
 
-def seen(groups: Groups, known: GroupMap) -> Balance:
+def seen(groups: GroupManager, known: GroupMap) -> Balance:
     view = groups.view()
     moves = [move for group in known.groups for move in _moves(groups, group, view)]
     handing_over = sum(
@@ -127,7 +127,7 @@ def seen(groups: Groups, known: GroupMap) -> Balance:
     )
 
 
-def _moves(groups: Groups, group: Group, view: View) -> Iterator[Move]:
+def _moves(groups: GroupManager, group: Group, view: View) -> Iterator[Move]:
     led = view.led.get(group.number)
     size = led.bytes if led else 0
     joining = [replica for replica in group.replicas if led and replica not in led.members.voters]

@@ -26,9 +26,9 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.options import Options
 from phantomdb.core.storage.history import database_of, history_of, save
-from phantomdb.core.storage.spread import rules
+from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run
-from phantomdb.core.tables.spread_rules import has_groups, rules_of, write_rules
+from phantomdb.core.tables.sharding_rules import has_groups, rules_of, write_rules
 
 NOTE = b"restoring"  # its value: the restore's own random number, and the catalog's version
 TOKEN_BYTES = 16

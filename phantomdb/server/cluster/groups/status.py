@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from phantomdb.cluster.faults import Fault
     from phantomdb.cluster.frames import ReplicaReport
-    from phantomdb.cluster.groups.keeper import Groups
+    from phantomdb.cluster.groups.manager import GroupManager
     from phantomdb.cluster.groups.map import Group
 
 ReplicaProblem = Literal["silent", "catching_up", "lost", "differs"]
@@ -59,7 +59,7 @@ class Spread(Struct):
     balance: moves.Balance
 
 
-def seen(groups: Groups, faults: Mapping[int, Fault]) -> Spread | None:
+def seen(groups: GroupManager, faults: Mapping[int, Fault]) -> Spread | None:
     """None: the cluster is not spread. Every node sees about the same."""
     known, reports = groups.map, groups.reports
     if not known.groups:
@@ -118,7 +118,7 @@ def _group(
     )
 
 
-def require_dispensable(groups: Groups, node: int) -> None:
+def require_dispensable(groups: GroupManager, node: int) -> None:
     """Raises InvalidArgument if a group could not replace its replica on this node, once the node is removed."""
     leaders, alive = groups.reports.of_leaders(), {*groups.reports.recent()} - {node}
     known, members = groups.refresh(), groups.node.raft.members.all

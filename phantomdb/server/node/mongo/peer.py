@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled
-from phantomdb.core.storage.spread.router import WouldBlock
+from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import waiting
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node.sending import RECEIVED_BYTES, STRANGER_BYTES_MAX, UNREAD_BYTES, Sender

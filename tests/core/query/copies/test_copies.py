@@ -15,7 +15,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.copies import changes, keeper
-from phantomdb.core.tables.spreading import spread_tables
+from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.core.values import Kind
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.tables.copied import ROWS, SUM, TOTAL, ask, by_copy, files_of, fill, made, session_of, ways
@@ -430,7 +430,7 @@ def test_a_copy_stays_right_when_its_table_is_spread(db: phantomdb.Database) -> 
     try:
         db.queries.copies.changes.advance(-1)  # a node opens its feed as one that may get groups
         assert by_copy(db, text) == [(200, 200)]
-        spread_tables(db.queries.tables)
+        shard_tables(db.queries.tables)
         for number in (1, 2, 3):
             db.sql("DELETE FROM s WHERE id = $1", [number])
             db.sql("DELETE FROM t WHERE id = $1", [number])

@@ -23,7 +23,7 @@ from phantomdb.core.query.rows import lookups as row_lookups
 from phantomdb.core.query.vector.connections import DuckConnection
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
-from tests.support.spread_everything import spread_everything
+from tests.support.shard_everything import shard_everything
 from tests.support.tables.copied import ROWS, ask, by_copy, made, session_of
 
 KEYS = 150
@@ -276,7 +276,7 @@ def test_any_history_gives_the_answers_of_the_row_executor(
 def test_any_history_of_a_spread_table_gives_the_answers_of_the_row_executor(
     seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    spread_everything(monkeypatch)
+    shard_everything(monkeypatch)
     assert checked_history(seed, tmp_path, monkeypatch)["copy"] > 30
 
 

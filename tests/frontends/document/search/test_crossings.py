@@ -15,8 +15,8 @@ from pymongo.errors import OperationFailure
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.indexes.spread import answering
-from phantomdb.core.tables.spreading import spread_tables
+from phantomdb.core.indexes.sharding import answering
+from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.errors import InsufficientPrivilege, QueryError, RetryableConflict
 from phantomdb.frontends.document.storage.documents import PlainDocuments
 from phantomdb.testing.local_groups import LocalGroups
@@ -103,7 +103,7 @@ def test_each_group_searches_its_part_of_a_spread_collection(monkeypatch: pytest
     methods, search = set(), answering._search
     monkeypatch.setattr(answering, "_search", lambda *given: methods.add(given[2].method.name) or search(*given))
     with phantomdb.open("/db", file_system=MemoryFileSystem()) as db, closing(LocalGroups(db.store, 4)):
-        spread_tables(db.queries.tables)
+        shard_tables(db.queries.tables)
         note = filled(db, 300)
         db.documents.command({"shardCollection": "main.note", "key": {"_id": "hashed"}})
         run_history(db, "SERIALIZABLE")

@@ -1,0 +1,34 @@
+"""Replicas at rest give up their logs, and free the space of dead values and versions (core/storage/background.py).
+
+A log is kept for replicas that lag. A leader is quiet only while none does, and its heartbeats tell the followers. So a
+quiet replica that has written next to nothing for a while keeps a log for nobody. The next entry ends the rest, until
+the replica is quiet again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+
+from phantomdb.cluster.replica import LocalReplica
+from phantomdb.core.errors import PhantomError
+
+REST_S = 30.0  # shorter pauses are not worth flushing small tables
+TRICKLE_BYTES = 16 << 10  # that a replica may write in that time: even reads make small entries in the root
+
+
+class LogTruncation:
+    def __init__(self) -> None:
+        self._pauses: dict[int, tuple[int, float]] = {}  # by group: the bytes written before its pause, and its start
+
+    def look(self, replicas: Iterable[LocalReplica], now: float) -> None:
+        """Called every few seconds. The stores' own threads do the work."""
+        for replica in replicas:
+            with suppress(PhantomError):  # its store is being replaced
+                last, written = replica.log.last, replica.log.written + replica.store.unflushed_value_bytes()
+                before, since = self._pauses.get(replica.group, (written, now))
+                if written - before > TRICKLE_BYTES:
+                    before, since = written, now
+                self._pauses[replica.group] = min(before, written), since  # a flush or a new replica lowers the count
+                if now - since >= REST_S and replica.visible == last and replica.raft.is_quiet(now):
+                    replica.store.rests_at = last

@@ -1,0 +1,512 @@
+"""The groups of one node. A thread keeps its replicas as the map says, steers the groups that it leads, and reports."""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import partial
+from math import inf
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from phantomdb.cluster.faults import PASSING, STORE_ERRORS, Fault
+from phantomdb.cluster.frames import ReplicaReport, Report
+from phantomdb.cluster.groups import balancer, placement, reconciler
+from phantomdb.cluster.groups import map as maps
+from phantomdb.cluster.groups.folders import Folders, Made
+from phantomdb.cluster.groups.log_truncation import LogTruncation
+from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
+from phantomdb.cluster.groups.reports import KNOWN_S, Reports
+from phantomdb.cluster.groups.splits import HELD_UP_S, Splits
+from phantomdb.cluster.groups.stores import GroupStores, bytes_of
+from phantomdb.cluster.groups.view import Led, View
+from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.log import LogFull
+from phantomdb.cluster.members import node_of
+from phantomdb.cluster.node import QUIET_S, Node, begin_group
+from phantomdb.cluster.replica import ROOT, LocalReplica
+from phantomdb.cluster.store_log import StoreLog
+from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.raft import Raft
+    from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
+    from phantomdb.cluster.transactions.draining import Leave
+    from phantomdb.core.storage.store import LocalStore
+
+BUSY_S = 0.2  # between turns while something is under way
+HURRY_S = 3.0  # after a new map with a split, whose rows wait for each turn
+PAUSE_S = 0.02  # at least, between two turns
+STAY_S = 3.0  # a leader keeps a group so long: its predecessor may be about to stop
+RETRY_S = 2.0  # between two attempts of an unfit leader to hand over; commits wait during each
+REOPEN_S = 5.0  # between two attempts to open a store that has failed
+log = logging.getLogger("phantomdb.cluster")
+
+
+class GroupManager:
+    """Its life: open(), the node's start(), start(), stop(), the node's stop(), close(). `failed` gets an error
+    after which the node cannot go on. `zones` gives those of the nodes."""
+
+    def __init__(
+        self,
+        node: Node,
+        folders: Folders,
+        failed: Callable[[BaseException], object],
+        zones: Callable[[], Mapping[int, str]],
+    ) -> None:
+        self.node, self.folders, self._failed, self._zones = node, folders, failed, zones
+        self.reports = Reports(node)
+        self._stores = GroupStores(lambda: node.log.store)
+        self._log_truncation = LogTruncation()
+        self.map = GroupMap()
+        self.undecided: set[int] = set()  # groups led here whose replicas differ without a majority
+        self.rebuilds = 0
+        self._given_up: set[tuple[int, int]] = set()  # (group, replica)
+        self._damaged: set[tuple[int, int]] = set()  # the same
+        self._stored: bytes | None = None
+        self._mutex = threading.Lock()  # guards changes of these two
+        self._announced = 0  # the newest version of the map that any node has named
+        self._stays_until: dict[int, float] = {}  # by group, as the next
+        self._leaving_since: dict[int, float] = {}
+        self.leave: Callable[[int, Leave], object] = lambda *_: None  # see Draining.leave()
+        self._missing: dict[int, Made] = {}  # replicas that the map names, and whose folders are gone
+        self._faults: Mapping[int, Fault] = {}  # by node
+        self._tried_at: dict[int, float] = {}  # by group: the last attempt to hand over
+        self._ended: list[LocalReplica] = []  # whose stores have failed, and are still open
+        self._broken: dict[int, float] = {}  # by group: when its store last failed, or could not be opened
+        self._bytes: dict[int, int] = {}
+        self._problem = ""  # of the last turn
+        self._root_changed_at = -inf  # when this node began or stopped leading the root
+        self._counted: dict[int, tuple[float, int, float]] = {}  # by group: (when, requests, their rate before)
+        self._is_due, self._is_ending = threading.Event(), threading.Event()
+        self.splits = Splits(node, folders, self.reports, self._is_due.set)
+        self._hurry_until = -inf
+        self._thread = threading.Thread(target=self._manage, name="phantomdb-groups", daemon=True)
+        self.on_report: Callable[[Report], object] = lambda _report: None  # called in the loop
+        node.on_report, node.on_failed = self._hear, self._note_failed
+        node.watch(self._leadership_changed)
+
+    def open(self) -> None:
+        """Open the replicas that are in the folder: they need neither the map nor the root's leader."""
+        self.folders.remove_leftovers()
+        for group, made in self.folders.present().items():
+            self._open(group, made)
+
+    def start(self) -> None:
+        self._thread.start()
+
+    def stop(self) -> None:
+        self._is_ending.set()
+        self._is_due.set()
+        if self._thread.ident is not None:
+            self._thread.join()
+
+    def close(self) -> None:
+        for replica in self._ended:
+            replica.close()
+        for replica in (*self.held(), *self._ended):
+            replica.store.close()
+        self._stores.close()
+
+    # ---- for any thread --------------------------------------------------------------------------
+
+    def refresh(self) -> GroupMap:
+        """The map as far as this node's replica of the root has come; `map` may be a moment older."""
+        with suppress(PhantomError):  # the root is being replaced
+            data = maps.stored(self.node.log.store)
+            if data != self._stored:
+                found = maps.decode(data)
+                with self._mutex:
+                    if found.version > self.map.version:
+                        self.map, self._stored = found, data
+                        if any(group.is_splitting or group.is_new for group in found.groups):
+                            self._hurry_until = time.monotonic() + HURRY_S
+                self._is_due.set()
+        return self.map
+
+    def change(self, changed: GroupMap) -> GroupMap:
+        """For the root's leader: commit a map that was made from the newest. Raises the errors of map.write()."""
+        maps.write(self.node.log.store, changed)
+        return self.refresh()
+
+    def give_up(self, replica: LocalReplica) -> None:
+        """Remove a replica whose data is wrong, as if its disk were lost. The others must be a majority."""
+        self.rebuilds += 1
+        self._given_up.add((replica.group, replica.raft.replica))
+        self._is_due.set()
+
+    def note_faults(self, faults: Mapping[int, Fault]) -> None:
+        """Those of all nodes, this one included."""
+        if faults != self._faults:
+            self._faults = faults
+            self.node.note_unfit(frozenset(faults))
+            self._is_due.set()
+
+    def note_error(self, replica: LocalReplica, error: Exception) -> bool:
+        """A replica's store could not read or write. Return whether another replica will lead in its place. One with
+        damaged files is reported as lost, and votes until its group has done without it."""
+        self.node.note_store_error(error)
+        which = replica.group, replica.raft.replica
+        if replica.group != ROOT and _is_damage_in(replica.store, error) and which not in self._damaged:
+            self._log_failure(replica.group, error)
+            self._damaged.add(which)
+            self._is_due.set()
+        return bool(reconciler.fit_followers(replica.raft))
+
+    def _log_failure(self, group: int, error: Exception) -> None:
+        log.error("cluster", extra={"facts": {"node": self.node.number, "group": group, "has_failed": str(error)}})
+
+    def held(self) -> list[LocalReplica]:
+        return [replica for group, replica in self.node.replicas.items() if group != ROOT]
+
+    def replica(self, group: int) -> LocalReplica | None:
+        return self.node.replicas.get(group)
+
+    def nodes(self, group: int) -> tuple[int, ...]:
+        """Where the group's leader may be."""
+        if group == ROOT:
+            return self.node.raft.members.voting
+        known = self.map.by_number.get(group) or self.refresh().by_number.get(group)
+        return known.nodes if known else ()
+
+    def leader(self, group: int) -> int:
+        """The node that leads the group, as far as this one knows; 0: none."""
+        replica = self.replica(group)
+        if replica is not None and (replica.raft.leader or group == ROOT):
+            return node_of(replica.raft.leader)
+        report = self.reports.of_leaders().get(group)
+        return node_of(report.replica) if report else 0
+
+    def view(self) -> View:
+        reports, recent = self.reports, self.reports.recent()
+        # A new leader may have been cut off itself, so it first listens to all.
+        led_s = time.monotonic() - self._root_changed_at
+        silent_s = {
+            node: 0.0 if node in recent else min(reports.silent_s(node), led_s if led_s < KNOWN_S else inf)
+            for node in self.node.raft.members.all
+        }
+        led = {}
+        for group, leader in reports.of_leaders().items():
+            assert leader.members is not None
+            # The smallest replica has the least garbage, and stays the same when the leader changes.
+            sizes = [
+                report.bytes
+                for voter in leader.members.voters
+                if voter in leader.current and (report := reports.of_replica(group, voter)) and report.bytes
+            ]
+            led[group] = Led(leader.members, leader.current, min(sizes, default=0), leader.split)
+        faulty = frozenset(node for node, fault in self._faults.items() if fault not in PASSING)
+        return View(silent_s, self._zones(), led, faulty)
+
+    # ---- in the loop -----------------------------------------------------------------------------
+
+    def _hear(self, report: Report) -> None:
+        self.reports.note(report)
+        self.on_report(report)
+        if report.map_version > self.map.version:
+            self._announced = max(self._announced, report.map_version)
+            self._is_due.set()
+
+    def _note_failed(self, replica: LocalReplica) -> None:
+        self._ended.append(replica)
+        self._is_due.set()
+
+    def _leadership_changed(self, replica: LocalReplica) -> None:
+        if replica.group != ROOT:
+            self._stays_until[replica.group] = time.monotonic() + STAY_S
+            self.node.post(self._report)
+        else:
+            self._root_changed_at = time.monotonic()
+        self._is_due.set()
+
+    def _take_step(self, group: Group, raft: Raft, now: float) -> bool:
+        """Return whether the step ends this node's term. Such a one waits for open transactions."""
+        change = reconciler.next_members(group, raft)
+        loses_vote = change is not None and raft.replica not in change[0]
+        if change and not loses_vote:
+            raft.change(*change, now)
+        if raft.is_fit(raft.replica):
+            may_leave = self.map.phase == "founding" or now > self._stays_until.get(group.number, 0)
+        else:
+            may_leave = now > self._tried_at.get(group.number, -inf) + RETRY_S
+        if is_leaving := loses_vote or (may_leave and self._successor(group, raft) != 0):
+            self.leave(group.number, partial(self._end_term, group.number))
+        return is_leaving
+
+    def _successor(self, group: Group, raft: Raft) -> int:
+        return reconciler.successor(group, raft, Counter(map(self.leader, self.map.by_number)))
+
+    def _end_term(self, number: int, raft: Raft, now: float) -> bool:
+        """By the map of this moment. Return whether it has begun."""
+        group = self.map.by_number[number]
+        self._leaving_since.pop(number, None)
+        change = reconciler.next_members(group, raft)
+        if change and raft.replica not in change[0]:
+            raft.change(*change, now)
+        elif successor := self._successor(group, raft):
+            raft.transfer(successor, now)
+            self._tried_at[number] = now
+            self._stays_until[number] = now + 4 * STAY_S  # commits wait during each attempt
+        else:
+            return False
+        return True
+
+    def _let_root_be_quiet(self) -> None:
+        """The first call after a pause then waits for a round trip, as most calls to spread tables do anyway."""
+        self.node.raft.settings = replace(self.node.raft.settings, quiet_s=QUIET_S)
+
+    def _report(self) -> None:
+        held = {replica.group: replica for replica in self.held()}
+        replicas = [self._report_of(replica) for replica in held.values()]
+        lost = self._missing | {group: made for group, made in self.folders.made.items() if group in self._broken}
+        replicas += [
+            ReplicaReport(group, made.replica, is_lost=True) for group, made in lost.items() if group not in held
+        ]
+        report = Report(self.node.number, self.map.version, tuple(replicas), self._bytes.get(ROOT, 0), self._problem)
+        self.reports.note(report)
+        self.node.transport.send_report(report)
+
+    def _report_of(self, replica: LocalReplica) -> ReplicaReport:
+        raft, now = replica.raft, time.monotonic()
+        counted, requests, rate = self._counted.get(replica.group) or (now - QUIET_S, replica.requests, 0.0)
+        if now - counted >= QUIET_S / 2:
+            rate = max(0, replica.requests - requests) / (now - counted)
+            self._counted[replica.group] = now, replica.requests, rate
+        return ReplicaReport(
+            replica.group,
+            raft.replica,
+            (replica.group, raft.replica) in self._damaged,
+            raft.term,
+            self._bytes.get(replica.group, 0),
+            replica.requests,
+            rate,
+            differs=replica.group in self.undecided,
+            members=raft.term_index.members_at(raft.committed) if replica.is_leading else None,
+            current=reconciler.current(raft),
+            copying=replica.copying.progress,
+            split=self.splits.reported(replica.group),
+            is_split_held_up=self.splits.is_held_up(replica.group),
+            is_hand_over_held_up=now > self._leaving_since.get(replica.group, inf) + HELD_UP_S,
+        )
+
+    # ---- the thread ------------------------------------------------------------------------------
+
+    def _manage(self) -> None:
+        try:
+            while not self._is_ending.wait(PAUSE_S if self._is_due.is_set() else 0):
+                self._is_due.clear()
+                is_busy = self._turn()
+                if time.monotonic() < self._hurry_until and (
+                    self._announced > self.map.version
+                    or any(group.is_splitting or group.is_new for group in self.map.groups)
+                ):
+                    self._is_due.set()
+                # In step with the heartbeats of quiet groups, so that an idle node wakes once for both.
+                self._is_due.wait(BUSY_S if is_busy else QUIET_S - time.monotonic() % QUIET_S)
+        except BaseException as error:  # noqa: BLE001    nobody else would see it
+            self._failed(error)
+
+    def _turn(self) -> bool:
+        """Return whether something is under way."""
+        known, problem = self.refresh(), ""
+        self._close_ended()
+        for group in known.groups:
+            try:
+                self._reconcile(group)
+                self._hold(group)
+                self.splits.turn(known, group)
+            except (ChangeRefused, LogFull, NotLeader, TimeoutError):  # the next turn tries again
+                pass
+            except (OSError, PhantomError) as error:  # a full disk, say
+                log.warning("cluster", extra={"facts": {"group": group.number, "cannot_be_held": str(error)}})
+                problem = str(error)
+                if isinstance(error, STORE_ERRORS):
+                    self.node.note_store_error(error)
+        self._problem = problem
+        if known.groups and not self.node.raft.settings.quiet_s:
+            self.node.post(self._let_root_be_quiet)
+        if known.groups or self.held():
+            self._look_after_stores()
+            self._log_truncation.look(self.node.replicas.values(), time.monotonic())
+            self.node.post(self._report)
+        if known.groups and self.node.root.is_leading:
+            with suppress(PhantomError):
+                self._repair_map(known)
+        if problem:
+            self._is_ending.wait(BUSY_S if self._is_leaving() else QUIET_S)
+        return (
+            self._announced > known.version
+            or self._is_leaving()
+            or (bool(known.groups) and known.phase == "founding")
+            or any(replica.raft.members.learners for replica in self.held())
+            or any(group.leaving or group.is_splitting or group.is_new for group in known.groups)
+        )
+
+    def _is_leaving(self) -> bool:
+        """Whether this node has a fault, and still leads a group that another could lead."""
+        return self.node.number in self.node.unfit and any(reconciler.fit_followers(one.raft) for one in self.held())
+
+    def _open(self, group: int, made: Made) -> None:
+        try:
+            store = self._stores.open(self.folders.path(group, made.replica))
+        except STORE_ERRORS as error:
+            if group not in self._broken:
+                self._log_failure(group, error)
+            self._broken[group] = time.monotonic()
+            self.node.note_store_error(error)
+        else:
+            self._broken.pop(group, None)
+            self._run(group, made, store)
+
+    def _close_ended(self) -> None:
+        while self._ended:
+            replica = self._ended.pop()
+            assert replica.failure is not None
+            self._log_failure(replica.group, replica.failure)
+            self._broken[replica.group] = time.monotonic()
+            self.node.remove(replica)
+            replica.store.close()
+
+    def _is_replaced(self, group: Group, replica: int) -> bool:
+        """Whether the group has committed a successor for the replica on this same node, which needs its place."""
+        if replica not in group.leaving:
+            return False
+        leader = self.reports.of_leaders().get(group.number)
+        members = leader.members.all if leader and leader.members else ()
+        return any(
+            other > replica and node_of(other) == self.node.number and other in members for other in group.replicas
+        )
+
+    def _repair_broken(self, group: Group, made: Made) -> None:
+        """A store that has failed is reported as lost, since nobody knows what its disk has kept. Its folder stays
+        until the group has committed without it: if others have failed too, it is opened again, as after a restart."""
+        is_dropped = made.replica not in group.replicas + group.leaving and group.serial >= serial_of(made.replica)
+        if is_dropped or self._is_replaced(group, made.replica):
+            self._remove_folder(group.number, made.replica)
+            del self._broken[group.number]
+        elif not self.leader(group.number) and time.monotonic() > self._broken[group.number] + REOPEN_S:
+            self._open(group.number, made)
+
+    def _remove_folder(self, group: int, replica: int) -> None:
+        self.folders.remove(group, replica)
+        self.rebuilds += group in self._broken or (group, replica) in self._damaged
+        log.info("cluster", extra={"facts": {"node": self.node.number, "group": group, "is": "removed"}})
+
+    def _hold(self, group: Group) -> None:
+        """Remove the replica that the group no longer has, and make the one that it should have here."""
+        replica, made = self.replica(group.number), self.folders.made.get(group.number)
+        if self._ended:  # the next turn knows which
+            return
+        if made is not None and group.number in self._broken:
+            self._repair_broken(group, made)
+            return
+        if replica is not None:
+            number = replica.raft.replica
+            is_map_old = group.serial < serial_of(max(number, replica.raft.members.newest_id))
+            if (group.number, number) in self._given_up or self._is_replaced(group, number):
+                if replica.raft.leading:  # or the others would wait for it, as its node answers
+                    replica.call(lambda raft, now: raft.transfer(0, now))
+                    return
+            elif not replica.raft.is_gone and (is_map_old or number in group.replicas + group.leaving):
+                return
+            self.node.remove(replica)
+            replica.store.close()
+            self._remove_folder(group.number, number)
+        wanted = max((number for number in group.replicas if node_of(number) == self.node.number), default=0)
+        if wanted > (made.replica if made else 0):
+            if not self.splits.must_wait(group, wanted):
+                self._make(group, Made(wanted, group.trees))
+        elif made and wanted == made.replica:
+            self._missing = self._missing | {group.number: made}
+
+    def _make(self, group: Group, made: Made) -> None:
+        path = self.folders.prepare(group.number, made.replica)
+        is_founder = made.replica in group.founders and (not group.split_at or self.splits.copy(group, path))
+        store = self._stores.open(path, create=True)
+        try:
+            if is_founder:
+                begin_group(StoreLog(store), *group.founders)
+            self.folders.note(group.number, made)
+        except BaseException:
+            store.close()
+            raise
+        self.folders.remove_leftovers()
+        self._run(group.number, made, store)
+
+    def _run(self, group: int, made: Made, store: LocalStore) -> None:
+        def reopen(arrival: IncomingCheckpoint) -> LocalStore:
+            nonlocal store
+            store.close()
+            arrival.install(store)
+            store = self._stores.open(store.directory)
+            self._is_due.set()
+            log.info(
+                "cluster",
+                extra={
+                    "facts": {"node": self.node.number, "group": group, "is": "up to date by another node's tables"}
+                },
+            )
+            return store
+
+        self.node.add(group, made.replica, StoreLog(store), reopen)
+
+    def _reconcile(self, group: Group) -> None:
+        replica = self.replica(group.number)
+        is_leaving = False
+        should_lead = group.leader == self.node.number and group.leader not in self.node.unfit
+        if (
+            replica is not None
+            and replica.is_leading
+            and not (should_lead and reconciler.is_stable(group, replica.raft.members))
+        ):
+            is_leaving = replica.call(partial(self._take_step, group))
+        if is_leaving:
+            self._leaving_since.setdefault(group.number, time.monotonic())
+        else:
+            self._leaving_since.pop(group.number, None)
+
+    def _look_after_stores(self) -> None:
+        stores = {group: replica.store for group, replica in self.node.replicas.items()}
+        for group, store in stores.items():
+            with suppress(PhantomError):  # it is being replaced
+                self._bytes[group] = bytes_of(store)
+        self._stores.divide(
+            {store: self.splits.trees(group) for group, store in stores.items() if group != ROOT},
+            {store: self._bytes.get(group, 0) for group, store in stores.items()},
+        )
+
+    def _repair_map(self, known: GroupMap) -> None:
+        raft, lost, view = self.node.raft, self.reports.lost(), self.view()
+        members = {group: led.members for group, led in view.led.items()}
+        repaired = placement.repaired(
+            known,
+            members,
+            lambda group, replica: raft.has_removed(node_of(replica)) or (group, replica) in lost,
+            [node for node in view.silent_s if view.answers(node) and node not in view.faulty],
+            view.zones,
+        )
+        repaired = replace(
+            placement.with_splits(repaired, view.led),
+            draining=tuple(node for node in known.draining if not raft.has_removed(node)),
+        )
+        if repaired != known:
+            self.change(repaired)
+        elif step := balancer.next_step(known, view):
+            self.change(step.after)
+            for group in {*step.after.groups} - {*known.groups}:
+                facts = (
+                    {"is": "being split"}
+                    if step.reason == "split"
+                    else {"goes_to": [*map(node_of, group.replicas)], "leader": group.leader, "reason": step.reason}
+                )
+                log.info("cluster", extra={"facts": {"group": group.number, **facts}})
+
+
+def _is_damage_in(store: LocalStore, error: Exception) -> bool:
+    """A commit in a group also reads the root, whose damage is no reason to give up the group's replica."""
+    return isinstance(error, CorruptionError | FileMissing) and (error.path or "").startswith(store.directory)

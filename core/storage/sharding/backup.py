@@ -1,0 +1,38 @@
+"""A backup of a database with spread tables: all rows as of one snapshot, in one ordinary database.
+
+No node has the files of all groups, so the rows are read as any scan reads them, and written as new tables.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.options import Options
+from phantomdb.core.storage.building import new_store
+from phantomdb.core.storage.sharding.rules import TABLES
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.disk.files import FileSystem
+    from phantomdb.core.storage.store import LocalStore
+
+# The keyspaces that mean nothing outside their cluster: docs/internals/formats-sharding.md.
+OF_THE_CLUSTER: Final = b"hlmoprsx"
+
+
+def copy_rows(store: LocalStore, files: FileSystem, target: str, moment: int | None = None) -> None:
+    """For a caller that is inside building(). Commits go on meanwhile. `moment`: an earlier snapshot's timestamp."""
+    if store.engine.routing is None:
+        raise InvalidArgument(
+            "this folder is a node's, and has only a share of the spread tables: back up the running cluster by its URL"
+        )
+    options = Options(partitions=store.options.partitions, file_system=files, block_cache_bytes=0)
+    stored = store.stored if moment is None else store.stored.at(moment)
+    with (
+        KeySpace(store.engine, TABLES[0]).snapshot_at(moment or 0) as held,
+        new_store(target, options.with_values(stored.known)) as copy,
+    ):
+        for prefix in sorted({*range(256)} - {*OF_THE_CLUSTER}):
+            with KeySpace(store.engine, prefix).snapshot_at(held.timestamp) as snapshot:
+                copy.ingest(prefix, snapshot.scan())

@@ -1,0 +1,196 @@
+"""The coordinator's side of a commit: a transaction's reads and writes, divided into one part for each group."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from phantomdb.core._ext.spread.batches import (
+    SortedWrites,
+    encode,
+    encode_range,
+    reads_of,
+    select,
+    spans,
+    state_of,
+    unsettled_keys_of,
+    writes_of,
+)
+from phantomdb.core._ext.spread.placement import Rule, divide
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core.errors import LimitExceeded
+from phantomdb.core.storage.sharding.messages import (
+    BY_RANGES,
+    HAS_CLAIMS,
+    IS_BLIND,
+    LOCKS_READS,
+    ONLY_LOCKS,
+    VALIDATES_WRITES,
+    Part,
+)
+from phantomdb.core.storage.sharding.router import ALL_TREES, ROOT, Work
+from phantomdb.core.storage.sharding.rules import AREA_BYTES, IN_ROOT, PLACED, TABLES, Rules, gate_key, id_of
+
+Shares = dict[int, tuple[bytes, int, int]]  # as divide() returns them
+_NO_SHARE = b"", 0, 0
+
+
+class Division:
+    """Divides batches by the rules of a snapshot, and by those that a transaction has changed."""
+
+    def __init__(self, rules: Rules, owners: bytes, snapshot: int, changed: dict[int, Rule | None]) -> None:
+        self._rules, self._owners, self._snapshot, self._changed = rules, owners, snapshot, changed
+
+    def reads(self, batch: bytes) -> Shares:
+        return divide(batch, self._owners, self._old_rule, self._old_trees)
+
+    def writes(self, batch: bytes) -> Shares:
+        if not self._changed:
+            return self.reads(batch)
+        return divide(batch, self._owners, self._new_rule, self._all_trees)
+
+    def _old_rule(self, number: int) -> Rule | None:
+        return self._rules.of(number, self._snapshot)
+
+    def _old_trees(self, start: bytes, stop: bytes) -> int:
+        return self._rules.trees_of(start, stop, self._snapshot)
+
+    def _new_rule(self, number: int) -> Rule | None:
+        return self._changed[number] if number in self._changed else self._old_rule(number)
+
+    def _all_trees(self, start: bytes, stop: bytes) -> int:
+        """A range delete removes the keys where they were, and the transaction's earlier writes where they go."""
+        trees = self._old_trees(start, stop)
+        if start[:1] == TABLES and any(
+            rule is not None
+            and start < TABLES + (number + 1).to_bytes(4, "big")
+            and id_of(stop) >= number + (len(stop) <= AREA_BYTES)
+            for number, rule in self._changed.items()
+        ):
+            trees |= ALL_TREES
+        return trees | IN_ROOT
+
+
+def blind_work(division: Division, snapshot: int, batch: bytes) -> Work:
+    """Writes outside any transaction."""
+    shares = division.writes(batch)
+    return Work(
+        snapshot,
+        {
+            group: Part(snapshot, 0, trees, IS_BLIND, b"", writes).encode()
+            for group, (writes, trees, _) in shares.items()
+        },
+        tuple(sorted(shares)),
+    )
+
+
+class Coordinated:
+    """One transaction as it is now. `piece_bytes`: a group gets more than this in pieces."""
+
+    def __init__(self, core: TransactionCore, rules: Rules, owners: bytes, piece_bytes: int) -> None:
+        self._core, self._snapshot, self._piece_bytes = core, core.snapshot_timestamp, piece_bytes
+        self._changed = rules.written_by(core) if owners else {}
+        self._division = Division(rules, owners, self._snapshot, self._changed)
+        self.holder, has_claims_here, locks_reads, self._only_locks, validates_writes, self._began_here = state_of(core)
+        is_pessimistic = self.holder != 0 and not self._only_locks
+        self._flags = LOCKS_READS * locks_reads | VALIDATES_WRITES * (validates_writes or is_pessimistic)
+        self._owners = owners
+        self._held = {ROOT} if has_claims_here else set()
+        if core.routed is not None:
+            self._held |= core.routed.held
+
+    def is_for_engine(self, work: Work) -> bool:
+        """Whether the root's engine on this node can do the work by itself. After a change of rules it cannot tell
+        any more which of the transaction's later writes are for groups."""
+        return (
+            self._began_here
+            and self._core.routed is None
+            and work.pieces is None
+            and work.parts.keys() <= {ROOT}
+            and not (self._changed and self.holder)
+        )
+
+    def statement(self) -> Iterator[Work]:
+        """What the end of a statement claims."""
+        reads, keys = self._division.reads(reads_of(self._core)), unsettled_keys_of(self._core)
+        if keys is not None:
+            yield self._work(reads, self._division.writes(keys))
+            return
+        yield self._work(reads, self._division.writes(self._range_deletes()))
+        writes = SortedWrites(self._core)
+        while piece := writes.take(self._piece_bytes, False):
+            yield self._work({}, self._division.writes(piece), flags=BY_RANGES)
+
+    def locks(self, batch: bytes, *, in_all_groups: bool) -> Work:
+        """`in_all_groups`: each group gets a copy of the locks that lie in the root."""
+        shares = self._division.writes(batch)
+        if in_all_groups and ROOT in shares:
+            for group in set(self._owners):
+                its_trees = sum(1 << tree for tree, owner in enumerate(self._owners) if owner == group)
+                shares[group] = shares.get(group, _NO_SHARE)[0] + shares[ROOT][0], its_trees, 0
+        return self._work(shares, {}, flags=ONLY_LOCKS * self._only_locks)
+
+    @property
+    def has_spilled(self) -> bool:
+        return unsettled_keys_of(self._core) is None
+
+    def note_claims(self, groups: Iterable[int]) -> None:
+        self._held.update(groups)
+
+    def commit(self) -> Work:
+        reads, batch = self._division.reads(reads_of(self._core)), writes_of(self._core)
+        if batch is not None:
+            writes = self._division.writes(batch)
+            if all(size <= self._piece_bytes for group, (_, _, size) in writes.items() if group != ROOT):
+                return self._work(reads, writes, self._held)
+        return self.large_commit()
+
+    def large_commit(self) -> Work:
+        """The parts are complete only when all pieces have been taken."""
+        parts: dict[int, bytes] = {}
+        return Work(self._snapshot, parts, (ROOT,), self.holder, self._pieces(parts))
+
+    def _pieces(self, parts: dict[int, bytes]) -> Iterator[dict[int, bytes]]:
+        """Range deletes come first, then the keys of tables in their order. The root's other keys, such as those of the
+        catalog, take effect with the decision itself, and so do the gates of its tables."""
+        staged: set[int] = set()
+        gates: set[bytes] = set()
+        rest: list[bytes] = []
+        reads = self._division.reads(reads_of(self._core))
+        root_reads = reads.pop(ROOT, _NO_SHARE)[0]
+        writes, batch, flags = SortedWrites(self._core), self._range_deletes(), 0
+        while batch or not flags:
+            batch, others = select(batch, TABLES + PLACED)
+            rest.append(others)
+            if sum(map(len, rest)) > 32 * self._piece_bytes:
+                raise LimitExceeded(
+                    f"on a cluster, a transaction may write at most {32 * self._piece_bytes} bytes "
+                    "outside of tables and collections; commit in smaller parts"
+                )
+            shares = self._division.writes(batch)
+            for start, stop in spans(shares.get(ROOT, _NO_SHARE)[0]):
+                gates.update(
+                    gate_key(TABLES + number.to_bytes(4, "big"))
+                    for number in range(id_of(start), id_of(stop) + (len(stop) > AREA_BYTES))
+                    if start[:1] == TABLES
+                )
+            if piece := dict(self._work(reads, shares, flags=flags).parts):
+                staged.update(piece)
+                yield piece
+            reads, batch, flags = {}, writes.take(self._piece_bytes, True), BY_RANGES
+        token = self._snapshot.to_bytes(8, "big")  # tells this gate from a later one
+        decided = encode([(key, token) for key in sorted(gates)]) + b"".join(rest)
+        parts.update(self._work({ROOT: (root_reads, 0, 0)}, {ROOT: (decided, 0, 0)}, staged | self._held).parts)
+
+    def _range_deletes(self) -> bytes:
+        return b"".join([encode_range(start, stop) for start, stop in self._core.range_deletes()])
+
+    def _work(self, reads: Shares, writes: Shares, others: Iterable[int] = (), flags: int = 0) -> Work:
+        parts = {}
+        for group in sorted({*reads, *writes, *others}):
+            (read, read_trees, _), (written, trees, _) = reads.get(group, _NO_SHARE), writes.get(group, _NO_SHARE)
+            its_flags = self._flags | flags
+            if group in self._held:
+                its_flags |= HAS_CLAIMS | ONLY_LOCKS * self._only_locks
+            holder = 0 if self._only_locks and not its_flags & ONLY_LOCKS else self.holder
+            parts[group] = Part(self._snapshot, holder, read_trees | trees, its_flags, read, written).encode()
+        return Work(self._snapshot, parts, tuple(sorted(writes)), self.holder)

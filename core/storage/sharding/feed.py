@@ -1,0 +1,246 @@
+"""The change feed of rows on a node whose tables may be spread.
+
+    position ------------------ T, a snapshot of this node
+       root    17      23
+       group 0     20  23   26        each is asked for its commits in (position, T], as a read at T
+       group 8     20           29    --> 17, 20, 23, 26, 29, each with its writes from all
+
+A read at T leaves no commit at or below T to come, so the order is final. Until a table is spread, the root's own
+cursor does all the work. The groups are not asked for a reader that wants only tables of the root, so it goes on while
+one of them is down. A commit that moves rows gives only what it has changed (moved_rows.py).
+"""
+
+from __future__ import annotations
+
+import heapq
+import threading
+import time
+from collections import deque
+from contextlib import suppress
+from operator import itemgetter
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from phantomdb.core._ext.spread.batches import encode_range
+from phantomdb.core._ext.spread.state import rules_state
+from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core.errors import DatabaseClosed, FeedLost, SnapshotTooOld
+from phantomdb.core.storage.sharding.changes import UNMOVED_ROWS, Changes, Commit, Page, size_of, too_large
+from phantomdb.core.storage.sharding.messages import Read, Write, encode_request
+from phantomdb.core.storage.sharding.moved_rows import moved_ids, real_changes
+from phantomdb.core.storage.sharding.pages import groups_of
+from phantomdb.core.storage.sharding.router import ALL_TREES, ROOT, TreesMoved
+from phantomdb.core.storage.sharding.rules import TABLES
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator
+
+    from phantomdb.core._ext.storage.feed import FeedCursor
+    from phantomdb.core.storage.sharding.routing import Routing
+    from phantomdb.core.storage.store import LocalStore
+
+ROUND_S = 0.005  # from a round with commits to the next: under load each then serves many
+_EVERYTHING = TABLES, bytes((TABLES[0] + 1,))
+_ASKED = encode_range(UNMOVED_ROWS, _EVERYTHING[1])
+_decode_page = msgspec.msgpack.Decoder(Page).decode
+
+
+class _Source:
+    __slots__ = ("commits", "reached", "trees")
+
+    def __init__(self, trees: int, reached: int) -> None:
+        self.trees, self.reached = trees, reached
+        self.commits: deque[Commit] = deque()
+
+
+class ShardedFeed:
+    """Implements feed.Feed. `open_own` opens the root's cursor at `from_ts`."""
+
+    def __init__(
+        self,
+        store: LocalStore,
+        from_ts: int | None,
+        batch_bytes_max: int,
+        open_own: Callable[[], FeedCursor],
+        wanted: Callable[[int], Collection[int] | None],
+    ) -> None:
+        self._store, self._engine, self._batch_bytes_max = store, store.engine, batch_bytes_max
+        self._wanted = wanted
+        self._rows = KeySpace(store.engine, TABLES[0])
+        self._root = Changes(store, batch_bytes_max)
+        self._sources: dict[int, _Source] = {}
+        self._kept: Snapshot | None = None  # keeps the versions that the next round may need
+        self._kept_before: Snapshot | None = None  # the same for this round, until its commits are returned
+        self._changed, self._is_watching = threading.Event(), False
+        self._next_round_s = 0.0
+        self._is_closed = False
+        self.fetch_count = 0  # upcoming() only shrinks while this stays the same
+        with self._rows.snapshot_at(0) as snapshot:
+            self.position_ts = self._until = snapshot.timestamp if from_ts is None else min(from_ts, snapshot.timestamp)
+            self._own = None if self._routing() else open_own()
+            if self._own is None:
+                with suppress(SnapshotTooOld):  # the logs may still have what follows
+                    self._kept = self._rows.snapshot_at(self.position_ts)
+            elif from_ts is None:
+                self.position_ts = self._until = self._own.position_ts
+        if self._own is None and from_ts is not None:  # so that FeedLost is raised now
+            self._begin_round()
+
+    def _routing(self) -> Routing | None:
+        """None: the root's log has all commits so far, each in one entry."""
+        engine = self._engine
+        return engine.routing if engine.has_rules or rules_state(engine)[0] > self.position_ts else None
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._changed.set()
+        for held in (self._own, self._kept, self._kept_before):
+            if held is not None:
+                held.close()
+        self._own = self._kept = self._kept_before = None
+
+    def wait(self, timeout_ms: int) -> None:
+        if self._own is not None:
+            self._own.wait(timeout_ms)
+        elif (routing := self._engine.routing) and self.position_ts >= self._until:
+            if not self._is_watching:
+                self._is_watching = True
+                routing.router.watch(self.position_ts, self._changed)
+            self._changed.wait(timeout_ms / 1000)
+
+    def hurry(self) -> None:
+        """Any thread: end wait(), since this node has a newer snapshot."""
+        self._changed.set()
+
+    def next_batch(self) -> Commit | None:
+        if (own := self._own) is not None:
+            commit = own.next_batch()
+            if self._routing() is None:  # asked afterwards: a rule comes before what it spreads
+                self.position_ts = self._until = own.position_ts
+                return commit
+            own.close()
+            self._own = None
+        if self._is_closed:
+            raise DatabaseClosed("the feed is closed")
+        commit = self._next_of_round()
+        if commit is None:
+            self._begin_round()
+            commit = self._next_of_round()
+        return commit
+
+    def upcoming(self) -> Iterator[Write]:
+        """The writes of the commits that are fetched and not returned yet, the earliest first."""
+        for _, writes in heapq.merge(*[source.commits for source in self._sources.values()], key=itemgetter(0)):
+            yield from writes
+
+    def _begin_round(self) -> None:
+        if self._changed.is_set():
+            self._changed, self._is_watching = threading.Event(), False
+        if (pause_s := self._next_round_s - time.monotonic()) > 0:
+            time.sleep(pause_s)
+        snapshot = self._rows.snapshot_at(0)
+        if snapshot.timestamp <= self._until:
+            snapshot.close()
+            return
+        self._until, began_s = snapshot.timestamp, time.monotonic()
+        self._kept_before, self._kept = self._kept, snapshot
+        self._fetch()
+        if any(source.commits for source in self._sources.values()):
+            self._next_round_s = began_s + ROUND_S
+
+    def _next_of_round(self) -> Commit | None:
+        while self.position_ts < self._until:
+            sources = self._sources.values()
+            if not sources or any(not source.commits and source.reached < self._until for source in sources):
+                self._fetch()
+            elif timestamp := min([source.commits[0][0] for source in sources if source.commits], default=0):
+                parts = [source.commits for source in sources if source.commits and source.commits[0][0] == timestamp]
+                writes = self._changes_of(timestamp, _merged([commits[0][1] for commits in parts]))
+                for commits in parts:  # only now: after an error the next call meets the same commit
+                    commits.popleft()
+                self.position_ts = timestamp
+                if writes:
+                    return timestamp, writes
+            else:
+                self.position_ts = self._until
+        if self._kept_before is not None:
+            self._kept_before.close()
+            self._kept_before = None
+        return None
+
+    def _changes_of(self, timestamp: int, writes: list[Write]) -> list[Write]:
+        """What the reader gets of a commit. Raises FeedLost."""
+        if not moved_ids(writes):
+            if size_of(writes) > self._batch_bytes_max:
+                raise too_large()
+            return writes
+        changes, size = [], 0
+        try:
+            for write in real_changes(self._rows, timestamp, writes, self._wanted(self._until)):
+                changes.append(write)
+                if (size := size + size_of([write])) > self._batch_bytes_max:
+                    raise too_large()
+        except SnapshotTooOld:
+            raise FeedLost from None
+        return changes
+
+    def _fetch(self) -> None:
+        """Asks all sources whose commits are used up."""
+        routing, until = self._engine.routing, self._until
+        assert routing is not None
+        self.fetch_count += 1
+        routing.rules.trees_of(*_EVERYTHING, until)  # waits for large transactions to arrive in the root
+        wanted = self._wanted(until)
+        owners = routing.router.owners() if routing.rules.any_sharded(wanted, self.position_ts) else b""
+        trees = {ROOT: 0} | (groups_of(ALL_TREES, owners) if owners else {})
+        if trees != {group: source.trees for group, source in self._sources.items()}:
+            self._sources = {group: _Source(own, self.position_ts) for group, own in trees.items()}
+        due = {
+            group: source for group, source in self._sources.items() if not source.commits and source.reached < until
+        }
+        groups = [group for group in due if group != ROOT]
+        try:
+            answers = (
+                routing.router.read(
+                    [
+                        (
+                            group,
+                            encode_request(Read.CHANGES, due[group].trees, until, due[group].reached, _ASKED),
+                        )
+                        for group in groups
+                    ]
+                )
+                if groups
+                else []
+            )
+        except TreesMoved:
+            return
+        pages = dict(zip(groups, map(_decode_page, answers), strict=True))
+        if ROOT in due:
+            pages[ROOT] = self._root.between(
+                TABLES[0], due[ROOT].reached, until, self._engine.visible_timestamp, skips_moved_rows=True
+            )
+        for group, page in pages.items():
+            due[group].reached = page.reached
+            due[group].commits.extend(page.commits)
+
+
+def _merged(parts: list[list[Write]]) -> list[Write]:
+    """One commit from its parts. Each part has its range deletes, so they come once, and before all that they spare.
+    What was written before a split may come from both halves."""
+    if len(parts) == 1:
+        return parts[0]
+    ranges: dict[Write, None] = {}
+    writes: dict[bytes, Write] = {}
+    for part in parts:
+        spared: list[Write] = []
+        for write in part:
+            start, _, stop = write
+            if stop is None:
+                spared.append(write)
+            else:
+                ranges[write] = None
+                spared = [earlier for earlier in spared if not start <= earlier[0] < stop]
+        writes.update([(write[0], write) for write in spared])
+    return [*ranges, *writes.values()]

@@ -1,0 +1,263 @@
+"""Rows of groups, as one thread reads them. A trip costs as much as hundreds of rows, so no loop may ask row by row.
+
+    prefetch()   a caller that knows its next keys and ranges has them fetched in one trip
+    rehearse()   one that does not runs its reads once without waiting: each stops where it would ask, and says what for
+    otherwise    after many single trips to one table, the table is fetched whole if that costs no more than they did
+
+What a thread has fetched stays until it reads at another snapshot. At one snapshot nothing can change.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import Literal, TypeVar
+
+from phantomdb.core._ext.spread.batches import decode, encode
+from phantomdb.core._ext.spread.placement import divide
+from phantomdb.core._ext.spread.placer import Placer
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.storage.sharding.messages import (
+    Read,
+    decode_many,
+    encode_many,
+    encode_request,
+)
+from phantomdb.core.storage.sharding.pages import Pages, groups_of, page_request
+from phantomdb.core.storage.sharding.router import ALL_TREES, NOT_HERE, ROOT, SLOTS_PER_TREE, Router, again
+from phantomdb.core.storage.sharding.rules import AREA_BYTES, IN_ROOT, TABLES, Rules, id_of
+
+T = TypeVar("T")
+Range = tuple[bytes, bytes, bool]  # start, stop, is it read backwards
+Fetchers = list[Callable[[], bytes]]
+KEPT_BYTES = 16 << 20
+ROW_BYTES = 150  # beside a row's key and value
+FIRST_ROWS = 64  # of a range that is fetched ahead, from each group
+ROUNDS = 2  # of a rehearsal: entries of an index, then their rows
+SINGLE_TRIPS = 16  # to one table before it may be fetched whole; then four times as many
+ROWS_PER_TRIP = 250  # that cost as much
+LARGE_FOR_S = 10.0  # how long a table that had too many rows is not tried again
+
+
+class Missed(BaseException):
+    """Ends a read in a rehearsal."""
+
+
+class _Table:
+    """The single trips to a table or index, and then perhaps all its keys."""
+
+    __slots__ = ("groups", "keys", "next_try", "trips")
+
+    def __init__(self) -> None:
+        self.trips, self.next_try = 0, SINGLE_TRIPS
+        self.groups: set[int] = set()
+        self.keys: list[bytes] | None = None
+
+
+class Fetching(threading.local):
+    """Each thread has its own state. All keys are internal keys, and snapshots are even."""
+
+    def __init__(self, router: Router, rules: Rules, placer: Placer, large: dict[bytes, tuple[int, float]]) -> None:
+        self._router, self._rules, self._placer = router, rules, placer
+        self._large = large  # of all threads: table -> (more rows than this, until)
+        self._wanted: tuple[list[bytes], list[Range]] | None = None  # in a rehearsal
+        self._forget(0)
+
+    def _forget(self, snapshot: int) -> None:
+        self._snapshot, self._bytes = snapshot, 0
+        self._rows: dict[bytes, bytes | None] = {}
+        self._pages: dict[Range, dict[int, bytes]] = {}  # the first of each group, by its trees
+        self._tables: dict[bytes, _Table] = {}
+
+    def _use(self, snapshot: int) -> None:
+        if self._snapshot != snapshot or self._bytes > KEPT_BYTES:
+            self._forget(snapshot)
+
+    def trees_of(self, start: bytes, stop: bytes, snapshot: int) -> int:
+        trees = self._rules.trees_of(start, stop, snapshot)
+        return trees if self._router.owners() else IN_ROOT
+
+    # ---------------------------------------------------------------- reads
+
+    def read(self, key: bytes, snapshot: int) -> bytes | Literal[False] | None:
+        """The key's value; False: it lies in the root."""
+        if self._snapshot == snapshot and key in self._rows:
+            return self._rows[key]
+        router, slot = self._router, self._placer.slot_of(key, snapshot)
+        if not (slot and (owners := router.owners())):
+            return False
+        if participant := router.led(owners[slot // SLOTS_PER_TREE]):
+            try:
+                return participant.row(key, slot, snapshot)
+            except NOT_HERE:
+                pass
+        self._use(snapshot)
+        if self._is_whole(key):
+            return self._rows.get(key)
+        self._miss([key], [])
+        self._note_trip(key, again(partial(self._fetch, [key], [])))
+        return self._rows.get(key, False)
+
+    def has(self, key: bytes, snapshot: int) -> bool:
+        """Whether read() needs no trip."""
+        return self._snapshot == snapshot and (key in self._rows or self._is_whole(key))
+
+    def scan(
+        self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
+    ) -> tuple[Fetchers | None, bool]:
+        """(for each group that may have rows of the range, what fetches them, or None; whether the root may have
+        some)"""
+        trees = self.trees_of(start, stop, snapshot)
+        if trees == IN_ROOT or start >= stop:
+            return None, True
+        self._use(snapshot)
+        if not trees & IN_ROOT and (table := self._tables.get(start[:AREA_BYTES])) and table.keys is not None:
+            keys = table.keys[bisect_left(table.keys, start) : bisect_left(table.keys, stop)]
+            page = encode([(key, self._rows[key]) for key in (keys[::-1] if is_reverse else keys)[:limit]], 0)
+            return [partial(next, iter([page]), b"")], False
+        first = self._pages.get((start, stop, is_reverse))
+        if first is None:
+            self._miss([], [(start, stop, is_reverse)])
+        pages = Pages(
+            self._router,
+            trees & ALL_TREES,
+            start,
+            stop,
+            is_reverse,
+            limit,
+            snapshot,
+            first or {},
+            self.before_trip,
+        )
+        if first is None and not trees & IN_ROOT:
+            self._note_trip(start, pages.groups)
+        return pages.fetchers(), trees & IN_ROOT != 0
+
+    # ---------------------------------------------------------------- ahead
+
+    def prefetch(self, keys: Iterable[bytes], snapshot: int, ranges: Iterable[Range] = ()) -> None:
+        """Fetches these rows, and the first rows of these ranges, in one trip. Those of the root are left out."""
+        self._use(snapshot)
+        rows, pages, is_whole = self._rows, self._pages, self._is_whole
+        keys = [key for key in dict.fromkeys(keys) if key not in rows and not (self._tables and is_whole(key))]
+        ranges = [bounds for bounds in dict.fromkeys(ranges) if bounds not in pages and not is_whole(bounds[0])]
+        if keys or ranges:
+            self._miss(keys, ranges)
+            again(partial(self._fetch, keys, ranges))
+
+    def rehearse(self, read: Callable[[T], object], items: Sequence[T], snapshot: int) -> None:
+        """Fetches what read(item) needs first, for all items. It must have no effect but reads."""
+        outer = self._wanted
+        for _ in range(ROUNDS):
+            wanted = self._wanted = outer or ([], [])
+            try:
+                items = [item for item in items if self._misses(read, item)]
+            finally:
+                self._wanted = outer
+            if not items:
+                return
+            if outer is not None:
+                raise Missed
+            self.prefetch(wanted[0], snapshot, wanted[1])
+
+    @staticmethod
+    def _misses(read: Callable[[T], object], item: T) -> bool:
+        try:
+            read(item)
+        except Missed:
+            return True
+        except (PhantomError, ArithmeticError, TypeError, ValueError):  # the real read raises it, if it gets there
+            pass
+        return False
+
+    def before_trip(self) -> None:
+        """Ends a read in a rehearsal, for a trip that cannot be made ahead."""
+        self._miss([], [])
+
+    def _miss(self, keys: list[bytes], ranges: list[Range]) -> None:
+        if self._wanted is not None:
+            self._wanted[0].extend(keys)
+            self._wanted[1].extend(ranges)
+            raise Missed
+
+    def _fetch(self, keys: list[bytes], ranges: list[Range]) -> Iterable[int]:
+        """Returns the groups that it has asked."""
+        snapshot, owners = self._snapshot, self._router.owners()
+        shares = divide(
+            encode([(key, None) for key in keys]),
+            owners,
+            partial(self._rules.of, snapshot=snapshot),
+            partial(self.trees_of, snapshot=snapshot),
+        )
+        rows: dict[bytes, bytes | None] = dict.fromkeys(keys)
+        for key, _, _ in decode(shares.pop(ROOT)[0]) if ROOT in shares else ():
+            del rows[key]
+        asked: dict[int, list[tuple[tuple[Range, int] | None, bytes]]] = {
+            group: [(None, encode_request(Read.KEYS, trees, snapshot, 0, batch))]
+            for group, (batch, trees, _) in shares.items()
+        }
+        for bounds in ranges:
+            trees = self.trees_of(bounds[0], bounds[1], snapshot) & ALL_TREES if bounds[0] < bounds[1] else 0
+            for group, own in groups_of(trees, owners).items():
+                asked.setdefault(group, []).append(((bounds, own), page_request(*bounds, own, snapshot, FIRST_ROWS)))
+        answers = (
+            self._router.read(
+                [
+                    (group, encode_many([request for _, request in its]) if ranges else its[0][1])
+                    for group, its in asked.items()
+                ]
+            )
+            if asked
+            else []
+        )
+        for its, answer in zip(asked.values(), answers, strict=True):
+            self._bytes += len(answer)
+            for (wanted, _), one in zip(its, decode_many(answer) if ranges else [answer], strict=False):
+                if wanted is None:
+                    rows.update([(key, value) for key, value, _ in decode(one)])
+                else:
+                    self._pages.setdefault(wanted[0], {})[wanted[1]] = one
+        self._rows.update(rows)
+        self._bytes += ROW_BYTES * (len(rows) + len(ranges))
+        return asked
+
+    # ---------------------------------------------------------------- whole tables
+
+    def _is_whole(self, key: bytes) -> bool:
+        return (table := self._tables.get(key[:AREA_BYTES])) is not None and table.keys is not None
+
+    def _note_trip(self, key: bytes, groups: Iterable[int]) -> None:
+        """It waits until all groups have been asked anyway, so that none can fail a statement that needs others. Those
+        that this node leads take no trip."""
+        area = key[:AREA_BYTES]
+        if (table := self._tables.get(area)) is None:
+            table = self._tables[area] = _Table()
+        table.trips += 1
+        table.groups.update(groups)
+        if (
+            table.trips >= table.next_try
+            and area[:1] == TABLES
+            and all(map(self._router.led, set(self._router.owners()) - table.groups))
+        ):
+            table.next_try, most = 4 * table.trips, ROWS_PER_TRIP * table.trips
+            more_than, until = self._large.get(area, (0, 0.0))
+            if more_than < most or until < time.monotonic():
+                table.keys = self._fetch_whole(area, most)
+
+    def _fetch_whole(self, area: bytes, most: int) -> list[bytes] | None:
+        stop = TABLES + (id_of(area) + 1).to_bytes(AREA_BYTES - 1, "big")
+        rows: dict[bytes, bytes | None] = {}
+        size = 0
+        fetchers = Pages(self._router, ALL_TREES, area, stop, False, most + 1, self._snapshot).fetchers()
+        while pages := [page for fetch in fetchers if (page := fetch())]:
+            rows.update([(key, value) for page in pages for key, value, _ in decode(page)])
+            size += sum(map(len, pages))
+            if len(rows) > most or self._bytes + size + ROW_BYTES * len(rows) > KEPT_BYTES:
+                self._large[area] = most if len(rows) > most else 1 << 62, time.monotonic() + LARGE_FOR_S
+                return None
+        self._rows.update(rows)
+        self._bytes += size + ROW_BYTES * len(rows)
+        return sorted(rows)

@@ -1,0 +1,136 @@
+"""A scan of a spread table: each group's rows come page by page, and the engine merges them."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Mapping
+from functools import partial
+
+from phantomdb.core._ext.spread.batches import decode, encode, encode_range
+from phantomdb.core.storage.sharding.messages import Read, decode_page, encode_page, encode_request
+from phantomdb.core.storage.sharding.router import TREE_COUNT, Router, again
+
+FIRST_ROWS = 256  # of each group's first page, unless the scan has a limit
+MOST_ROWS = 65_536  # a page of that many usually ends at its limit of bytes
+GROWTH = 4
+
+
+def groups_of(trees: int, owners: bytes) -> dict[int, int]:
+    """{group: its bits of `trees`}"""
+    if trees & trees - 1 == 0:
+        return {owners[trees.bit_length() - 1]: trees} if trees else {}
+    groups: dict[int, int] = {}
+    for tree in range(TREE_COUNT):
+        if trees >> tree & 1:
+            groups[owners[tree]] = groups.get(owners[tree], 0) | 1 << tree
+    return groups
+
+
+def page_request(start: bytes, stop: bytes, is_reverse: bool, trees: int, snapshot: int, rows: int) -> bytes:
+    return encode_request(
+        Read.PAGE_BACKWARDS if is_reverse else Read.PAGE, trees, snapshot, rows, encode_range(start, stop)
+    )
+
+
+class _Source:
+    __slots__ = ("edge", "group", "pages", "trees")
+
+    def __init__(self, group: int, trees: int, edge: bytes) -> None:
+        self.group, self.trees = group, trees
+        self.edge: bytes | None = edge  # the bound that has moved; None: all rows have come
+        self.pages: deque[bytes] = deque()
+
+
+class Pages:
+    """The pages of one scan. When one group's are used up, all groups that have none in reserve are asked: hashed keys
+    run out everywhere at about the same time, so one trip serves all. `first`: the answers that some groups have
+    given already, by their trees. `before_trip` may raise."""
+
+    def __init__(
+        self,
+        router: Router,
+        trees: int,
+        start: bytes,
+        stop: bytes,
+        is_reverse: bool,
+        limit: int | None,
+        snapshot: int,
+        first: Mapping[int, bytes] | None = None,
+        before_trip: Callable[[], None] = lambda: None,
+    ) -> None:
+        self._router, self._snapshot, self._before_trip = router, snapshot, before_trip
+        self._start, self._stop, self._is_reverse = start, stop, is_reverse
+        self._owners = router.owners()
+        self._sources = [
+            _Source(group, own, stop if is_reverse else start) for group, own in groups_of(trees, self._owners).items()
+        ]
+        self.groups = [source.group for source in self._sources]
+        for source in self._sources:
+            if first and source.trees in first:
+                self._take(source, first[source.trees])
+        self._rows = FIRST_ROWS
+        if limit is not None:  # a group's share, and as much again for chance
+            limit += is_reverse  # a reader that goes backwards looks one row ahead
+            self._rows = max(1, min(limit, 2 * limit // len(self._sources) + 16, MOST_ROWS))
+
+    def fetchers(self) -> list[Callable[[], bytes]]:
+        """For each group, what returns its next page; an empty one at the end."""
+        return [partial(self._next_page, source) for source in self._sources]
+
+    def _next_page(self, source: _Source) -> bytes:
+        while not source.pages and source.edge is not None:
+            self._fetch([other for other in self._sources if not other.pages and other.edge is not None])
+        return source.pages.popleft() if source.pages else b""
+
+    def _fetch(self, sources: list[_Source]) -> None:
+        self._before_trip()
+        answers = again(partial(self._ask, sources))
+        self._rows = min(GROWTH * self._rows, MOST_ROWS)
+        for source, answer in zip(sources, answers, strict=True):
+            self._take(source, answer)
+
+    def _ask(self, sources: list[_Source]) -> list[bytes]:
+        """A source whose group was split since the scan began has its rows in several."""
+        owners = self._router.owners()
+        shares = [
+            {source.group: source.trees} if owners == self._owners else groups_of(source.trees, owners)
+            for source in sources
+        ]
+        answers = iter(
+            self._router.read(
+                [
+                    (group, self._request(source, trees))
+                    for source, its in zip(sources, shares, strict=True)
+                    for group, trees in its.items()
+                ]
+            )
+        )
+        return [self._merged([next(answers) for _ in its]) for its in shares]
+
+    def _merged(self, answers: list[bytes]) -> bytes:
+        """One page, which ends where the first of them does."""
+        if len(answers) == 1:
+            return answers[0]
+        pages, is_reverse = [*map(decode_page, answers)], self._is_reverse
+        last = (max if is_reverse else min)([key for _, key in pages if key is not None], default=None)
+        rows = sorted(
+            [
+                (key, value)
+                for page, _ in pages
+                for key, value, _ in decode(page)
+                if last is None or (key >= last if is_reverse else key <= last)
+            ],
+            reverse=is_reverse,
+        )
+        return encode_page(encode(rows, 0), last)
+
+    def _take(self, source: _Source, answer: bytes) -> None:
+        rows, last_key = decode_page(answer)
+        source.edge = last_key if last_key is None or self._is_reverse else last_key + b"\0"
+        if rows:
+            source.pages.append(rows)
+
+    def _request(self, source: _Source, trees: int) -> bytes:
+        assert source.edge is not None
+        start, stop = (self._start, source.edge) if self._is_reverse else (source.edge, self._stop)
+        return page_request(start, stop, self._is_reverse, trees, self._snapshot, self._rows)

@@ -1,0 +1,48 @@
+"""PARTITION BY HASH of CREATE TABLE, CREATE COLLECTION and ALTER TABLE, and REMOVE PARTITIONING.
+
+PostgreSQL's grammar has no such actions of ALTER TABLE. extensions.py turns them into ADD CONSTRAINT ... UNIQUE and
+DROP CONSTRAINT with a name that no user can write.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.sharding import set_shard_columns
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.frontends.sql.syntax.extensions import SPREAD
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
+
+
+def take_clause(node: Node) -> tuple[Node, list[str]]:
+    """(a CreateStmt without its PARTITION BY HASH, the columns of that)"""
+    clause = node.get("partspec")
+    if clause is None or "HASH" not in clause["strategy"].upper():
+        return node, []
+    parts = [item["PartitionElem"] for item in clause["partParams"]]
+    for part in parts:
+        if "name" not in part or "collation" in part:
+            raise FeatureNotSupported(
+                "PARTITION BY HASH takes columns; store an expression in a generated column",
+                position=part.get("location"),
+            )
+    return {name: value for name, value in node.items() if name != "partspec"}, [part["name"] for part in parts]
+
+
+def spread(create: Callable[[Catalog], Change], columns: list[str]) -> Callable[[Catalog], Change]:
+    """`create`, whose table is spread by these columns, if there are any."""
+
+    def apply(catalog: Catalog) -> Change:
+        change = create(catalog)
+        return change._replace(catalog=set_shard_columns(change.catalog, change.created, columns).catalog)
+
+    return apply if columns else create
+
+
+def sharding_action(command: Node) -> list[str] | None:
+    """The columns of PARTITION BY HASH in ALTER TABLE; none for REMOVE PARTITIONING. None: it is another action."""
+    if command["subtype"] == "AT_AddConstraint" and (key := command["def"]["Constraint"]).get("conname") == SPREAD:
+        return names_of(key["keys"])
+    return [] if command["subtype"] == "AT_DropConstraint" and command.get("name") == SPREAD else None
