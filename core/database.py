@@ -27,7 +27,7 @@ from phantomdb.core.transactions import Transaction
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
-    from phantomdb.core.files.arguments import FormArguments
+    from phantomdb.core.files.arguments import DialectArguments
     from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.frontends.interfaces import GraphqlResponse
     from phantomdb.core.notifications.hub import Listener
@@ -239,7 +239,7 @@ class Database(Resource):
         *,
         schema: str | None = None,
         create: bool = False,
-        **form: Unpack[FormArguments],
+        **form: Unpack[DialectArguments],
     ) -> int:
         """Adds rows to a table and returns their number. All become visible at once, or none does. Like COPY, it
         runs in this thread's session and its open transaction, and finds `table` as they do, unless `schema` is given.

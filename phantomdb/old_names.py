@@ -157,7 +157,7 @@ PLUGIN_MODULES = {
         "core.support.shortcuts": "Reason",
     },
     "files": {
-        "core.files.detection.source": "Form",
+        "core.files.detection.source": "Dialect as Form",
         "core.files.documents": "export_documents",
         "core.files.export": "appearing, export, write",
         "core.files.files": "FileFormat, encoding_named, nesting_checked, spooled",
@@ -179,11 +179,11 @@ PLUGIN_MODULES = {
         "core.version": "__version__",
     },
     "indexes": {
-        "core.indexes.access": "ENTRY_COST, START_COST, Access, Figures",
+        "core.indexes.access": "ENTRY_COST, START_COST, Access, Statistics as Figures",
         "core.indexes.keys": "ByteRange, OrderedKeys",
         "core.indexes.ordered": "OrderedLayout as IndexLayout",
         "core.indexes.selectivity": "fraction_of",
-        "core.indexes.terms": "Choice, Term",
+        "core.indexes.terms": "Choice, KeyTerm as Term",
         "core.query.planning.access": "candidates_for_terms",
         "core.query.rows.parts": "ROW_COST, SORT_COST",
         "core.tables.class_ranges": "class_range, denied_ranges",
@@ -268,7 +268,7 @@ PLUGIN_MODULES = {
         "core.functions.text.quoting": "parse_ident, quote_ident",
     },
     "values": {
-        "core.functions.moments.zones": "zone_of_interval",
+        "core.functions.datetimes.zones": "zone_of_interval",
         "core.values": """
             ANY, BIGINT, BIT, BOOL, BYTES, CIDR, DATE, DOUBLE, INET, INT, INTERVAL, JSON, JSON_NULL, MACADDR,
             MAX_DECIMAL_PRECISION, MAX_TEXT_LENGTH, NAME, NULL, NUMERIC, OBJECT_NAMES, OID, REAL, REGCLASS,

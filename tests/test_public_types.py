@@ -14,8 +14,8 @@ import pytest
 
 import phantomdb
 from phantomdb.client.awaited.signatures import Signatures
-from phantomdb.core.files.arguments import FormArguments
-from phantomdb.core.files.detection.source import Form
+from phantomdb.core.files.arguments import DialectArguments
+from phantomdb.core.files.detection.source import Dialect
 from phantomdb.core.frontends import documents
 from phantomdb.core.options import Options
 from phantomdb.core.options.arguments import OptionArguments
@@ -134,7 +134,7 @@ def test_each_option_is_a_typed_argument_of_open() -> None:
 
 
 def test_each_option_of_a_file_is_a_typed_argument_of_load() -> None:
-    assert "dates" in annotations(Form) and annotations(FormArguments) == annotations(Form)
+    assert "dates" in annotations(Dialect) and annotations(DialectArguments) == annotations(Dialect)
 
 
 def parameters(cls: type) -> dict[str, list[str]]:

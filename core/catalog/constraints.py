@@ -426,8 +426,8 @@ def _check_expiry(table: Table, columns: Sequence[IndexColumn], ttl_s: float | N
         return
     part, *others = columns
     kind = part.expression.bound.type if part.expression else table.column_by_id(part.column or 0).type
-    may_be_moment = kind.is_moment or kind.kind is Kind.ANY or part.path  # the field's value tells its type
-    if others or not may_be_moment:
+    may_be_datetime = kind.is_datetime or kind.kind is Kind.ANY or part.path  # the field's value tells its type
+    if others or not may_be_datetime:
         raise InvalidDefinition("an index with a time to live has one column, a date or a timestamp", table=table.name)
     if not ttl_s >= 0:
         raise InvalidDefinition("the time to live must not be negative", table=table.name)
@@ -613,7 +613,7 @@ def are_comparable(a: Type, b: Type) -> bool:
         return True
     are_plain = all(type_.is_primitive or type_.enumeration is not None for type_ in (a, b))
     is_one_type = a.kind is b.kind and (are_plain or a.name == b.name)
-    return is_one_type or (a.is_number and b.is_number) or (a.is_moment and b.is_moment)
+    return is_one_type or (a.is_number and b.is_number) or (a.is_datetime and b.is_datetime)
 
 
 def require_strict(table: Table) -> None:

@@ -9,7 +9,7 @@ from typing import Any, TypedDict
 from phantomdb.core.errors import InvalidArgument
 
 
-class FormArguments(TypedDict, total=False):
+class DialectArguments(TypedDict, total=False):
     kind: str | None
     delimiter: str | None
     quote: str | None
@@ -63,7 +63,7 @@ def option_of_load(name: str, value: str) -> str:
 
 def check_load(columns: object, options: Mapping[str, Any], *, is_file: bool) -> None:
     """Raises InvalidArgument for arguments of load() that no source, or no frame, would obey."""
-    known = FormArguments.__annotations__
+    known = DialectArguments.__annotations__
     if unknown := options.keys() - known.keys():
         has = ", ".join(["columns", "schema", "create", *(known if is_file else ())])
         raise InvalidArgument(f"load() has no option {min(unknown)}; it has {has}")

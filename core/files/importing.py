@@ -42,7 +42,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.files.arguments import check_load, require_obeyed
 from phantomdb.core.files.column_names import names_of_columns, unique_names
-from phantomdb.core.files.detection.source import OPTIONS, Form, SourceFile, opened_source
+from phantomdb.core.files.detection.source import OPTIONS, Dialect, SourceFile, opened_source
 from phantomdb.core.files.formats import json
 from phantomdb.core.files.loading.load import load_accepted, load_batches
 from phantomdb.core.files.names import Name, as_collection, find, find_table, name_of
@@ -104,7 +104,7 @@ class Import(Struct):
     """One import, as the command line specifies it."""
 
     path: str  # of the file
-    form: Form
+    form: Dialect
     name: Name
     mode: str | None = None  # create, append, replace; None: create, unless the table exists
     columns: Sequence[str] = ()  # of the table, in the order of the file's fields
@@ -146,7 +146,7 @@ def load_job(
     if form.get("header") in ("yes", "no"):  # as the notes of earlier releases spelled it
         form = {**form, "header": form["header"] == "yes"}
     mode = "add" if create else "append"
-    return Import(path, Form(**form), Name(schema, table), mode, columns or (), file_name=path, caller="load")
+    return Import(path, Dialect(**form), Name(schema, table), mode, columns or (), file_name=path, caller="load")
 
 
 def loaded_rows(done: Done) -> int:

@@ -14,7 +14,7 @@ from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import BadFileFormat
 from phantomdb.core.files.column_names import names_of_columns
-from phantomdb.core.files.detection.source import Form, opened_source
+from phantomdb.core.files.detection.source import Dialect, opened_source
 from phantomdb.core.files.formats import columnar
 from phantomdb.core.files.formats.frames import reader_of
 from phantomdb.core.files.values import Batch, column_type, plain_array
@@ -111,7 +111,7 @@ def _locate(first: int, row: int) -> str:
     return f"row {first + row}"
 
 
-def file_frame(file: str | IO[bytes], name: str, form: Form, folder: str | None) -> Frame:
+def file_frame(file: str | IO[bytes], name: str, form: Dialect, folder: str | None) -> Frame:
     """A file whose format is detected. It is read in full for its types, unless it states them, and then by each scan.
     `folder`: for temporary files, which last as long as the frame. Raises the errors of an import."""
     with ExitStack() as stack:

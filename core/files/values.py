@@ -457,7 +457,7 @@ def _read_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
     if (
         target.kind not in _READ_BY_ARROW
         or (target.kind is Kind.DECIMAL and (target.precision is None or target.precision > 38))
-        or (target.is_moment and target.precision is not None)
+        or (target.is_datetime and target.precision is not None)
     ):
         return None
     try:

@@ -22,12 +22,12 @@ from phantomdb.core.errors.statements import (
     InvalidParameterValue,
     NumericValueOutOfRange,
 )
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, duckdb_type
-from phantomdb.core.functions.forms import DISTINCT, DIVIDE, EACH, ORDER, TAIL, once
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, duckdb_type
+from phantomdb.core.functions.duckdb_sql import DISTINCT, DIVIDE, EACH, ORDER, TAIL, once
 from phantomdb.core.functions.json.operators import document_of
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient
 from phantomdb.core.functions.properties import Digits, Operation
-from phantomdb.core.functions.registry import DuckForm, FunctionKind, Like, Overload, Pattern, register
+from phantomdb.core.functions.registry import DuckDBSql, FunctionKind, Like, Overload, Pattern, register
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -56,7 +56,7 @@ def aggregate(
     arguments: tuple[Pattern, ...],
     result: Any,
     python: Callable[..., Any],
-    duckdb: DuckForm | None = None,
+    duckdb: DuckDBSql | None = None,
     summary: str = "",
     **properties: Any,
 ) -> None:
@@ -197,7 +197,7 @@ class IntervalAverage(_IntervalSum):
     def result(self) -> Interval | None:
         if not self.count:
             return None
-        from phantomdb.core.functions.moments.arithmetic import divide
+        from phantomdb.core.functions.datetimes.arithmetic import divide
 
         return divide(Interval(self.months, self.days, self.microseconds), self.count)
 
@@ -213,7 +213,7 @@ def _numeric_sum_form(arguments: Sequence[str], types: Sequence[Type], result: T
     return f"CAST({text} AS {duckdb_type(result)})" if types[0].kind is Kind.INT or types[0].precision else text
 
 
-def _finite_form(name: str, type_name: str) -> DuckForm:
+def _finite_form(name: str, type_name: str) -> DuckDBSql:
     """DuckDB's form, which raises where a sum of finite floats became infinite."""
 
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
@@ -419,7 +419,7 @@ class FirstValue:
         return self.values[0] if self.values else None
 
 
-def _extreme_form(name: str) -> DuckForm:
+def _extreme_form(name: str) -> DuckDBSql:
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if types[0].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY) or types[0].is_padded or types[0].has_key:
             return None

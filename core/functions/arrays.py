@@ -16,9 +16,9 @@ from typing import Any
 
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
 from phantomdb.core.functions import long_arrays
-from phantomdb.core.functions.forms import once
+from phantomdb.core.functions.duckdb_sql import once
 from phantomdb.core.functions.properties import Digits, Operation
-from phantomdb.core.functions.registry import DuckForm, Like, Volatility, resolve, scalar
+from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, resolve, scalar
 from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import writer
 from phantomdb.core.values.lengths import joined
@@ -176,7 +176,7 @@ def _concatenate(types: Sequence[Type], a: list[Any] | None, b: list[Any] | None
     return a + b
 
 
-def _flat_form(text: str) -> DuckForm:
+def _flat_form(text: str) -> DuckDBSql:
     """DuckDB's form for arrays of one dimension; DuckDB has no dimensions to check."""
 
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:

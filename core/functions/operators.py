@@ -2,7 +2,7 @@
 
 Comparisons take any two values of one type; values/ordering.py defines their order. The row executor has its own "and",
 "or", "in" and others, which skip operands that cannot matter; here they are ordinary functions. numbers/ and
-moments/ have arithmetic.
+datetimes/ have arithmetic.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import DuckForm, Like, Pattern, scalar
+from phantomdb.core.functions.registry import DuckDBSql, Like, Pattern, scalar
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import is_plain, sort_key
 
@@ -78,7 +78,7 @@ def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], s
 
 
 def _scalar(
-    name: str, arguments: tuple[Pattern, ...], python: Callable[..., Any], duckdb: DuckForm, **more: Any
+    name: str, arguments: tuple[Pattern, ...], python: Callable[..., Any], duckdb: DuckDBSql, **more: Any
 ) -> None:
     scalar(name, arguments, BOOL, python, duckdb, is_leakproof=True, **more)
 

@@ -81,8 +81,8 @@ class Derived(PublicStruct, frozen=True):
 Pattern = Type | Like | Derived
 # The duckdb form: a template with {0}, {1}, ... for the arguments (already in parentheses where needed; `{{` for a
 # brace), or a function of (arguments as SQL text, their types, result type) -> SQL text; None: no form for these types.
-# forms.py has helpers and the marks that forms may contain; vector/functions.py fills them in.
-DuckForm = str | Callable[[Sequence[str], Sequence[Type], Type], str | None]
+# duckdb_sql.py has helpers and the marks that forms may contain; vector/functions.py fills them in.
+DuckDBSql = str | Callable[[Sequence[str], Sequence[Type], Type], str | None]
 
 
 class Overload(PublicStruct, frozen=True):
@@ -91,7 +91,7 @@ class Overload(PublicStruct, frozen=True):
     arguments: tuple[Pattern, ...]
     result: Pattern | Callable[[Sequence[Type]], Type]  # the type of a table function's one column
     python: Callable[..., Any]  # scalar: values -> value; aggregate: see functions/aggregates.py
-    duckdb: DuckForm | None = None
+    duckdb: DuckDBSql | None = None
     is_variadic: bool = False  # the last argument may repeat, or be absent
     optional: int = 0  # how many arguments at the end may be left out
     is_strict: bool = True  # NULL in, NULL out: `python` never sees None
@@ -191,7 +191,7 @@ def scalar(
     arguments: tuple[Pattern, ...],
     result: Pattern | Callable[[Sequence[Type]], Type],
     python: Callable[..., Any],
-    duckdb: DuckForm | None = None,
+    duckdb: DuckDBSql | None = None,
     summary: str = "",
     **properties: Any,
 ) -> None:

@@ -13,11 +13,11 @@ from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.core.functions.aggregates import Count, aggregate
-from phantomdb.core.functions.forms import EACH, ORDER, TAIL, VARIANCE
+from phantomdb.core.functions.duckdb_sql import EACH, ORDER, TAIL, VARIANCE
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient, numeric_root
 from phantomdb.core.functions.numbers.scales import scale_of
 from phantomdb.core.functions.properties import Digits, Operation
-from phantomdb.core.functions.registry import DuckForm, Like
+from phantomdb.core.functions.registry import DuckDBSql, Like
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, NUMERIC, Interval, Kind, Type, array
 from phantomdb.core.values.numbers import EXACT, NAN, WITH_NAN, round_half_away
@@ -67,7 +67,7 @@ def variance_of_sums(
     return state.result()
 
 
-def _exact_form(is_sample: bool, is_deviation: bool) -> DuckForm:
+def _exact_form(is_sample: bool, is_deviation: bool) -> DuckDBSql:
     """DuckDB sums the values and their squares, where the type tells that these fit."""
 
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
@@ -137,7 +137,7 @@ def _variance(is_sample: bool, is_deviation: bool) -> Callable[[Moments], float 
     return finish
 
 
-def _finite_form(name: str) -> DuckForm:
+def _finite_form(name: str) -> DuckDBSql:
     """DuckDB's form, which raises NumericValueOutOfRange where a float overflows. A window would give infinity."""
     value = f"{name}({{distinct}}{{0}}){{tail}}"
     overflow = "error('phantomdb[numeric_value_out_of_range] value out of range: overflow')"
@@ -300,7 +300,7 @@ class Mode:
 _FRACTION = pattern(r"CAST\('(\d+(?:\.\d+)?(?:e-\d+)?)' AS DOUBLE\)")
 
 
-def _percentile_form(name: str) -> DuckForm:
+def _percentile_form(name: str) -> DuckDBSql:
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if types[1].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) or types[1].is_padded:
             return None

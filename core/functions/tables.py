@@ -15,10 +15,10 @@ from typing import Any
 from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.core.functions.arrays import TEXTS, base_type, flat, lengths, split
-from phantomdb.core.functions.moments import arithmetic
+from phantomdb.core.functions.datetimes import arithmetic
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import (
-    DuckForm,
+    DuckDBSql,
     FunctionKind,
     Like,
     Overload,
@@ -41,7 +41,7 @@ def _table(
     arguments: tuple[Pattern, ...],
     result: Pattern | Callable[[Sequence[Type]], Type],
     python: Callable[..., Iterable[Any]],
-    duckdb: DuckForm | None,
+    duckdb: DuckDBSql | None,
     summary: str,
     **more: Any,
 ) -> None:
@@ -137,7 +137,7 @@ _table(
     "generate_series",
     (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL),
     TIMESTAMPTZ,
-    _moments(arithmetic.add_moment),
+    _moments(arithmetic.add_to_timestamptz),
     None,
     "moments from the first to the second, by steps of an interval in the session's zone",
     volatility=Volatility.STABLE,

@@ -14,9 +14,9 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidArgumentForNthValue, InvalidArgumentForNtile
-from phantomdb.core.functions.forms import NULLS, TAIL
+from phantomdb.core.functions.duckdb_sql import NULLS, TAIL
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import DuckForm, FunctionKind, Like, Overload, Pattern, register
+from phantomdb.core.functions.registry import DuckDBSql, FunctionKind, Like, Overload, Pattern, register
 from phantomdb.core.values import BIGINT, DOUBLE, INT, Type
 
 Rows = Sequence[tuple[Any, ...]]
@@ -28,7 +28,7 @@ def _window(
     arguments: tuple[Pattern, ...],
     result: Any,
     python: Callable[..., list[Any]],
-    duckdb: DuckForm,
+    duckdb: DuckDBSql,
     summary: str,
     optional: int = 0,
     **properties: Any,
@@ -123,7 +123,7 @@ def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[Any]:
     return values
 
 
-def _checked(form: str, code: str, message: str) -> DuckForm:
+def _checked(form: str, code: str, message: str) -> DuckDBSql:
     """A form that raises `code` unless the count, which is the last argument, is above 0."""
 
     def checked(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
@@ -135,7 +135,7 @@ def _checked(form: str, code: str, message: str) -> DuckForm:
     return checked
 
 
-def _shifted_form(name: str) -> DuckForm:
+def _shifted_form(name: str) -> DuckDBSql:
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return f"{name}({', '.join(arguments)}{NULLS}){TAIL}"
 

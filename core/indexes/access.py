@@ -15,7 +15,7 @@ from phantomdb.core.catalog.objects import ColumnStatistics, Index, Table
 from phantomdb.core.indexes.conditions import Condition
 from phantomdb.core.indexes.implication import predicate_parts
 from phantomdb.core.indexes.selectivity import fraction_of_rest
-from phantomdb.core.indexes.terms import Choice, Sources, Term, terms
+from phantomdb.core.indexes.terms import Choice, KeyTerm, Sources, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
 
@@ -31,7 +31,7 @@ KeyColumn = int | tuple[int, tuple[str | int, ...]]
 KeyOrder = tuple[KeyColumn, bool, bool | None]
 
 
-class Figures(Protocol):
+class Statistics(Protocol):
     """Statistics of a table."""
 
     row_count: float
@@ -39,7 +39,7 @@ class Figures(Protocol):
     def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None: ...
 
 
-class NoFigures:
+class NoStatistics:
     row_count = ASSUMED_ROWS
 
     def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None:
@@ -154,20 +154,20 @@ class Request(Struct):
 
     table: Table
     conditions: Sequence[plan.Expression]
-    terms: list[Term]
+    terms: list[KeyTerm]
     sources: Sources
-    figures: Figures
+    statistics: Statistics
     is_ordered: bool
     may_skip: bool = False
     is_optimistic: bool = False
 
     def rows_in(self, index: Index | None) -> float:
         """The estimated number of rows that the index contains; None stands for the primary key."""
-        rows = max(1.0, self.figures.row_count)
+        rows = max(1.0, self.statistics.row_count)
         if index is None or index.predicate is None:
             return rows
         if self.table.is_flexible:
             return rows * PARTIAL_FRACTION
         parts = predicate_parts(index.predicate.bound)
         own = terms(parts, {number: number for number in facts(index.predicate.bound).columns})
-        return rows * min(PARTIAL_FRACTION, fraction_of_rest(parts, own, self.figures.column))
+        return rows * min(PARTIAL_FRACTION, fraction_of_rest(parts, own, self.statistics.column))

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.indexes.terms import Sources, is_fixed, is_stored, stored_form, widened
+from phantomdb.core.indexes.terms import Sources, is_fixed, is_stored, stored_expression, widened
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind
 
@@ -45,7 +45,7 @@ def conditions_on(
         for side, operator, arguments in readings:
             if not is_stored(side, sources) or not all(is_fixed(argument, sources) for argument in arguments):
                 continue
-            forms = stored_form(side, sources), stored_form(widened(side), sources)
+            forms = stored_expression(side, sources), stored_expression(widened(side), sources)
             yield from (Condition(at, operator, arguments, whole) for at, part in enumerate(parts) if part in forms)
 
 

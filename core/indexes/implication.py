@@ -16,7 +16,7 @@ from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.objects import Index
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.properties import COMPARISONS, Operation
-from phantomdb.core.indexes.terms import Sources, column_of, is_stored, stored_form
+from phantomdb.core.indexes.terms import Sources, column_of, is_stored, stored_expression
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.evaluate import compile_expression
@@ -52,7 +52,7 @@ class Premises:
     @cached_property
     def _forms(self) -> list[tuple[plan.Expression, plan.Expression]]:
         sources = self._sources
-        return [(one, stored_form(one, sources)) for one in self._conditions if is_stored(one, sources)]
+        return [(one, stored_expression(one, sources)) for one in self._conditions if is_stored(one, sources)]
 
     def _decision(self, part: plan.Expression) -> plan.Expression | bool:
         """The condition that is the same as the part; else whether one implies it."""

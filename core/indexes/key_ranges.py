@@ -13,7 +13,7 @@ from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.indexes.access import SKIP_COST, Access, Bound, KeyOrder, Request
 from phantomdb.core.indexes.keys import finds_equal, format_at
 from phantomdb.core.indexes.selectivity import fraction_of, fraction_of_rest, is_dominated
-from phantomdb.core.indexes.terms import Choice, Term
+from phantomdb.core.indexes.terms import Choice, KeyTerm
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.types.keys import key_format
@@ -39,10 +39,10 @@ def range_access(
 ) -> Access:
     """The range that a key with these parts gives: that of an ordered index, or with `index` None the primary key.
     `conditions`: those of the request that the index's predicate does not guarantee."""
-    table, key_terms, known = request.table, request.terms, request.figures
+    table, key_terms, known = request.table, request.terms, request.statistics
     access = Access(index, skipped=skipped)
     is_multi_key = index is not None and index.is_multi_key
-    used: list[Term] = []
+    used: list[KeyTerm] = []
     fraction = 1.0
     formats = (index or table).key_formats
     for position, part in enumerate(parts):
@@ -132,7 +132,7 @@ def skip_access(
     part, following = parts[position : position + 2]
     if part.column is None or part.path or not any(term.is_about(following, False, table) for term in request.terms):
         return None
-    if (known := request.figures.column(part.column)) is None:
+    if (known := request.statistics.column(part.column)) is None:
         return None
     access = range_access(request, index, parts, conditions, position)
     range_count = math.prod([len(choice.items) for choice in access.choices], start=known.distinct_count + 1)
@@ -145,7 +145,7 @@ def _is_unknown(value: plan.Expression) -> bool:
     return not isinstance(value, plan.Literal) and not facts(value).columns
 
 
-def _answered(terms: list[Term], type_: Type, recorded: str) -> list[Term]:
+def _answered(terms: list[KeyTerm], type_: Type, recorded: str) -> list[KeyTerm]:
     """The terms that a part answers rightly. That is all of them, unless its keys have an outdated format."""
     if recorded == key_format(type_):
         return terms

@@ -195,7 +195,7 @@ class IndexMethod:
             index,
             rest=list(request.conditions),
             read_rows=read_rows,
-            estimated_rows=max(1.0, read_rows * fraction_of_rest(left, request.terms, request.figures.column)),
+            estimated_rows=max(1.0, read_rows * fraction_of_rest(left, request.terms, request.statistics.column)),
             searched=searched,
             search_cost=cost,
         )
@@ -217,7 +217,7 @@ class IndexMethod:
         access = self.match(index, request, covered)
         if access is None:
             left = [condition for condition in request.conditions if condition not in covered]
-            share = fraction_of_rest(left, request.terms, request.figures.column)
+            share = fraction_of_rest(left, request.terms, request.statistics.column)
             access = Access(
                 index, rest=list(request.conditions), read_rows=row_count, estimated_rows=max(1.0, row_count * share)
             )

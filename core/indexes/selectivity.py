@@ -16,12 +16,12 @@ from typing import Any
 
 from phantomdb.core.catalog.objects import ColumnStatistics
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.indexes.terms import Choice, Term
+from phantomdb.core.indexes.terms import Choice, KeyTerm
 from phantomdb.core.plans import plan
 from phantomdb.core.values.ordering import sort_key
 
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.
-ColumnFigures = Callable[[int, tuple[str | int, ...]], ColumnStatistics | None]
+StatisticsOfColumn = Callable[[int, tuple[str | int, ...]], ColumnStatistics | None]
 
 DISTINCT_VALUES = 50.0  # assumed for an expression, or a column without statistics
 BOUND_FRACTION = 0.2  # for each bound with an unknown value
@@ -31,7 +31,7 @@ ARRAY_ITEMS = 8  # assumed for an array with an unknown value
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 
 
-def fraction_of(term: Term, columns: ColumnFigures) -> float:
+def fraction_of(term: KeyTerm, columns: StatisticsOfColumn) -> float:
     """The fraction of all rows that meet the term."""
     if not isinstance(term.side, plan.Column) or term.is_element:
         known = None
@@ -58,7 +58,7 @@ def fraction_of(term: Term, columns: ColumnFigures) -> float:
     return _equal(term.value, known)
 
 
-def is_dominated(term: Term, columns: ColumnFigures) -> bool:
+def is_dominated(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
     """Whether the term equates an unknown value with a column in which most rows have one value. It then finds most
     rows or few, and hardly the average."""
     if not isinstance(term.side, plan.Column) or term.is_element or isinstance(term.value, plan.Literal | Choice):
@@ -83,7 +83,7 @@ def _equal(value: plan.Expression | None, known: ColumnStatistics | None) -> flo
     return there / max(1.0, known.distinct_count)
 
 
-def _below(term: Term, known: ColumnStatistics | None) -> float:
+def _below(term: KeyTerm, known: ColumnStatistics | None) -> float:
     if known is None or not isinstance(term.value, plan.Literal) or term.value.value is None:
         return BOUND_FRACTION
     try:
@@ -115,7 +115,7 @@ def _slices_below(histogram: Sequence[Any], key: Callable[[Any], Any], value: An
         return first - 0.5
 
 
-def fraction_of_rest(conditions: list[plan.Expression], terms: list[Term], columns: ColumnFigures) -> float:
+def fraction_of_rest(conditions: list[plan.Expression], terms: list[KeyTerm], columns: StatisticsOfColumn) -> float:
     """The fraction of the rows read that meet all `conditions`. `terms` has the terms of some of these."""
     by_condition: Mapping[int, Any] = {id(term.condition): term for term in terms}
     fraction = 1.0

@@ -1,15 +1,15 @@
 """Derives from conditions the terms that index keys can answer.
 
-    price > 5                    Term(column price, ">", 5)              index (price)
-    lower(name) = ?              Term(lower(name), "=", ?)               index (lower(name))
-    name LIKE 'ab%'              Term(column name, ">=", 'ab'), Term(column name, "<", 'ac')
-    created < now(), a timestamp Term(column created, "<=", local time)  index (created)
-    doc->>'a' = 'x'              Term(doc, path a, "=", 'x')             index (doc.a)
-    age > 5, a field             Term(fields, path age, ">", 5)          index (age) of a collection
-    ? = ANY (tags)               Term(elements of tags, "=", ?)          multi-key index (tags), also of a collection
+    price > 5                    KeyTerm(column price, ">", 5)              index (price)
+    lower(name) = ?              KeyTerm(lower(name), "=", ?)               index (lower(name))
+    name LIKE 'ab%'              KeyTerm(column name, ">=", 'ab'), KeyTerm(column name, "<", 'ac')
+    created < now(), a timestamp KeyTerm(column created, "<=", local time)  index (created)
+    doc->>'a' = 'x'              KeyTerm(doc, path a, "=", 'x')             index (doc.a)
+    age > 5, a field             KeyTerm(fields, path age, ">", 5)          index (age) of a collection
+    ? = ANY (tags)               KeyTerm(elements of tags, "=", ?)          multi-key index (tags), also of a collection
 
-An indexed expression refers to stored columns by id. `stored_form` writes the table's side of a condition the same way,
-so the two can be compared.
+An indexed expression refers to stored columns by id. `stored_expression` writes the table's side of a condition the
+same way, so the two can be compared.
 
 A term that is not `exact` finds all rows that meet its condition and perhaps others, so the condition is tested again.
 """
@@ -67,7 +67,7 @@ class Choice(plan.Expression, frozen=True):
     is_document: bool = False
 
 
-class Term(Struct, frozen=True):
+class KeyTerm(Struct, frozen=True):
     """`side`, an expression of the table in stored form, compared with `value`, which does not depend on the row.
     `path` leads into `side` if that is a JSON column. `is_element`: the term is about any element of the array
     `side`."""
@@ -110,9 +110,9 @@ class Term(Struct, frozen=True):
 Sources = Mapping[int, plan.Source]
 
 
-def terms(conditions: Iterable[plan.Expression], sources: Sources) -> list[Term]:
+def terms(conditions: Iterable[plan.Expression], sources: Sources) -> list[KeyTerm]:
     """The terms of all conditions. `sources` tells what each column of the scan reads."""
-    collected: list[Term] = []
+    collected: list[KeyTerm] = []
     for condition in conditions:
         if isinstance(condition, plan.Call):
             operation, arguments = condition.operation, condition.arguments
@@ -129,30 +129,30 @@ def terms(conditions: Iterable[plan.Expression], sources: Sources) -> list[Term]
     return collected
 
 
-def _negated(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[Term]:
+def _negated(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[KeyTerm]:
     if isinstance(column, plan.Column) and _is_read(column, sources):
         yield _column_term(condition, column, "=", plan.FALSE, sources)
 
 
-def _affirmed(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[Term]:
+def _affirmed(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[KeyTerm]:
     if isinstance(column, plan.Column) and _is_read(column, sources):
         yield _column_term(condition, column, "=", plan.TRUE, sources)
 
 
 def _other_truth(
     condition: plan.Expression, column: plan.Expression, value: plan.Expression, *, sources: Sources
-) -> Iterator[Term]:
+) -> Iterator[KeyTerm]:
     """`flag <> false`, or `flag <> true`."""
     if column.type.kind is Kind.BOOL and value in (plan.TRUE, plan.FALSE):
         yield from (_negated if value == plan.TRUE else _affirmed)(condition, column, sources=sources)
 
 
-def _not_null(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[Term]:
+def _not_null(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[KeyTerm]:
     if isinstance(column, plan.Column) and _is_read(column, sources):
         yield _column_term(condition, column, "not null", plan.TRUE, sources)
 
 
-def _null(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[Term]:
+def _null(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[KeyTerm]:
     if isinstance(column, plan.Column) and isinstance(sources.get(column.id), int) and _is_read(column, sources):
         yield _column_term(condition, column, "null", plan.TRUE, sources)
 
@@ -163,7 +163,7 @@ def _like(
     pattern: plan.Expression,
     *escape: plan.Expression,
     sources: Sources,
-) -> Iterator[Term]:
+) -> Iterator[KeyTerm]:
     """The range of texts that begin like the pattern."""
     escapes = [item.value for item in escape if isinstance(item, plan.Literal) and isinstance(item.value, str)]
     if len(escapes) < len(escape) or any(len(letter) > 1 or letter in ("%", "_") for letter in escapes):
@@ -180,7 +180,9 @@ def _like(
             yield replace(term, exact=False)
 
 
-def _in(condition: plan.Expression, side: plan.Expression, *items: plan.Expression, sources: Sources) -> Iterator[Term]:
+def _in(
+    condition: plan.Expression, side: plan.Expression, *items: plan.Expression, sources: Sources
+) -> Iterator[KeyTerm]:
     kind = side.type.kind
     for item in items:
         if item.type.kind is not kind or not is_fixed(item, sources):
@@ -196,13 +198,13 @@ def _is_read(column: plan.Column, sources: Sources) -> bool:
 
 def _column_term(
     condition: plan.Expression, column: plan.Column, operator: str, value: plan.Expression, sources: Sources
-) -> Term:
+) -> KeyTerm:
     """The term of a column that is compared without conversion. An index holds a field's values of all types, so the
     term of a field is not exact."""
     source = sources[column.id]
     if isinstance(source, plan.FieldSource):
-        return Term(condition, plan.Column(ANY, source.stored), operator, value, source.path, exact=False)
-    return Term(condition, stored_form(column, sources), operator, value)
+        return KeyTerm(condition, plan.Column(ANY, source.stored), operator, value, source.path, exact=False)
+    return KeyTerm(condition, stored_expression(column, sources), operator, value)
 
 
 def _field(side: plan.Expression, sources: Sources) -> plan.Column | None:
@@ -220,7 +222,7 @@ def _field(side: plan.Expression, sources: Sources) -> plan.Column | None:
 
 def _comparison(
     condition: plan.Expression, side: plan.Expression, operator: str, value: plan.Expression, sources: Sources
-) -> Iterator[Term]:
+) -> Iterator[KeyTerm]:
     if sources.keys().isdisjoint(facts(side).columns) or not is_stored(side, sources):
         return
     if value.type.kind is side.type.kind and not have_same_keys(side.type, value.type):
@@ -239,10 +241,10 @@ def _comparison(
         column = None
     if column is not None and field is None and column.type.kind is not Kind.ANY:
         if keeps_order(column.type, side.type):
-            yield Term(condition, stored_form(column, sources), operator, value)
+            yield KeyTerm(condition, stored_expression(column, sources), operator, value)
         return
     if side.type.kind not in _UNORDERED:
-        yield Term(condition, stored_form(side, sources), operator, value)
+        yield KeyTerm(condition, stored_expression(side, sources), operator, value)
     if operator == "=" and (field_path := json_path(side, sources)) is not None:
         document, path = field_path
         items = value.items if isinstance(value, Choice) else (value,)
@@ -255,7 +257,7 @@ def _comparison(
             return
         else:
             may_be_array = any(isinstance(item, list) for item in values)
-        yield Term(
+        yield KeyTerm(
             condition,
             document,
             "=",
@@ -268,24 +270,24 @@ def _comparison(
 
 def _span(
     condition: plan.Expression, side: plan.Expression, operator: str, value: plan.Expression, sources: Sources
-) -> Iterator[Term]:
+) -> Iterator[KeyTerm]:
     """The terms of an interval. Equal intervals, such as 24 hours and 1 day, have different keys side by side, so
     equality needs a range."""
     column = column_of(side)
     if column is None or isinstance(value, Choice) or isinstance(sources[column.id], plan.FieldSource):
         return
-    stored, is_exact = stored_form(column, sources), operator != "="
+    stored, is_exact = stored_expression(column, sources), operator != "="
     for bound, name in (
         ((">=", "interval start"), ("<=", "interval end"))
         if operator == "="
         else ((operator, "interval start" if operator in ("<", ">=") else "interval end"),)
     ):
-        yield Term(condition, stored, bound, plan.Call(INTERVAL, name, (value,)), exact=is_exact)
+        yield KeyTerm(condition, stored, bound, plan.Call(INTERVAL, name, (value,)), exact=is_exact)
 
 
 def _local_range(
     condition: plan.Expression, column: plan.Expression, operator: str, value: plan.Expression, sources: Sources
-) -> Iterator[Term]:
+) -> Iterator[KeyTerm]:
     """The terms of a date or timestamp that is compared as a more exact type, as in `created < now()`. The bounds are
     converted instead of the column, and leave room for changes of the zone's offset."""
     if not isinstance(column, plan.Column) or isinstance(value, Choice) or not isinstance(sources[column.id], int):
@@ -295,7 +297,7 @@ def _local_range(
             bound = plan.Call(TIMESTAMP, name, (value,)) if value.type.kind is Kind.TIMESTAMPTZ else value
             if column.type.kind is Kind.DATE:
                 bound = plan.Cast(DATE, bound)
-            yield Term(condition, stored_form(column, sources), bound_operator, bound, exact=False)
+            yield KeyTerm(condition, stored_expression(column, sources), bound_operator, bound, exact=False)
 
 
 def _sample_value(item: plan.Expression) -> Any:
@@ -309,7 +311,7 @@ def _sample_value(item: plan.Expression) -> Any:
 
 def _any(
     condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
-) -> Iterator[Term]:
+) -> Iterator[KeyTerm]:
     """x = ANY (array), where either the array or x is fixed and the other is the table's."""
     if is_fixed(items, sources) and items.type.element is not None and items.type.element.kind is side.type.kind:
         yield from _comparison(condition, side, "=", Choice(side.type, (items,), is_array=True), sources)
@@ -319,12 +321,12 @@ def _any(
         and is_stored(items, sources)
         and (items.type.element is not None and keeps_order(items.type.element, side.type))
     ):
-        yield Term(condition, stored_form(items, sources), "=", side, is_element=True, exact=False)
+        yield KeyTerm(condition, stored_expression(items, sources), "=", side, is_element=True, exact=False)
 
 
 def _contains(
     condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
-) -> Iterator[Term]:
+) -> Iterator[KeyTerm]:
     """array @> array, array && array and jsonb @> jsonb: a term for one element, or for any of them."""
     if (
         not isinstance(condition, plan.Call)
@@ -342,7 +344,7 @@ def _contains(
             column, path = field_path
             for more, value, is_element in _members(items.value, path):
                 choice = Choice(JSON, (plan.Literal(JSON, value),), is_document=True)
-                yield Term(condition, column, "=", choice, more, is_element, exact=False)
+                yield KeyTerm(condition, column, "=", choice, more, is_element, exact=False)
         return
     if (
         not isinstance(side, plan.Column)
@@ -351,21 +353,21 @@ def _contains(
         or not (keeps_order(side.type.element, items.type.element))
     ):
         return
-    stored = stored_form(side, sources)
+    stored = stored_expression(side, sources)
     if condition.operation is Operation.OVERLAPS:
         choice = Choice(side.type.element, (items,), is_array=True)
-        yield Term(condition, stored, "=", choice, is_element=True, exact=False)
+        yield KeyTerm(condition, stored, "=", choice, is_element=True, exact=False)
         return
     if isinstance(items, plan.Call) and items.operation is Operation.ARRAY and items.arguments:
-        yield Term(condition, stored, "=", items.arguments[0], is_element=True, exact=False)
+        yield KeyTerm(condition, stored, "=", items.arguments[0], is_element=True, exact=False)
     elif isinstance(items, plan.Literal) and isinstance(items.value, list) and items.value:
         first: Any = items.value[0]
-        yield Term(condition, stored, "=", plan.Literal(side.type.element, first), is_element=True, exact=False)
+        yield KeyTerm(condition, stored, "=", plan.Literal(side.type.element, first), is_element=True, exact=False)
 
 
 def _has_elements(
     condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
-) -> Iterator[Term]:
+) -> Iterator[KeyTerm]:
     """A list in a document: a term for one element, or for any element of a list without null, which an index does not
     hold."""
     if (
@@ -385,7 +387,7 @@ def _has_elements(
             value = Choice(items.type.element, (items,), is_array=True)
     else:
         return
-    yield Term(condition, plan.Column(ANY, source.stored), "=", value, source.path, is_element=True, exact=False)
+    yield KeyTerm(condition, plan.Column(ANY, source.stored), "=", value, source.path, is_element=True, exact=False)
 
 
 def _members(value: Any, path: tuple[str | int, ...]) -> Iterator[tuple[tuple[str | int, ...], Any, bool]]:
@@ -400,7 +402,7 @@ def _members(value: Any, path: tuple[str | int, ...]) -> Iterator[tuple[tuple[st
                 yield path, inner, is_element
 
 
-_TERMS: dict[Operation, Callable[..., Iterator[Term]]] = {
+_TERMS: dict[Operation, Callable[..., Iterator[KeyTerm]]] = {
     Operation.NOT: _negated,
     Operation.IS_FALSE: _negated,
     Operation.IS_TRUE: _affirmed,
@@ -420,7 +422,7 @@ _TERMS: dict[Operation, Callable[..., Iterator[Term]]] = {
 # -------------------------------------------------------------------- parts of conditions
 
 
-def stored_form(expression: plan.Expression, sources: Sources) -> plan.Expression:
+def stored_expression(expression: plan.Expression, sources: Sources) -> plan.Expression:
     """`expression` with the ids of stored columns instead of the scan's column numbers."""
     if isinstance(expression, plan.Column) and isinstance(source := sources.get(expression.id), int):
         return plan.Column(expression.type, source)

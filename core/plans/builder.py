@@ -253,7 +253,7 @@ class Builder:
             return plan.Literal(target, None)
         from phantomdb.core.errors.statements import QueryError
         from phantomdb.core.values import casts
-        from phantomdb.core.values.moments import is_relative
+        from phantomdb.core.values.datetimes import is_relative
 
         if is_explicit and target.kind is Kind.ARRAY and isinstance(literal.value, str):
             target = _as_deep(target, literal.value)

@@ -92,7 +92,7 @@ def unshared(value: Any) -> Any:
 def _keeps_value(source: Type, target: Type) -> bool:
     if source.is_number and target.is_number:
         return source.kind is not Kind.FLOAT or target.kind is not Kind.INT
-    return source.kind is target.kind or (source.is_moment and can_cast(source, target, Context.IMPLICIT))
+    return source.kind is target.kind or (source.is_datetime and can_cast(source, target, Context.IMPLICIT))
 
 
 def _mismatch(name: str, value: object, target: Type) -> DatatypeMismatch:

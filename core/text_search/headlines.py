@@ -20,7 +20,7 @@ from phantomdb.core._ext.text_search.tsquery import WindowMatcher
 from phantomdb.core.errors.statements import InvalidParameterValue, SyntaxFailure
 from phantomdb.core.text_search import queries, tokens
 from phantomdb.core.text_search.configurations import Configuration
-from phantomdb.core.text_search.queries import Term
+from phantomdb.core.text_search.queries import Operand
 from phantomdb.core.text_search.vectors import POSITION_MAX
 from phantomdb.core.values import INT, TEXT
 from phantomdb.core.values.casts import cast
@@ -115,7 +115,7 @@ class _Text:
         self._is_shown = [False] * len(self._tokens)
 
     def _read(self, configuration: Configuration, text: str, query: bytes) -> None:
-        terms = [(number, item) for number, item in enumerate(queries.items(query)) if isinstance(item, Term)]
+        terms = [(number, item) for number, item in enumerate(queries.items(query)) if isinstance(item, Operand)]
         terms_of: dict[bytes | None, list[int]] = {None: [], b"": []}  # by lexeme
         position = 0
         for kind, written in split(text):

@@ -1,6 +1,6 @@
 """A tsquery as a list of items in postfix order, and its forms: stored, as text, on the wire and as a key.
 
-    'tea' & !'cup':*      [Term(b"tea"), Term(b"cup", is_prefix=True), Operator(NOT), Operator(AND)]
+    'tea' & !'cup':*      [Operand(b"tea"), Operand(b"cup", is_prefix=True), Operator(NOT), Operator(AND)]
 
 core/_ext/text_search/tsquery.pyx describes the stored form. Nothing here recurses, since a query of many words is as
 deep as it is long.
@@ -31,7 +31,7 @@ _SENT_TERM, _SENT_OPERATOR = 1, 2
 T = TypeVar("T")
 
 
-class Term(NamedTuple):
+class Operand(NamedTuple):
     lexeme: bytes
     weights: int = 0  # 1 << weight for each that it accepts; 0: any
     is_prefix: bool = False
@@ -46,7 +46,7 @@ class Operator(NamedTuple):
         return 1 if self.kind == NOT else 2
 
 
-Item = Term | Operator
+Item = Operand | Operator
 
 
 def items(query: bytes) -> list[Item]:
@@ -55,7 +55,7 @@ def items(query: bytes) -> list[Item]:
     return [
         Operator(kind, size)
         if kind
-        else Term(query[data + at : data + at + size], flags & _ALL_WEIGHTS, bool(flags & _IS_PREFIX))
+        else Operand(query[data + at : data + at + size], flags & _ALL_WEIGHTS, bool(flags & _IS_PREFIX))
         for kind, flags, size, at in _ITEM.iter_unpack(query[4:data])
     ]
 
@@ -66,7 +66,7 @@ def item_count(query: bytes) -> int:
 
 def stored(listed: Sequence[Item]) -> bytes:
     """The inverse of items(). Raises ProgramLimitExceeded, and IndexError or ValueError if the items are no query."""
-    lexemes = [item.lexeme for item in listed if isinstance(item, Term)]
+    lexemes = [item.lexeme for item in listed if isinstance(item, Operand)]
     at = sum(map(len, lexemes))
     if len(listed) > ITEMS_MAX or at > _LEXEMES_BYTES_MAX:
         raise ProgramLimitExceeded(f"tsquery is too large: it may have {ITEMS_MAX} words and operators, and 1 MB")
@@ -87,11 +87,11 @@ def stored(listed: Sequence[Item]) -> bytes:
     return b"".join([len(listed).to_bytes(4, "little"), *reversed(packed), *lexemes])
 
 
-def folded(listed: Sequence[Item], of_term: Callable[[Term], T], of_operator: Callable[[Operator, list[T]], T]) -> T:
+def folded(listed: Sequence[Item], of_term: Callable[[Operand], T], of_operator: Callable[[Operator, list[T]], T]) -> T:
     """Computes a value for each part of a query that is not empty, from those of its operands."""
     stack: list[T] = []
     for item in listed:
-        if isinstance(item, Term):
+        if isinstance(item, Operand):
             stack.append(of_term(item))
         else:
             stack[-item.arity :] = [of_operator(item, stack[-item.arity :])]
@@ -116,7 +116,7 @@ def combined(operator: Operator, *operands: bytes) -> bytes:
 
 
 def lexemes_of(query: bytes) -> set[bytes]:
-    return {item.lexeme for item in items(query) if isinstance(item, Term)}
+    return {item.lexeme for item in items(query) if isinstance(item, Operand)}
 
 
 def without_negations(listed: Sequence[Item]) -> list[Item]:
@@ -136,7 +136,7 @@ def without_negations(listed: Sequence[Item]) -> list[Item]:
 # -------------------------------------------------------------------- as text
 
 
-def _term_text(term: Term) -> tuple[str, int]:
+def _term_text(term: Operand) -> tuple[str, int]:
     marks = "*" * term.is_prefix + "".join(WEIGHTS[weight] for weight in (3, 2, 1, 0) if term.weights >> weight & 1)
     return quoted(term.lexeme) + (f":{marks}" if marks else ""), _OF_TERM
 
@@ -164,7 +164,7 @@ def sent(query: bytes, encoding: str) -> bytes:
     """PostgreSQL's binary form, which has the items in reverse."""
     parts = [item_count(query).to_bytes(4)]
     for item in reversed(items(query)):
-        if isinstance(item, Term):
+        if isinstance(item, Operand):
             parts += bytes([_SENT_TERM, item.weights, item.is_prefix]), encoded(item.lexeme.decode(), encoding), b"\0"
         else:
             parts += bytes([_SENT_OPERATOR, item.kind]), item.distance.to_bytes(2) if item.kind == PHRASE else b""
@@ -177,7 +177,7 @@ def received(data: bytes, encoding: str) -> bytes:
     at = 4
     while at < len(data) and len(listed) <= ITEMS_MAX:
         if data[at] == _SENT_TERM and data[at + 1] <= _ALL_WEIGHTS and (end := data.index(0, at + 3)) > at + 3:
-            listed.append(Term(decoded(data[at + 3 : end], encoding).encode(), data[at + 1], bool(data[at + 2])))
+            listed.append(Operand(decoded(data[at + 3 : end], encoding).encode(), data[at + 1], bool(data[at + 2])))
             at = end + 1
         elif data[at] == _SENT_OPERATOR and (kind := data[at + 1]) in PRIORITIES:
             end = at + (4 if kind == PHRASE else 2)
@@ -201,7 +201,7 @@ def _checksum_table() -> list[int]:
     return table
 
 
-def term_key(term: Term) -> bytes:
+def term_key(term: Operand) -> bytes:
     """PostgreSQL sorts terms by a checksum of its own, descending. Their weights and prefix marks do not count."""
     table, checksum = _checksum_table(), 0xFFFFFFFF
     for byte in term.lexeme:
@@ -218,5 +218,5 @@ def operator_key(operator: Operator, operands: Sequence[bytes]) -> bytes:
 def key(query: bytes) -> bytes:
     """Bytes that sort as PostgreSQL sorts queries: by their number of items, their size, and then their trees."""
     listed = items(query)
-    size = sum(len(item.lexeme) + 1 for item in listed if isinstance(item, Term))
+    size = sum(len(item.lexeme) + 1 for item in listed if isinstance(item, Operand))
     return struct.pack(">II", len(listed), size) + (folded(listed, term_key, operator_key) if listed else b"")

@@ -26,8 +26,8 @@ from phantomdb.core.text_search.queries import (
     PHRASE,
     PRIORITIES,
     Item,
+    Operand,
     Operator,
-    Term,
     phrase,
     stored,
 )
@@ -41,13 +41,13 @@ _OPERATORS = {"!": Operator(NOT), "&": Operator(AND), "|": Operator(OR)}
 _CHECKED_TOKENS = 1024  # between two calls of the check that cancels a statement
 
 
-class _Operand(NamedTuple):
+class _RawOperand(NamedTuple):
     text: str
     weights: int = 0
     is_prefix: bool = False
 
 
-_Token = _Operand | Operator | str  # or a parenthesis
+_Token = _RawOperand | Operator | str  # or a parenthesis
 
 
 def _tokens(text: str) -> Iterator[_Token]:
@@ -63,7 +63,7 @@ def _tokens(text: str) -> Iterator[_Token]:
         elif expects_operand:
             marks = match[4] or ""
             weights = sum({1 << weight_named(letter) for letter in marks if letter != "*"})
-            yield _Operand(unescaped(match[2], match[3]), weights, "*" in marks)
+            yield _RawOperand(unescaped(match[2], match[3]), weights, "*" in marks)
             expects_operand = False
         elif match[2]:
             yield phrase(1 if match[2] == "-" else bounded_number(match[2], DISTANCE_MAX + 1))
@@ -86,20 +86,20 @@ def _web_tokens(text: str) -> Iterator[_Token]:
         if match[1]:
             yield Operator(NOT)
             continue
-        yield _Operand(match[2] or match[3] or "")
+        yield _RawOperand(match[2] or match[3] or "")
         if (match := _WEB_OPERATOR.match(text, at)) is None or match[2] is not None:
             return
         at = match.end()
         yield Operator(OR if match[1] else AND)
 
 
-def _in_postfix(tokens: Iterable[_Token]) -> Iterator[_Operand | Operator]:
+def _in_postfix(tokens: Iterable[_Token]) -> Iterator[_RawOperand | Operator]:
     levels: list[list[Operator]] = [[]]  # the operators that wait, in each open parenthesis
     for count, token in enumerate(tokens, 1):
         if count % _CHECKED_TOKENS == 0:
             context.current().check()
         waiting = levels[-1]
-        if isinstance(token, _Operand):
+        if isinstance(token, _RawOperand):
             yield token
         elif isinstance(token, Operator):
             while waiting and token.kind != NOT and PRIORITIES[waiting[-1].kind] >= PRIORITIES[token.kind]:
@@ -138,11 +138,11 @@ def _applied(operator: Operator, left: _Part, right: _Part, found: list[Item]) -
     )
 
 
-def _query(tokens: Iterable[_Token], items_of: Callable[[_Operand], list[Item]]) -> bytes:
+def _query(tokens: Iterable[_Token], items_of: Callable[[_RawOperand], list[Item]]) -> bytes:
     found: list[Item] = []
     parts: list[_Part] = []
     for token in _in_postfix(tokens):
-        if isinstance(token, _Operand):
+        if isinstance(token, _RawOperand):
             found += (listed := items_of(token))
             parts.append(_Part(bool(listed)))
         elif token.kind != NOT:
@@ -152,14 +152,14 @@ def _query(tokens: Iterable[_Token], items_of: Callable[[_Operand], list[Item]])
     return stored(found)
 
 
-def _words(configuration: Configuration, operand: _Operand, kind: int = PHRASE) -> list[Item]:
+def _words(configuration: Configuration, operand: _RawOperand, kind: int = PHRASE) -> list[Item]:
     """The lexemes of an operand, joined by one kind of operator."""
     found: list[Item] = []
     previous = 0
     for count, (lexeme, position) in enumerate(configuration.lexemes(operand.text), 1):
         if count % _CHECKED_TOKENS == 0:
             context.current().check()
-        found.append(Term(lexeme, operand.weights, operand.is_prefix))
+        found.append(Operand(lexeme, operand.weights, operand.is_prefix))
         if previous:
             found.append(Operator(kind, position - previous if kind == PHRASE else 0))
         previous = position
@@ -168,7 +168,7 @@ def _words(configuration: Configuration, operand: _Operand, kind: int = PHRASE) 
 
 def parse(text: str) -> bytes:
     """Returns the query whose lexemes are the words as they are written. Raises SyntaxFailure."""
-    return _query(_tokens(text), lambda operand: [Term(operand.text.encode(), operand.weights, operand.is_prefix)])
+    return _query(_tokens(text), lambda operand: [Operand(operand.text.encode(), operand.weights, operand.is_prefix)])
 
 
 def to_tsquery(configuration: Configuration, text: str) -> bytes:
@@ -176,11 +176,11 @@ def to_tsquery(configuration: Configuration, text: str) -> bytes:
 
 
 def plainto_tsquery(configuration: Configuration, text: str) -> bytes:
-    return stored(_words(configuration, _Operand(text), AND))
+    return stored(_words(configuration, _RawOperand(text), AND))
 
 
 def phraseto_tsquery(configuration: Configuration, text: str) -> bytes:
-    return stored(_words(configuration, _Operand(text)))
+    return stored(_words(configuration, _RawOperand(text)))
 
 
 def websearch_to_tsquery(configuration: Configuration, text: str) -> bytes:

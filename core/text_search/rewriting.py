@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from phantomdb.core.errors.statements import StatementTooComplex
 from phantomdb.core.text_search import queries
-from phantomdb.core.text_search.queries import AND, NOT, OR, Item, Operator, Term
+from phantomdb.core.text_search.queries import AND, NOT, OR, Item, Operand, Operator
 
 
 class _Node(NamedTuple):
@@ -23,7 +23,7 @@ class _Node(NamedTuple):
     key: bytes
 
 
-def _leaf(term: Term) -> _Node:
+def _leaf(term: Operand) -> _Node:
     return _Node(term, (), queries.term_key(term))
 
 
@@ -40,7 +40,7 @@ def _is_chain(item: Item) -> bool:
 
 
 def _flattened(tree: _Node) -> _Node:
-    if isinstance(tree.item, Term):
+    if isinstance(tree.item, Operand):
         return tree
     if not _is_chain(tree.item):
         return _node(tree.item, [_flattened(operand) for operand in tree.operands])
@@ -61,7 +61,7 @@ def _tree(query: bytes) -> _Node | None:
 
 
 def _keyed(tree: _Node, *, sorts: bool = False) -> _Node:
-    if isinstance(tree.item, Term):
+    if isinstance(tree.item, Operand):
         return tree
     operands = [_keyed(operand, sorts=sorts) for operand in tree.operands]
     return _node(tree.item, _sorted(operands) if sorts and _is_chain(tree.item) else operands)
@@ -81,7 +81,7 @@ def _others(operands: Sequence[_Node], wanted: Sequence[_Node]) -> list[_Node] |
 def _replaced(tree: _Node, target: _Node, substitute: _Node | None) -> _Node | None:
     if tree.key == target.key:
         return substitute
-    if isinstance(tree.item, Term):
+    if isinstance(tree.item, Operand):
         return tree
     operands, added = tree.operands, None
     if _is_chain(tree.item) and tree.item == target.item and (others := _others(operands, target.operands)):

@@ -354,7 +354,8 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
         return self.kind in (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 
     @property
-    def is_moment(self) -> bool:
+    def is_datetime(self) -> bool:
+        """Whether it is date, timestamp or timestamptz."""
         return self.kind in (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
 
     def __str__(self) -> str:
@@ -380,6 +381,8 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
         return " ".join([f"{word}({self.precision})", *rest])
 
     # ---------------------------------------------------------------- as released and as stored: see _Released
+
+    is_moment = is_datetime
 
     @property
     def form(self) -> str:
@@ -614,7 +617,7 @@ class DataType:
         return column
 
     @property
-    def has_arrow_form(self) -> bool:
+    def has_arrow_type(self) -> bool:
         return type(self).to_arrow is not DataType.to_arrow
 
 

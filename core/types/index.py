@@ -4,7 +4,7 @@ MODULES = {
     "basics": "bool bytea uuid unknown any void trigger aclitem xid",
     "numbers": "int2 int4 int8 oid float4 float8 numeric",
     "texts": "text varchar bpchar name char",
-    "moments": "date time timestamp timestamptz",
+    "datetimes": "date time timestamp timestamptz",
     "intervals": "interval",
     "json": "json jsonb",
     "jsonpath": "jsonpath",

@@ -11,7 +11,7 @@ from functools import cache
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.functions.forms import ASCII, fast
+from phantomdb.core.functions.duckdb_sql import ASCII, fast
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.types.text_search.types import REGDICTIONARY, UNACCENT
 from phantomdb.core.values import TEXT

@@ -11,7 +11,7 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange
-from phantomdb.core.functions.moments import fields
+from phantomdb.core.functions.datetimes import fields
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import Volatility, scalar
 from phantomdb.core.types import Cast, Context, DataType, Kind, Type
@@ -27,7 +27,7 @@ from phantomdb.core.values import (
     TIMESTAMPTZ,
     TIMETZ,
     Interval,
-    moments,
+    datetimes,
 )
 from phantomdb.core.values.digits import DIGITS_OF_SECONDS
 from phantomdb.core.values.infinite import Infinite, infinite
@@ -59,7 +59,7 @@ class Timetz(DataType):
         return _rounded(value, self.type.precision)
 
     def parse(self, text: str) -> str:
-        reading = moments.read_clock(text)
+        reading = datetimes.read_clock(text)
         if reading is None:
             return _of_moment(context.current().now)
         clock, offset = reading
@@ -71,7 +71,7 @@ class Timetz(DataType):
 
     def receive(self, data: bytes, encoding: str) -> str:
         clock, offset = _BINARY.unpack(data)
-        if not 0 <= clock <= moments.MICROSECONDS_PER_DAY:
+        if not 0 <= clock <= datetimes.MICROSECONDS_PER_DAY:
             raise DatetimeOutOfRange("time out of range")
         return self.parse(write_clock(clock, -offset))
 
@@ -90,7 +90,7 @@ class Timetz(DataType):
 
 
 def _in_session_zone(time: datetime.time) -> str:
-    return write_clock(moments.clock_of(time), _offset_now())
+    return write_clock(datetimes.clock_of(time), _offset_now())
 
 
 def _rounded(text: str, digits: int | None) -> str:
@@ -111,13 +111,13 @@ def _offset_of(local: datetime.datetime) -> int:
 
 def _of_moment(moment: datetime.datetime, zone: datetime.tzinfo | None = None) -> str:
     local = moment.astimezone(zone or context.current().zone)
-    return write_clock(moments.clock_of(local.time()), _offset_of(local))
+    return write_clock(datetimes.clock_of(local.time()), _offset_of(local))
 
 
 def write_clock(clock: int, offset: int) -> str:
     """`clock` in microseconds since midnight, `offset` in seconds east of Greenwich."""
-    is_end = clock == moments.MICROSECONDS_PER_DAY
-    return ("24:00:00" if is_end else moments.write_time(moments.time_of(clock))) + moments.write_offset(offset)
+    is_end = clock == datetimes.MICROSECONDS_PER_DAY
+    return ("24:00:00" if is_end else datetimes.write_time(datetimes.time_of(clock))) + datetimes.write_offset(offset)
 
 
 def split_clock(text: str) -> tuple[int, int]:
@@ -132,9 +132,9 @@ def split_clock(text: str) -> tuple[int, int]:
 
 def _without_zone(text: str) -> datetime.time:
     clock, _ = split_clock(text)
-    if clock == moments.MICROSECONDS_PER_DAY:
+    if clock == datetimes.MICROSECONDS_PER_DAY:
         raise DatetimeOutOfRange(f'the time 24:00:00 is not supported: "{text}"')
-    return moments.time_of(clock)
+    return datetimes.time_of(clock)
 
 
 def clock_key(text: str) -> int:
@@ -151,13 +151,13 @@ def clock_of_key(key: int) -> str:
 def moved(text: str, microseconds: int) -> str:
     """The time `microseconds` later, in the same zone."""
     clock, offset = split_clock(text)
-    return write_clock((clock + microseconds) % moments.MICROSECONDS_PER_DAY, offset)
+    return write_clock((clock + microseconds) % datetimes.MICROSECONDS_PER_DAY, offset)
 
 
 def in_zone(text: str, offset: int) -> str:
     """The same moment at another offset."""
     clock, old = split_clock(text)
-    return write_clock((clock + (offset - old) * 1_000_000) % moments.MICROSECONDS_PER_DAY, offset)
+    return write_clock((clock + (offset - old) * 1_000_000) % datetimes.MICROSECONDS_PER_DAY, offset)
 
 
 def offset_in(zone: datetime.tzinfo) -> int:
@@ -165,7 +165,7 @@ def offset_in(zone: datetime.tzinfo) -> int:
     return _offset_of(context.current().now.astimezone(zone))
 
 
-def moment_on(day: datetime.date, text: str) -> datetime.datetime:
+def timestamptz_on(day: datetime.date, text: str) -> datetime.datetime:
     """The moment at which a time with a zone comes on a day. May raise DatetimeOutOfRange."""
     if isinstance(day, Infinite):
         moment: datetime.datetime = infinite(True, True, day.infinity)
@@ -241,12 +241,12 @@ scalar(
     None,
     "the time that much earlier",
 )
-scalar("+", (DATE, TIMETZ), TIMESTAMPTZ, moment_on, None, "the moment at that time on that day")
+scalar("+", (DATE, TIMETZ), TIMESTAMPTZ, timestamptz_on, None, "the moment at that time on that day")
 scalar(
     "+",
     (TIMETZ, DATE),
     TIMESTAMPTZ,
-    lambda text, day: moment_on(day, text),
+    lambda text, day: timestamptz_on(day, text),
     None,
     "the moment at that time on that day",
 )

@@ -5,7 +5,7 @@
     to_text(value, type)                        as PostgreSQL prints it
 
 `caster` has the conversions between the kinds of storage, and asks the data types (core/types) for text forms and all
-other casts. coercion.py decides whether a cast is allowed in its context. functions/cast_forms.py has DuckDB's forms.
+other casts. coercion.py decides whether a cast is allowed in its context. functions/duckdb_casts.py has DuckDB's forms.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from phantomdb.core.values import (
     Interval,
     Kind,
     Type,
-    moments,
+    datetimes,
     numbers,
 )
 from phantomdb.core.values.dynamic_types import type_of
@@ -208,13 +208,13 @@ def _to_numeric(source: Type, target: Type, _is_explicit: bool) -> Caster:
 
 
 def _midnight(value: datetime.date) -> datetime.datetime:
-    if moments.is_infinite(value):
-        return moments.at_midnight(value)
+    if datetimes.is_infinite(value):
+        return datetimes.at_midnight(value)
     return datetime.datetime(value.year, value.month, value.day)
 
 
 def _interval_to_time(value: Interval) -> datetime.time:
-    return moments.time_of(value.microseconds % moments.MICROSECONDS_PER_DAY)
+    return datetimes.time_of(value.microseconds % datetimes.MICROSECONDS_PER_DAY)
 
 
 _JSON_NAMES: dict[str, type] = {"object": dict, "array": list, "string": str}
@@ -256,14 +256,14 @@ _FACTORIES: dict[tuple[Kind, Kind], _Factory] = {
     (Kind.DECIMAL, Kind.INT): lambda _s, target, _e: lambda value: numbers.int_from_numeric(value, target.bits),
     (Kind.DECIMAL, Kind.FLOAT): lambda _s, target, _e: lambda value: numbers.float_from_numeric(value, target.bits),
     (Kind.DATE, Kind.TIMESTAMP): _plain(_midnight),
-    (Kind.DATE, Kind.TIMESTAMPTZ): _plain(lambda value: moments.in_utc(_midnight(value), context.current().zone)),
+    (Kind.DATE, Kind.TIMESTAMPTZ): _plain(lambda value: datetimes.in_utc(_midnight(value), context.current().zone)),
     (Kind.TIMESTAMP, Kind.DATE): _plain(lambda value: value.date()),
     (Kind.TIMESTAMP, Kind.TIME): _plain(datetime.datetime.time),
-    (Kind.TIMESTAMP, Kind.TIMESTAMPTZ): _plain(lambda value: moments.in_utc(value, context.current().zone)),
-    (Kind.TIMESTAMPTZ, Kind.TIMESTAMP): _plain(moments.to_local),
-    (Kind.TIMESTAMPTZ, Kind.DATE): _plain(lambda value: moments.to_local(value).date()),
-    (Kind.TIMESTAMPTZ, Kind.TIME): _plain(lambda value: moments.to_local(value).time()),
-    (Kind.TIME, Kind.INTERVAL): _plain(lambda value: Interval(0, 0, moments.clock_of(value))),
+    (Kind.TIMESTAMP, Kind.TIMESTAMPTZ): _plain(lambda value: datetimes.in_utc(value, context.current().zone)),
+    (Kind.TIMESTAMPTZ, Kind.TIMESTAMP): _plain(datetimes.to_local),
+    (Kind.TIMESTAMPTZ, Kind.DATE): _plain(lambda value: datetimes.to_local(value).date()),
+    (Kind.TIMESTAMPTZ, Kind.TIME): _plain(lambda value: datetimes.to_local(value).time()),
+    (Kind.TIME, Kind.INTERVAL): _plain(lambda value: Interval(0, 0, datetimes.clock_of(value))),
     (Kind.INTERVAL, Kind.TIME): _plain(_interval_to_time),
     (Kind.JSON, Kind.BOOL): _from_json,
     (Kind.JSON, Kind.INT): _from_json,

@@ -6,8 +6,8 @@ import datetime
 from typing import Any
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of, time_of
 from phantomdb.core.values.infinite import Infinite
-from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, clock_of, time_of
 
 DIGITS_OF_SECONDS = 6  # of a type that declares none
 _FROM = datetime.datetime(2000, 1, 1)  # halves before this moment round down

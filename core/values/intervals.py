@@ -10,7 +10,7 @@ from typing import NamedTuple
 from phantomdb.core.errors.statements import DatetimeOutOfRange, IntervalFieldOverflow
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Interval
-from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, invalid_text
+from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, invalid_text
 
 _INT32 = range(-(2**31), 2**31)
 _YEARS_PER = {"year": 1, "decade": 10, "century": 100, "millennium": 1000}

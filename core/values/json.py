@@ -21,7 +21,7 @@ from phantomdb.core.errors.statements import (
     StatementTooComplex,
     UntranslatableCharacter,
 )
-from phantomdb.core.values import JSON_NULL, Interval, JsonNull, is_uuid, moments
+from phantomdb.core.values import JSON_NULL, Interval, JsonNull, datetimes, is_uuid
 from phantomdb.core.values.numbers import EXACT, read_digits, write_float
 
 _ENCODE = json.JSONEncoder(ensure_ascii=False).encode
@@ -124,10 +124,10 @@ def _key_order(key: str) -> tuple[int, bytes]:
 
 def text_of_json_string(value: object) -> str:
     """The text of the JSON string that stands for a value JSON lacks."""
-    if isinstance(value, datetime.date) and moments.is_infinite(value):
+    if isinstance(value, datetime.date) and datetimes.is_infinite(value):
         return str(value)
     if isinstance(value, datetime.datetime):
-        return moments.write_timestamp(value).replace(" ", "T") + ("+00:00" if value.tzinfo else "")
+        return datetimes.write_timestamp(value).replace(" ", "T") + ("+00:00" if value.tzinfo else "")
     if isinstance(value, bytes):
         return "\\x" + value.hex()
     if isinstance(value, datetime.date | datetime.time | Interval) or is_uuid(value):

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.values import Interval
-from phantomdb.core.values.moments import MONTHS, is_infinite, write_offset, write_time
+from phantomdb.core.values.datetimes import MONTHS, is_infinite, write_offset, write_time
 from phantomdb.core.values.styles import Styles
 
 # -------------------------------------------------------------------- dates and timestamps

@@ -352,7 +352,7 @@ def import_(
     """
     from phantomdb.cli import transfer
     from phantomdb.core.errors import InvalidArgument
-    from phantomdb.core.files.detection.source import Form
+    from phantomdb.core.files.detection.source import Dialect
     from phantomdb.core.files.importing import Import
     from phantomdb.core.files.names import Name
 
@@ -361,7 +361,7 @@ def import_(
         raise InvalidArgument("give only one of --create, --append and --replace")
     if table is None and file == "-":
         raise InvalidArgument("standard input has no name: use --table")
-    form = Form(
+    form = Dialect(
         format_name,
         transfer.mark_of(delimiter),
         transfer.mark_of(quote),

@@ -13,7 +13,7 @@ from phantomdb.client.upkeep import value_of
 from phantomdb.protocol.errors import AnswerLost
 
 if TYPE_CHECKING:
-    from phantomdb.core.files.arguments import FormArguments
+    from phantomdb.core.files.arguments import DialectArguments
 
 IN_MEMORY_BYTES = 64 << 20  # of the encoded data; more waits in a temporary file
 ONE_CALL_BYTES = 1 << 16  # more is uploaded in pieces
@@ -29,7 +29,7 @@ async def load(
     *,
     schema: str | None = None,
     create: bool = False,
-    **form: Unpack[FormArguments],
+    **form: Unpack[DialectArguments],
 ) -> int:
     """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file, like Database.load()."""
     if isinstance(data, str | os.PathLike):

@@ -13,7 +13,7 @@ from tests.support.paths import ROOT, TESTS, environment
 FILES = {
     "conformance/test_mongomock_suite.py": "find_returns_cursors or aggregate_filter_wrong_options",
     "frontends/document/test_collections.py": "",
-    "core/files/test_forms.py": "",
+    "core/files/test_dialects.py": "",
     "frontends/graphql/test_collections.py": "",
     "core/tables/test_interval_keys.py": "",
     "core/test_one_moment.py": "",

@@ -22,9 +22,8 @@ from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions import cast_forms as cast_duckdb
-from phantomdb.core.functions import registry
-from phantomdb.core.functions.cast_forms import FREE_SCALE
+from phantomdb.core.functions import duckdb_casts, registry
+from phantomdb.core.functions.duckdb_casts import FREE_SCALE
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Resolved, Volatility
 from phantomdb.core.query.vector import functions
 from phantomdb.core.query.vector.arrow import values as arrow_values
@@ -223,7 +222,7 @@ def arrow_column(values: Sequence[Any], type_: Type) -> Any:
 
 def column_of(index: int, type_: Type) -> str:
     """Arrow has no type for uuid: those come as text."""
-    return f"CAST(c{index} AS {cast_duckdb.duckdb_type(type_)})" if "uuid" in str(type_) else f"c{index}"
+    return f"CAST(c{index} AS {duckdb_casts.duckdb_type(type_)})" if "uuid" in str(type_) else f"c{index}"
 
 
 @pytest.fixture(scope="module")
@@ -339,7 +338,7 @@ def cases() -> list[Any]:
 
 def _storable(type_: Type) -> str | None:
     try:
-        return cast_duckdb.duckdb_type(type_)
+        return duckdb_casts.duckdb_type(type_)
     except QueryError:
         return None
 

@@ -127,7 +127,7 @@ def _without_widening(expression: plan.Expression) -> plan.Expression:
         return expression.arguments[0]
     if isinstance(expression, plan.Cast) and not expression.is_explicit:
         source, target = expression.argument.type, expression.type
-        if (source.kind is target.kind and source.is_number) or (source.is_moment and target.is_moment):
+        if (source.kind is target.kind and source.is_number) or (source.is_datetime and target.is_datetime):
             return expression.argument
         if target.kind is Kind.FLOAT:
             return plan.Cast(DOUBLE, expression.argument)

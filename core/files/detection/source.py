@@ -1,6 +1,6 @@
 """Opens a file whose format is not stated: for import, COPY with FORMAT auto, and load() of a path.
 
-    with opened_source("trips.csv.gz", Form()) as source:
+    with opened_source("trips.csv.gz", Dialect()) as source:
         source.names                     as the file has them
         source.look()                    reads all of it: types, spellings, words for NULL
         source.notes                     what was guessed, each with the option that overrides it
@@ -41,7 +41,7 @@ SAMPLED_ROWS, SAMPLED_BYTES = 3, 16 << 20  # a sample has that many rows, or one
 Option = Callable[[str, str], str]
 
 
-class Form(Struct, frozen=True):
+class Dialect(Struct, frozen=True):
     """The user's options for a file; None: detect it."""
 
     kind: str | None = None
@@ -99,7 +99,12 @@ OPTIONS = {"command": option_of_command, "copy": option_of_copy, "load": option_
 
 @contextmanager
 def opened_source(
-    file: str | IO[bytes], form: Form, *, name: str = "", option: Option = option_of_command, folder: str | None = None
+    file: str | IO[bytes],
+    form: Dialect,
+    *,
+    name: str = "",
+    option: Option = option_of_command,
+    folder: str | None = None,
 ) -> Iterator[SourceFile]:
     """`file`: a path, or an open file of which the rest is read. `folder`: for temporary files. BadFileFormat,
     CharacterNotInRepertoire, FileMissing."""
@@ -122,7 +127,7 @@ class SourceFile:
     table = ""  # of a SQLite database
     unused: Sequence[str] = ()  # names of the columns that an import leaves out
 
-    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
         self.path, self.kind, self.form, self.option = detected.path, detected.kind, form, option
         self.notes = list(detected.notes)
         self.readings: list[Reading] = []
@@ -184,7 +189,7 @@ class SourceFile:
 
 
 class _Csv(SourceFile):
-    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
         super().__init__(detected, form, option)
         self.empty_rows = self.empty_end = 0  # empty rows skipped: in all, and below the table
         text, above, marks, rows = self.sample(detected)
@@ -316,7 +321,7 @@ class _Csv(SourceFile):
 class _Text(SourceFile):
     """The text format of COPY: only the types have to be detected."""
 
-    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
         super().__init__(detected, form, option)
         self.file_format = FileFormat(
             "text", form.delimiter or "\t", "\\N" if form.null is None else form.null, has_header=bool(form.header)
@@ -331,7 +336,7 @@ class _Text(SourceFile):
 
 
 class _Json(SourceFile):
-    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
         super().__init__(detected, form, option)
         self.is_lines = detected.name.lower().endswith((".jsonl", ".ndjson"))  # then a single object is one row
         self.is_extended = json.is_extended(self.path)
@@ -359,7 +364,7 @@ class _Json(SourceFile):
 
 
 class _Columnar(SourceFile):
-    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
         super().__init__(detected, form, option)
         schema = columnar.schema_of(self.path, self.kind)
         self.names = columnar.columns_of(schema)
@@ -373,7 +378,7 @@ class _Columnar(SourceFile):
 
 
 class _Excel(SourceFile):
-    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
         from phantomdb.core.files.formats.workbooks import lacks_results, read_sheet
 
         super().__init__(detected, form, option)
@@ -436,7 +441,7 @@ def _row_of(part: Sequence[tuple[int, Any]], row: int) -> str:
 class _Sqlite(SourceFile):
     """One table of a database; `sheet` says which."""
 
-    def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
+    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
         from phantomdb.core.files.sqlite import tables as sqlite_files
 
         super().__init__(detected, form, option)
@@ -487,7 +492,7 @@ class _Sqlite(SourceFile):
         return self.types
 
 
-_SOURCES: dict[str, Callable[[Recognized, Form, Option], SourceFile]] = {
+_SOURCES: dict[str, Callable[[Recognized, Dialect, Option], SourceFile]] = {
     "csv": _Csv,
     "text": _Text,
     "jsonl": _Json,

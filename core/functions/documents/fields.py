@@ -12,7 +12,7 @@ from typing import Any, cast
 
 from phantomdb.core.errors.statements import DatatypeMismatch, NullValueNotAllowed, NumericValueOutOfRange
 from phantomdb.core.functions import long_arrays
-from phantomdb.core.functions.forms import fast
+from phantomdb.core.functions.duckdb_sql import fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.values import ANY, BOOL, DOUBLE, JSON, JSON_NULL, TEXT, TIMESTAMP, TIMESTAMPTZ

@@ -24,7 +24,7 @@ from phantomdb.core.functions.json import documents
 from phantomdb.core.functions.json.documents import inner, outer, text_of
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import (
-    DuckForm,
+    DuckDBSql,
     FunctionKind,
     Like,
     Overload,
@@ -35,9 +35,9 @@ from phantomdb.core.functions.registry import (
 )
 from phantomdb.core.values import BOOL, INT, JSON, TEXT, JsonNull, Kind, Type, array
 from phantomdb.core.values.casts import fields_of, writer
+from phantomdb.core.values.datetimes import write_timestamptz
 from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.json import keys_in_order, read_json
-from phantomdb.core.values.moments import write_timestamptz
 from phantomdb.core.values.numbers import write_float
 
 TEXTS = array(TEXT)
@@ -48,7 +48,7 @@ def _register(
     arguments: tuple[Pattern, ...],
     result: Type,
     python: Callable[..., Any],
-    duckdb: DuckForm | None = None,
+    duckdb: DuckDBSql | None = None,
     summary: str = "",
     **options: Any,
 ) -> None:

@@ -19,12 +19,18 @@ from phantomdb.core.errors.statements import (
     InvalidPowerArgument,
     NumericValueOutOfRange,
 )
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE, ROUNDED_SCALE, ROUNDED_TYPE, duckdb_type
-from phantomdb.core.functions.forms import FINITE, PYTHON, fast, int_of
+from phantomdb.core.functions.duckdb_casts import (
+    DECIMAL_DIGITS_MAX,
+    FREE_SCALE,
+    ROUNDED_SCALE,
+    ROUNDED_TYPE,
+    duckdb_type,
+)
+from phantomdb.core.functions.duckdb_sql import FINITE, PYTHON, fast, int_of
 from phantomdb.core.functions.numbers import scales, special
 from phantomdb.core.functions.numbers.scales import scale_of
 from phantomdb.core.functions.properties import Digits, Operation
-from phantomdb.core.functions.registry import DuckForm, scalar
+from phantomdb.core.functions.registry import DuckDBSql, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, REAL, SMALLINT, Type, coercion, decimal
 from phantomdb.core.values.numbers import (
     DIGITS_AFTER_POINT_MAX,
@@ -123,7 +129,7 @@ _OPERAND_DIGITS = 32  # of the types whose quotients DuckDB computes
 _SMALL_DIGITS = 18  # DuckDB computes decimals of up to this many digits in 64 bits, and raises on overflow
 
 
-def _exact_form(symbol: str) -> DuckForm:
+def _exact_form(symbol: str) -> DuckDBSql:
     """DuckDB is exact up to 38 digits, but uses 128 bits only if an argument has them already."""
 
     def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
@@ -425,7 +431,7 @@ scalar("sign", (DOUBLE,), DOUBLE, _float_sign, fast("NOT isnan({0})", "CAST(sign
 scalar("sign", (NUMERIC,), NUMERIC, _numeric_sign, "CAST(sign({0}) AS DECIMAL(38,16))", "-1, 0 or 1")
 
 
-def _declared(form: str) -> DuckForm:
+def _declared(form: str) -> DuckDBSql:
     """A form for decimals whose number of digits is known; DuckDB's result is cast to our result type."""
 
     def filled(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
@@ -476,7 +482,7 @@ def _bounded(digits: int) -> int:
     return max(-DIGITS_BEFORE_POINT_MAX - 1, min(DIGITS_AFTER_POINT_MAX, digits))
 
 
-def _digits_form(name: str) -> DuckForm:
+def _digits_form(name: str) -> DuckDBSql:
     """DuckDB's round() and trunc() agree with ours for decimals and a literal number of digits. The result is cast,
     since its scale would be that number, and neighbouring values would be rounded to it."""
 

@@ -16,12 +16,12 @@ from phantomdb.core.errors.statements import (
     NullValueNotAllowed,
     NumericValueOutOfRange,
 )
-from phantomdb.core.functions.forms import FINITE, fast
+from phantomdb.core.functions.duckdb_sql import FINITE, fast
 from phantomdb.core.functions.numbers import special
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, int_quotient
 from phantomdb.core.functions.numbers.scales import scale_of
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import DuckForm, Like, Volatility, scalar
+from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, Type
 from phantomdb.core.values.numbers import EXACT, INT_LIMITS, NAN, int_in_range, numeric_in_range
 from phantomdb.core.values.ordering import sort_key
@@ -353,7 +353,7 @@ def _atan2d(y: float, x: float) -> float:
 
 
 _UNIT = "abs({0}) <= 1"
-_ANGLES: list[tuple[str, Callable[..., float], DuckForm | None, str]] = [
+_ANGLES: list[tuple[str, Callable[..., float], DuckDBSql | None, str]] = [
     ("sin", _finite(math.sin), fast("isfinite({0})", "sin({0})"), "sine"),
     ("cos", _finite(math.cos), fast("isfinite({0})", "cos({0})"), "cosine"),
     ("tan", _finite(math.tan), fast("isfinite({0})", "tan({0})"), "tangent"),

@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.functions.forms import ASCII, fast
+from phantomdb.core.functions.duckdb_sql import ASCII, fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
-from phantomdb.core.functions.text.pattern_forms import match_form, replace_form
+from phantomdb.core.functions.text.duckdb_patterns import match_sql, replace_sql
 from phantomdb.core.functions.text.pattern_syntax import like_pattern, regular_expression, similar_pattern
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array
@@ -184,7 +184,7 @@ for _symbol, _flags, _summary in (
         (TEXT, TEXT),
         BOOL,
         _match(_flags),
-        match_form(ignores_case=bool(_flags), is_negated=False),
+        match_sql(ignores_case=bool(_flags), is_negated=False),
         _summary,
         operation=Operation.OTHER if _flags else Operation.MATCH,
         is_long=True,
@@ -196,7 +196,7 @@ for _symbol, _flags, _summary in (
         (TEXT, TEXT),
         BOOL,
         _not(_match(_flags)),
-        match_form(ignores_case=bool(_flags), is_negated=True),
+        match_sql(ignores_case=bool(_flags), is_negated=True),
         "the opposite of " + _symbol,
         is_long=True,
         searches_text=True,
@@ -382,7 +382,7 @@ scalar(
     (TEXT, TEXT, TEXT, TEXT),
     TEXT,
     _regexp_replace,
-    replace_form,
+    replace_sql,
     "the text with the first match replaced; with flag g, all matches",
     optional=1,
     is_long=True,

@@ -16,8 +16,8 @@ from phantomdb.core.errors.statements import (
     SubstringError,
     SyntaxFailure,
 )
-from phantomdb.core.functions import cast_forms as cast_duckdb
-from phantomdb.core.functions.forms import ASCII, PYTHON, fast
+from phantomdb.core.functions import duckdb_casts
+from phantomdb.core.functions.duckdb_sql import ASCII, PYTHON, fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.functions.text.hashes import hash_of_text
@@ -33,7 +33,7 @@ def _joined(types: Sequence[Type], *values: Any) -> str:
 
 def _joined_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     texts = [
-        cast_duckdb.native_cast(argument, type_, TEXT, True) for argument, type_ in zip(arguments, types, strict=True)
+        duckdb_casts.native_cast(argument, type_, TEXT, True) for argument, type_ in zip(arguments, types, strict=True)
     ]
     is_native = all(text is not None and PYTHON not in text for text in texts)  # here the mark would not mean the cast
     return f"({texts[0]} || {texts[1]})" if is_native else None

@@ -19,8 +19,8 @@ from phantomdb.core.types.keys import part_key
 from phantomdb.core.types.ranges.algebra import FINITE, Bound, Spans, hull, point
 from phantomdb.core.types.ranges.data_types import SpanType, span_type
 from phantomdb.core.values import CIDR, INET, Kind, Type
+from phantomdb.core.values.datetimes import clock_of
 from phantomdb.core.values.infinite import Infinite
-from phantomdb.core.values.moments import clock_of
 from phantomdb.core.values.ordering import interval_key
 
 Extent = tuple[int, int]  # the first and the last point of an interval

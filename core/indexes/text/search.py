@@ -18,7 +18,7 @@ from phantomdb.core._ext.search.postings import list_prefix, pack_list, pack_lis
 from phantomdb.core._ext.search.row_sets import Rows, lists_of, merged, rows_of
 from phantomdb.core._ext.search.text_matches import matching_rows
 from phantomdb.core.text_search import queries
-from phantomdb.core.text_search.queries import NOT, Operator, Term
+from phantomdb.core.text_search.queries import NOT, Operand, Operator
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.index_search import EntryReader
@@ -41,7 +41,7 @@ class Field:
         self._totals: tuple[int, int] | None = None
 
     def rows(self, lexeme: bytes, weights: int = 0, is_prefix: bool = False) -> Rows:
-        """The rows that have the lexeme, as a Term of a query says. The empty one: all whose text is not NULL."""
+        """The rows that have the lexeme, as a Operand of a query says. The empty one: all whose text is not NULL."""
         if (rows := self._lists.get((lexeme, weights, is_prefix))) is not None:
             return rows
         if is_prefix:
@@ -113,7 +113,7 @@ def union(sets: Sequence[Rows]) -> Rows:
     return union(sets[:middle]) | union(sets[middle:])
 
 
-def _unless_negated(operator: Operator, operands: list[list[Term]]) -> list[Term]:
+def _unless_negated(operator: Operator, operands: list[list[Operand]]) -> list[Operand]:
     if operator.kind == NOT:
         return []
     operands[0] += operands[1]

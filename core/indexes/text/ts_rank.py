@@ -21,7 +21,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.conditions import Condition
-from phantomdb.core.indexes.terms import Sources, is_fixed, is_stored, stored_form
+from phantomdb.core.indexes.terms import Sources, is_fixed, is_stored, stored_expression
 from phantomdb.core.plans import plan
 from phantomdb.core.text_search import queries
 from phantomdb.core.text_search.ranks import RANKS, checked_weights
@@ -46,7 +46,7 @@ def ordering(parts: Sequence[plan.Expression], value: plan.Expression, sources: 
     arguments = (query, *(normalization or [plan.Literal(INT, 0)]), *weights)
     if not is_stored(vector, sources) or not all(is_fixed(argument, sources) for argument in arguments):
         return None
-    stored = stored_form(vector, sources)
+    stored = stored_expression(vector, sources)
     return Condition(parts.index(stored), call.name, arguments, value) if stored in parts else None
 
 
@@ -64,7 +64,7 @@ def ranked(
 
 def _lists(field: Field, query: bytes) -> dict[bytes, Rows]:
     """The rows of each lexeme that a term of the query stands for."""
-    terms = {(item.lexeme, not item.is_prefix) for item in queries.items(query) if isinstance(item, queries.Term)}
+    terms = {(item.lexeme, not item.is_prefix) for item in queries.items(query) if isinstance(item, queries.Operand)}
     lists: dict[bytes, Rows] = {}
     prefix = None
     for lexeme, is_whole in sorted(terms):  # so a prefix comes just before the terms that it includes

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.query.copies import files
 from phantomdb.core.query.copies.columns import ColumnKey, CopiedColumn, Unfit, is_current, narrow_columns, row_bytes
 from phantomdb.core.query.copies.copy import ColumnCopy

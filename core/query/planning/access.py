@@ -11,18 +11,18 @@ from collections.abc import Callable, Sequence
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
-from phantomdb.core.indexes.access import Access, Figures, KeyColumn, KeyOrder, NoFigures, Request
+from phantomdb.core.indexes.access import Access, KeyColumn, KeyOrder, NoStatistics, Request, Statistics
 from phantomdb.core.indexes.conditions import Condition
 from phantomdb.core.indexes.implication import Premises
 from phantomdb.core.indexes.key_ranges import range_access, skip_access
 from phantomdb.core.indexes.registry import method_of
-from phantomdb.core.indexes.terms import Term, terms
+from phantomdb.core.indexes.terms import KeyTerm, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind
 
 
 def choose(
-    table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Figures | None = None
+    table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Statistics | None = None
 ) -> Access:
     """The cheapest access for a scan under conditions that all must hold."""
     return min(candidates(table, scan, conditions, figures), key=lambda access: access.cost)
@@ -32,7 +32,7 @@ def candidates(
     table: Table,
     scan: plan.Scan,
     conditions: Sequence[plan.Expression],
-    figures: Figures | None = None,
+    figures: Statistics | None = None,
     *,
     is_ordered: bool = True,
     may_skip: bool = False,
@@ -42,7 +42,7 @@ def candidates(
     sources = {item.column.id: item.source for item in scan.columns}
     key_terms = terms(conditions, sources)
     request = Request(
-        table, conditions, key_terms, sources, figures or NoFigures(), is_ordered, may_skip, is_optimistic
+        table, conditions, key_terms, sources, figures or NoStatistics(), is_ordered, may_skip, is_optimistic
     )
     return _accesses(request, Premises(conditions, sources).covered)
 
@@ -52,7 +52,7 @@ def search_candidates(
     scan: plan.Scan,
     conditions: Sequence[plan.Expression],
     hints: Sequence[plan.Expression],
-    figures: Figures,
+    figures: Statistics,
     orders: Sequence[tuple[Index, Condition]] = (),
 ) -> list[Access]:
     """The accesses of the methods that search. `orders`: only those that rank the rows, of these indexes, each by its
@@ -79,16 +79,16 @@ def search_candidates(
 
 def candidates_for_terms(
     table: Table,
-    key_terms: list[Term],
+    key_terms: list[KeyTerm],
     conditions: Sequence[plan.Expression],
     implies: Callable[[Index], list[plan.Expression] | None],
-    figures: Figures | None = None,
+    figures: Statistics | None = None,
     *,
     is_ordered: bool = True,
 ) -> list[Access]:
     """candidates() for conditions whose terms are known. `implies` returns the conditions that an index's predicate
     already guarantees; None: the index may lack matching rows."""
-    return _accesses(Request(table, conditions, key_terms, {}, figures or NoFigures(), is_ordered), implies)
+    return _accesses(Request(table, conditions, key_terms, {}, figures or NoStatistics(), is_ordered), implies)
 
 
 def _accesses(request: Request, implies: Callable[[Index], list[plan.Expression] | None]) -> list[Access]:

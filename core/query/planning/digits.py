@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from phantomdb.core.functions.cast_forms import FREE_SCALE
+from phantomdb.core.functions.duckdb_casts import FREE_SCALE
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk

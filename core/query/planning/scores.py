@@ -15,7 +15,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import UndefinedObject
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.implication import Premises
-from phantomdb.core.indexes.terms import stored_form
+from phantomdb.core.indexes.terms import stored_expression
 from phantomdb.core.indexes.text.bm25 import SCORE, STRUCTURE, scoring_index
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
@@ -54,7 +54,7 @@ class _Origins:
         scans = [self._scans.get(number) for number in columns_of(text)]
         if not scans or (scan := scans[0]) is None or any(other is not scan for other in scans):
             return None
-        return scan, stored_form(text, {item.column.id: item.source for item in scan.columns})
+        return scan, stored_expression(text, {item.column.id: item.source for item in scan.columns})
 
     def premises(self, scan: plan.Scan) -> Premises:
         """What the filters of the statement say of the scan's rows."""

@@ -18,11 +18,11 @@ from typing import Any
 from phantomdb.core._ext.rows.row_expressions import Constant, EvaluationContext
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.indexes.access import Figures
+from phantomdb.core.indexes.access import Statistics
 from phantomdb.core.indexes.conditions import compared_test
 from phantomdb.core.indexes.implication import Premises, is_told_by_equality
 from phantomdb.core.indexes.registry import method_of
-from phantomdb.core.indexes.terms import Choice, is_stored, stored_form, terms
+from phantomdb.core.indexes.terms import Choice, is_stored, stored_expression, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import branches
 from phantomdb.core.plans.evaluate import compile_expression
@@ -36,7 +36,7 @@ EVEN_FACTOR = 1.5  # up to which the most common value may exceed its equal shar
 
 
 def deciding_parameters(
-    table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Figures
+    table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Statistics
 ) -> set[Deciding]:
     """The parameters that decide how the table is best read."""
     if not any(facts(condition).traits & PARAMETER for condition in conditions):
@@ -71,7 +71,7 @@ def _null_test_of(part: plan.Expression) -> int | None:
     return value.index if isinstance(value, plan.Parameter) else None
 
 
-def _by_value(table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Figures) -> set[int]:
+def _by_value(table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Statistics) -> set[int]:
     sources = {item.column.id: item.source for item in scan.columns}
     given: dict[int, set[int]] = {}
     for term in terms(conditions, sources):
@@ -103,7 +103,7 @@ def _in_indexed_expressions(table: Table, scan: plan.Scan, conditions: Sequence[
     if not sides:
         return set()
     sources = {item.column.id: item.source for item in scan.columns}
-    forms = [stored_form(side, sources) for side in sides if is_stored(side, sources)]
+    forms = [stored_expression(side, sources) for side in sides if is_stored(side, sources)]
     parts = [part for index in table.indexes for part in method_of(index, table).parts(index, table)]
     return {index for form in forms for part in parts for index in _for_constants(form, part.expression) or ()}
 
@@ -134,7 +134,7 @@ def _is_indexed(table: Table, column: int) -> bool:
     return column in table.primary_key or any(part.column == column for one in table.indexes for part in one.columns)
 
 
-def _is_uneven(figures: Figures, column: int) -> bool:
+def _is_uneven(figures: Statistics, column: int) -> bool:
     """Whether the column has few values, of which some are much rarer than others. With a single one, these are all
     that the statistics have not seen."""
     known = figures.column(column)

@@ -27,7 +27,7 @@ def _readers_of(types: tuple[Type, ...]) -> Readers | None:
     if known is not types:
         own = [(position, type_.data_type) for position, type_ in enumerate(types) if not type_.innermost.is_primitive]
         readers = [(position, data_type.to_python) for position, data_type in own if data_type.has_python_class]
-        if not readers and not any(data_type.has_arrow_form for _, data_type in own):
+        if not readers and not any(data_type.has_arrow_type for _, data_type in own):
             readers = None
         _latest = types, readers
     return readers
@@ -60,7 +60,7 @@ class _Converter:
     def arrow(self) -> pa.Table:
         table = self.stored.arrow()  # it has the lists already
         for position, type_ in enumerate(self.stored.types):
-            if not type_.is_primitive and type_.data_type.has_arrow_form and type_.list_type is None:
+            if not type_.is_primitive and type_.data_type.has_arrow_type and type_.list_type is None:
                 column = type_.data_type.to_arrow(table.column(position).combine_chunks())
                 table = table.set_column(position, table.column_names[position], column)
         return table

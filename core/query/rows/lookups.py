@@ -14,7 +14,7 @@ from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
 from phantomdb.core._ext.rows.row_reads import KeyedRead
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
-from phantomdb.core.indexes.terms import Term, terms
+from phantomdb.core.indexes.terms import KeyTerm, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
 from phantomdb.core.query.planning.access import choose
@@ -46,7 +46,7 @@ def lookup(
     layout = engine.tables.layouts.of(table)
     if layout.expiry is not None or any(facts(condition).traits & (ROUTINE | SUBQUERY) for condition in conditions):
         return None
-    by_column: dict[int, list[Term]] = {}
+    by_column: dict[int, list[KeyTerm]] = {}
     for term in terms(conditions, {item.column.id: item.source for item in node.columns}):
         if isinstance(term.side, plan.Column) and _is_plain(term):
             by_column.setdefault(term.side.id, []).append(term)
@@ -101,7 +101,7 @@ def _has_keys(table: Table, node: plan.Scan) -> bool:
     return None in keyed or any(not isinstance(item.source, int) or item.source in keyed for item in node.columns)
 
 
-def _is_plain(term: Term) -> bool:
+def _is_plain(term: KeyTerm) -> bool:
     """Whether it compares a column with a value of the same kind that is known before the run."""
     own, other = term.side.type, term.value.type
     return (

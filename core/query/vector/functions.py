@@ -44,9 +44,8 @@ from phantomdb.core.errors.statements import (
     QueryError,
     StatementCancelled,
 )
-from phantomdb.core.functions import cast_forms as cast_duckdb
-from phantomdb.core.functions import forms
-from phantomdb.core.functions.cast_forms import (
+from phantomdb.core.functions import duckdb_casts, duckdb_sql
+from phantomdb.core.functions.duckdb_casts import (
     DECIMAL_DIGITS_MAX,
     PRODUCT_SCALE,
     ROUNDED_SCALE,
@@ -204,10 +203,10 @@ class StatementFunctions:
 
     def cast(self, sql: str, source: Type, target: Type, is_explicit: bool = False) -> str:
         """SQL text that converts `sql`. FeatureNotSupported: DuckDB has no such type."""
-        native = cast_duckdb.native_cast(sql, source, target, is_explicit)
+        native = duckdb_casts.native_cast(sql, source, target, is_explicit)
         if native is None and source == JSON:
             native = self._scalar_cast(sql, target)
-        if native is not None and forms.PYTHON not in native:
+        if native is not None and duckdb_sql.PYTHON not in native:
             return self._with_zone(native)
         how = "cast" if is_explicit else "assign"
         name = f"{how} {_label(source)} to {_label(target)}"
@@ -226,11 +225,11 @@ class StatementFunctions:
         if native is None:
             return self._invoke(name, [sql], (source,), asks)
         self.asks_context = self.asks_context or asks
-        return native.replace(f"{forms.PYTHON}(", f"{_quoted(name)}({f'{self._number}, ' * asks}")
+        return native.replace(f"{duckdb_sql.PYTHON}(", f"{_quoted(name)}({f'{self._number}, ' * asks}")
 
     def _scalar_cast(self, sql: str, target: Type) -> str | None:
         """A cast of jsonb to a number or a boolean, by way of its text."""
-        native = cast_duckdb.scalar_cast(sql, target, _quoted(_NUMBER_TEXT))
+        native = duckdb_casts.scalar_cast(sql, target, _quoted(_NUMBER_TEXT))
         if native is not None:
             kernel = Kernel(lambda _document: None, number_texts)  # NULL leaves a row to the cast's definition
             self._functions.ensure(
@@ -315,7 +314,7 @@ class StatementFunctions:
         """SQL text of an aggregate or window function. `order_by`: its own, as "ORDER BY ..." or empty; `tail`: FILTER
         and OVER."""
         text = self._form(resolved, arguments)
-        if text is not None and is_distinct and forms.EACH in text:
+        if text is not None and is_distinct and duckdb_sql.EACH in text:
             text = None
         ordered = f" {order_by}" if order_by else ""
         if text is None and resolved.overload.kind is FunctionKind.WINDOW:
@@ -344,11 +343,11 @@ class StatementFunctions:
             )
             return f"{_quoted(name)}(list({'DISTINCT ' * is_distinct}struct_pack({packed}){ordered}){_spaced(tail)})"
         for mark, filled in (
-            (forms.DISTINCT, "DISTINCT " * is_distinct),
-            (forms.ORDER, ordered),
-            (forms.NULLS, " IGNORE NULLS" * ignore_nulls),
-            (forms.EACH, ""),
-            (forms.TAIL, _spaced(tail)),
+            (duckdb_sql.DISTINCT, "DISTINCT " * is_distinct),
+            (duckdb_sql.ORDER, ordered),
+            (duckdb_sql.NULLS, " IGNORE NULLS" * ignore_nulls),
+            (duckdb_sql.EACH, ""),
+            (duckdb_sql.TAIL, _spaced(tail)),
         ):
             text = text.replace(mark, filled)
         return self._filled(text, resolved)
@@ -358,18 +357,18 @@ class StatementFunctions:
         if form is None or _joins_numerics(resolved):
             return None
         if isinstance(form, str):
-            return forms.template(form, arguments)
+            return duckdb_sql.template(form, arguments)
         return form(arguments, resolved.arguments, resolved.result)
 
     def _filled(self, text: str, resolved: Resolved) -> str:
-        if forms.PYTHON in text:
+        if duckdb_sql.PYTHON in text:
             # the form passes its arguments on unconverted; they include no numerics without a precision
             asks = _asks(resolved)
             self.asks_context = self.asks_context or asks
-            text = text.replace(f"{forms.PYTHON}(", f"{self._definition(resolved)}({f'{self._number}, ' * asks}")
-        if forms.DIVIDE in text:
-            text = text.replace(forms.DIVIDE, self._average(resolved.arguments[0]))
-        if forms.VARIANCE in text:
+            text = text.replace(f"{duckdb_sql.PYTHON}(", f"{self._definition(resolved)}({f'{self._number}, ' * asks}")
+        if duckdb_sql.DIVIDE in text:
+            text = text.replace(duckdb_sql.DIVIDE, self._average(resolved.arguments[0]))
+        if duckdb_sql.VARIANCE in text:
             self._functions.ensure(
                 _VARIANCE,
                 _variance,
@@ -380,7 +379,7 @@ class StatementFunctions:
                 asks_context=False,
                 is_volatile=False,
             )
-            text = text.replace(forms.VARIANCE, _quoted(_VARIANCE))
+            text = text.replace(duckdb_sql.VARIANCE, _quoted(_VARIANCE))
         return self._with_zone(text)
 
     def _average(self, type_: Type) -> str:
@@ -402,10 +401,13 @@ class StatementFunctions:
 
     def _with_zone(self, text: str) -> str:
         """Fills in the marks of time zones."""
-        if forms.LOCAL in text or forms.MOMENT in text or forms.IS_UTC in text:
+        if duckdb_sql.LOCAL in text or duckdb_sql.TIMESTAMPTZ_OF in text or duckdb_sql.IS_UTC in text:
             self.asks_context = True
             zone = self._functions.contexts[self._number].timezone
-            for mark, name in ((forms.LOCAL, vector_zones.LOCAL), (forms.MOMENT, vector_zones.MOMENT)):
+            for mark, name in (
+                (duckdb_sql.LOCAL, vector_zones.LOCAL),
+                (duckdb_sql.TIMESTAMPTZ_OF, vector_zones.MOMENT),
+            ):
                 if mark not in text:
                     continue
                 if zone == "UTC":
@@ -413,8 +415,11 @@ class StatementFunctions:
                 else:
                     self._functions.ensure_clock(name)
                     text = text.replace(mark, f"{_quoted(name)}('{zone.replace(chr(39), chr(39) * 2)}', ")
-            text = text.replace(forms.IS_UTC, "TRUE" if zone == "UTC" else "FALSE")
-        for mark, name in ((forms.LOCAL_IN, vector_zones.LOCAL_IN), (forms.MOMENT_IN, vector_zones.MOMENT_IN)):
+            text = text.replace(duckdb_sql.IS_UTC, "TRUE" if zone == "UTC" else "FALSE")
+        for mark, name in (
+            (duckdb_sql.LOCAL_IN, vector_zones.LOCAL_IN),
+            (duckdb_sql.TIMESTAMPTZ_IN, vector_zones.MOMENT_IN),
+        ):
             if mark in text:
                 self._functions.ensure_clock(name)
                 text = text.replace(mark, f"{_quoted(name)}(")

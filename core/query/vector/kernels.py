@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.arrow import json_columns
 from phantomdb.core._ext.rows.arrow.averages import averages
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, ROUNDED_SCALE
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, ROUNDED_SCALE
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Resolved, resolve
 from phantomdb.core.query.vector.arrow.values import arrow_type, read_document, write_document

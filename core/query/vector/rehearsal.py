@@ -36,4 +36,4 @@ def _is_among(value: plan.Expression, columns: set[plan.Column]) -> bool:
 def _may_not_fit(type_: Type) -> bool:
     if type_.element is not None:
         return _may_not_fit(type_.element)
-    return type_.is_moment or type_.kind in (Kind.DECIMAL, Kind.INTERVAL)
+    return type_.is_datetime or type_.kind in (Kind.DECIMAL, Kind.INTERVAL)

@@ -16,7 +16,7 @@ from phantomdb.core._ext.values.field_path import FieldPath
 from phantomdb.core.catalog.keys import ID_BYTES
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import NumericTooWide
-from phantomdb.core.functions.cast_forms import FREE_SCALE
+from phantomdb.core.functions.duckdb_casts import FREE_SCALE
 from phantomdb.core.indexes.keys import ByteRange
 from phantomdb.core.plans import plan
 from phantomdb.core.query.vector.connections import Stream

@@ -4,7 +4,7 @@
     moment of the session           (zone, timestamp)   -> microseconds since 1970 at which a clock in it shows that
     local clock in a zone, moment in a zone             the same; the zone is written as in AT TIME ZONE
 
-The rules are those of functions/moments/zones.py. A zone keeps one offset for months, so the offset is looked up at
+The rules are those of functions/datetimes/zones.py. A zone keeps one offset for months, so the offset is looked up at
 both ends of each day that occurs; where the two differ, of each quarter of an hour; and for the rest row by row. (No
 zone changes its offset and changes back within a day.)
 """
@@ -16,8 +16,8 @@ from datetime import timedelta, tzinfo
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange
-from phantomdb.core.functions.moments import zones
-from phantomdb.core.functions.moments.arithmetic import EPOCH, EPOCH_UTC, MICROSECOND
+from phantomdb.core.functions.datetimes import zones
+from phantomdb.core.functions.datetimes.arithmetic import EPOCH, EPOCH_UTC, MICROSECOND
 from phantomdb.core.values.time_zones import zone_named
 
 if TYPE_CHECKING:
@@ -34,10 +34,10 @@ def _change(name: str, zone: tzinfo) -> _Change:
     def to_local(microseconds: int) -> int:
         return (zones.to_local(EPOCH_UTC + timedelta(microseconds=microseconds), zone) - EPOCH) // MICROSECOND
 
-    def to_moment(microseconds: int) -> int:
-        return (zones.to_moment(EPOCH + timedelta(microseconds=microseconds), zone) - EPOCH_UTC) // MICROSECOND
+    def to_timestamptz(microseconds: int) -> int:
+        return (zones.to_timestamptz(EPOCH + timedelta(microseconds=microseconds), zone) - EPOCH_UTC) // MICROSECOND
 
-    return to_local if name in (LOCAL, LOCAL_IN) else to_moment
+    return to_local if name in (LOCAL, LOCAL_IN) else to_timestamptz
 
 
 def run(name: str, zone_names: pa.ChunkedArray, moments: pa.ChunkedArray) -> pa.Array:

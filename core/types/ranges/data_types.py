@@ -80,7 +80,7 @@ class SpanType(DataType):
     def _reads_moments(self) -> bool:
         """Whether the text of a bound may depend on the time zone, or be "now"."""
         inner = self.element_type.innermost
-        return inner.is_moment or inner.kind is Kind.TIME or inner.needs_format
+        return inner.is_datetime or inner.kind is Kind.TIME or inner.needs_format
 
     # ---------------------------------------------------------------- stored values and spans
 

@@ -238,7 +238,7 @@ def _offset_minutes(moment: datetime.datetime) -> int:
     return 0 if offset is None else int(offset.total_seconds()) // 60
 
 
-def format_moment(moment: datetime.datetime, pattern: str, name: str) -> str:
+def format_timestamptz(moment: datetime.datetime, pattern: str, name: str) -> str:
     def write(match: re.Match[str]) -> str:
         writer = _WRITERS.get(match[1])
         if writer is None:
@@ -259,7 +259,9 @@ def date_to_string(arguments: dict[str, Any]) -> Any:
     pattern = arguments.get("format", "%Y-%m-%dT%H:%M:%S.%L" + ("Z" if zone is MISSING else ""))
     if is_null(pattern) or is_null(arguments.get("timezone", "")):
         return None
-    return format_moment(local(moment_of(arguments["date"], name), zone, name), need_text(pattern, name, 18533), name)
+    return format_timestamptz(
+        local(moment_of(arguments["date"], name), zone, name), need_text(pattern, name, 18533), name
+    )
 
 
 _READERS = {

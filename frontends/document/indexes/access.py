@@ -21,11 +21,11 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.objects import ColumnStatistics, Index, Table
-from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Figures
+from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Statistics
 from phantomdb.core.indexes.keys import ByteRange
 from phantomdb.core.indexes.layout import IndexLayout as EntryLayout
 from phantomdb.core.indexes.selectivity import fraction_of
-from phantomdb.core.indexes.terms import Choice, Term
+from phantomdb.core.indexes.terms import Choice, KeyTerm
 from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.access import candidates_for_terms
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST
@@ -90,7 +90,7 @@ class _Candidate(Struct):
 
 
 def choose(
-    core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
+    core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Statistics
 ) -> AccessPath:
     """The cheapest access path. BadValue: there is no index as `hint` says."""
     for _, order in sort:
@@ -139,7 +139,7 @@ def _natural_direction(keys: Any) -> int:
 
 
 def _under_collation(
-    core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
+    core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Statistics
 ) -> AccessPath:
     """An index with the filter's collation serves all conjuncts and the order, any other only those without text."""
     keyed = Filter(filter_.tree, filter_.keyed)
@@ -168,7 +168,7 @@ def _single(
     sort: Sort,
     limit: int,
     hint: Any,
-    figures: Figures,
+    figures: Statistics,
     most: float = math.inf,
 ) -> tuple[AccessPath, float, float]:
     """(cheapest access path by one index, its cost, upper bound of the matches). `most`: a bound that is known
@@ -209,7 +209,7 @@ def _magnitude(conjunct: Conjunct) -> int:
     return len(conjunct.value).bit_length() if conjunct.operator == "in" else 0
 
 
-def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPath, figures: Figures) -> float:
+def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPath, figures: Statistics) -> float:
     """How many documents an access path reads: counted if they are few, else estimated."""
     if access_path.planned is None or access_path.planned.is_everything:
         return figures.row_count
@@ -231,7 +231,7 @@ class _ColumnFigures:
     """Statistics of columns without those of fields, which would need a sample: entries of indexes are counted
     instead."""
 
-    def __init__(self, figures: Figures) -> None:
+    def __init__(self, figures: Statistics) -> None:
         self._figures, self.row_count = figures, figures.row_count
 
     def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None:
@@ -239,7 +239,7 @@ class _ColumnFigures:
 
 
 def _choices(
-    table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
+    table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Statistics
 ) -> list[_Candidate]:
     """The cheapest access path, or several if the values decide."""
     figures = _ColumnFigures(figures)
@@ -254,14 +254,14 @@ def _choices(
                 value = Choice(field_column.type, (value,) * len(conjunct.value))
             column = plan.Column(field_column.type, field_column.column)
             operator = (_DENIED if conjunct.denies else _OPERATORS)[conjunct.operator]
-            terms.append(Term(condition, column, operator, value, field_column.path, exact=False))
+            terms.append(KeyTerm(condition, column, operator, value, field_column.path, exact=False))
 
     def implies(index: Index) -> list[plan.Expression] | None:
         return [] if table.covers(index, filter_) else None
 
     accesses = candidates_for_terms(table.table, terms, conditions, implies, figures)
     seen: set[Any] = set()
-    alike: list[Term] = []  # if one path must have two values, either may be rare
+    alike: list[KeyTerm] = []  # if one path must have two values, either may be rare
     for term in terms:
         if term.operator == "=" and len(alike) < MOST_ALIKE:
             if (term.side, term.path) in seen:
@@ -300,7 +300,9 @@ def _choices(
     return [best] if not useful or useful == [best] else choices
 
 
-def _share(access: Access, terms: Sequence[Term], conditions: Sequence[plan.Expression], figures: Figures) -> float:
+def _share(
+    access: Access, terms: Sequence[KeyTerm], conditions: Sequence[plan.Expression], figures: Statistics
+) -> float:
     """The share of the documents read that match, by the conditions that the index does not serve. Each is assumed to
     match few documents, whatever the statistics say: with a limit, the search may have to read everything."""
     bounds = [bound.expression for bound in (access.low, access.high) if bound is not None]

@@ -130,7 +130,7 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)  # date(x) is x::date
     if kind is None and len(arguments) == 2 and name in ("timestamp", "timestamptz"):  # of a date and a time
         moment = binder.builder.call("+", binder.bind_all(arguments), position)
-        if not moment.type.is_moment or moment.type.kind is Kind.DATE:
+        if not moment.type.is_datetime or moment.type.kind is Kind.DATE:
             raise UndefinedFunction(f"function {name} takes a date and a time", position=position)
         return binder.builder.cast(moment, type_named(name) or moment.type, position=position)
     if kind is None and name in operator_functions():

@@ -12,7 +12,7 @@ from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, UndefinedFunction
-from phantomdb.core.files.detection.source import Form
+from phantomdb.core.files.detection.source import Dialect
 from phantomdb.core.files.queried import Frame, file_frame, frame_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
@@ -37,7 +37,7 @@ def read_file(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node]
     server, and the role is not the admin. Raises the errors of an import."""
     running = _running(binder.queries, f"{name}()", position)
     labels = [argument.get("NamedArgExpr", {}).get("name", "") for argument in arguments]
-    known = Form.__struct_fields__
+    known = Dialect.__struct_fields__
     if labels[:1] != [""] or not set(labels[1:]) <= set(known) or len(set(labels)) < len(labels):
         raise UndefinedFunction(
             f"{name}() takes a path, and then options by name, as in header => false: {', '.join(known)}",
@@ -56,7 +56,7 @@ def read_file(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node]
     elif given is not None and path.startswith(FRAME_PATH):
         frame = frame_of(_uploaded(given))
     else:
-        frame = file_frame(given or path, path, Form(**options), session.engine.store.options.temporary_folder)
+        frame = file_frame(given or path, path, Dialect(**options), session.engine.store.options.temporary_folder)
     session.notices += [note for note in frame.notes if note not in session.notices]
     return _scan(binder.queries, path, frame)
 

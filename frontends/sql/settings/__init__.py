@@ -561,7 +561,7 @@ def begin(session: Session, modes: list[Node]) -> None:
 
 def _written_value(name: str, nodes: list[Node]) -> str:
     if "TypeCast" in nodes[0]:  # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
-        from phantomdb.core.functions.moments.zones import zone_of_interval
+        from phantomdb.core.functions.datetimes.zones import zone_of_interval
         from phantomdb.core.values.intervals import read_interval
 
         ahead = zone_of_interval(read_interval(text_of_constant(nodes[0]["TypeCast"]["arg"]))).utcoffset(None)

@@ -47,7 +47,7 @@ from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, p
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.files.detection.source import Form
+    from phantomdb.core.files.detection.source import Dialect
     from phantomdb.core.files.values import Batch
     from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -223,9 +223,9 @@ def check_file(file: Any) -> None:
         )
 
 
-def _form_of(nodes: list[Node]) -> Form | None:
+def _form_of(nodes: list[Node]) -> Dialect | None:
     """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
-    from phantomdb.core.files.detection.source import Form
+    from phantomdb.core.files.detection.source import Dialect
 
     kind = next(
         (
@@ -241,7 +241,7 @@ def _form_of(nodes: list[Node]) -> Form | None:
     header, skip = options.get("header"), options.get("skip")
     if skip is not None and not skip.isdecimal():
         raise InvalidParameterValue("COPY SKIP is a number of lines", position=location_of(nodes))
-    return Form(
+    return Dialect(
         "excel" if kind == "excel" else None,
         options.get("delimiter"),
         options.get("quote"),
@@ -262,9 +262,9 @@ def _load(
     detected = _form_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and form.kind == "jsonl":
-        from phantomdb.core.files.detection.source import Form
+        from phantomdb.core.files.detection.source import Dialect
 
-        detected = Form("jsonl")
+        detected = Dialect("jsonl")
     if detected is not None:
         if "whereClause" in node or isinstance(named, View):
             raise FeatureNotSupported(

@@ -161,13 +161,13 @@ class FileCalls:
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
         """Like `phantomdb import`."""
-        from phantomdb.core.files.detection.source import Form
+        from phantomdb.core.files.detection.source import Dialect
         from phantomdb.core.files.importing import Import, Importer, Quiet
         from phantomdb.core.files.names import Name
 
         with self._uploaded(number) as file:
             path = system.path_of(file)
-            task = Import(**{**job, "path": path, "form": Form(**job["form"]), "name": Name(*job["name"])})
+            task = Import(**{**job, "path": path, "form": Dialect(**job["form"]), "name": Name(*job["name"])})
             done = Importer(self._frontend("sql"), task, Quiet).run()
         return Imported(
             done.rows, done.refused, done.created, [task.name.schema, task.name.name], list(done.notes), done.shown

@@ -62,12 +62,12 @@ async def post(call: Call[None]) -> Response:
 
 
 def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
-    from phantomdb.core.files.detection.source import Form
+    from phantomdb.core.files.detection.source import Dialect
     from phantomdb.core.files.importing import Import, Importer, Quiet
     from phantomdb.core.files.names import Name
 
     session.require_writing("load files")
-    form = Form(
+    form = Dialect(
         upload.format,
         upload.delimiter,
         None,

@@ -14,7 +14,7 @@ from uuid import UUID
 
 from phantomdb.core._ext.values import document
 from phantomdb.core.errors.statements import DatetimeOutOfRange, NumericTooWide
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.values import JSON_NULL, Interval, JsonNull, Kind, Type
 from phantomdb.core.values.numbers import read_plain, round_half_away
 

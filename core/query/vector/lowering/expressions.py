@@ -18,8 +18,8 @@ from msgspec.structs import replace
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE, has_any_blanks, without_blanks
-from phantomdb.core.functions.forms import once
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE, has_any_blanks, without_blanks
+from phantomdb.core.functions.duckdb_sql import once
 from phantomdb.core.functions.frames import require_offset
 from phantomdb.core.functions.properties import COMPARISONS, Operation
 from phantomdb.core.functions.registry import Resolved, Volatility

@@ -31,7 +31,7 @@ from phantomdb.core.errors.statements import (
     StatementTooComplex,
 )
 from phantomdb.core.functions import registry
-from phantomdb.core.functions.cast_forms import FREE_SCALE, duckdb_type
+from phantomdb.core.functions.duckdb_casts import FREE_SCALE, duckdb_type
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Overload, Resolved, Volatility
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts

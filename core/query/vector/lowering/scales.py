@@ -12,8 +12,8 @@ from decimal import Decimal
 from typing import Any
 
 from phantomdb.core.errors.statements import NumericTooWide
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE, ROUNDED_SCALE
-from phantomdb.core.functions.forms import once
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE, ROUNDED_SCALE
+from phantomdb.core.functions.duckdb_sql import once
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.plans.plan import (
     AggregateCall,

@@ -24,7 +24,7 @@ from phantomdb.core.errors.statements import (
     StringTooLong,
 )
 from phantomdb.core.functions import registry
-from phantomdb.core.functions.forms import once
+from phantomdb.core.functions.duckdb_sql import once
 from phantomdb.core.query.vector import functions as vector_functions
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions, translate
 from phantomdb.core.values import BYTES, DOUBLE, INT, NUMERIC, SMALLINT, TEXT, TIMESTAMPTZ, Type, decimal, varchar

@@ -13,7 +13,7 @@ from phantomdb.core._ext.rows.arrow import json_columns
 from phantomdb.core._ext.rows.arrow.averages import averages
 from phantomdb.core.errors.statements import InvalidRegularExpression
 from phantomdb.core.functions.numbers.arithmetic import numeric_quotient
-from phantomdb.core.functions.text.pattern_forms import match_form, replace_form
+from phantomdb.core.functions.text.duckdb_patterns import match_sql, replace_sql
 from phantomdb.core.query.vector.arrow.values import write_document
 from phantomdb.core.values.json import read_json
 
@@ -219,13 +219,13 @@ def test_patterns_that_duckdb_gets_match_and_replace_alike(db):
     chance = random.Random(3)
     db.sql("CREATE TABLE t (id int PRIMARY KEY, s text)")
     db.executemany("INSERT INTO t VALUES (?, ?)", list(enumerate(TEXTS)))
-    form, matches, replacements = match_form(ignores_case=False, is_negated=False), [], []
+    form, matches, replacements = match_sql(ignores_case=False, is_negated=False), [], []
     patterns = ["k", r"^(?:a)?([^/]+)/.*$", *("".join(chance.choices(PIECES, k=2 + n % 6)) for n in range(2500))]
     for quoted in (f"'{pattern}'" for pattern in patterns):
         if form(["s", quoted], (), None):
             matches.append(f"s {chance.choice(['~', '!~', '~*'] if matches else ['~*'])} {quoted}")
         replacement = r"'<\1>'" if "(" in quoted else "'-'"
-        if replace_form(["s", quoted, replacement], (), None):
+        if replace_sql(["s", quoted, replacement], (), None):
             replacements.append(f"regexp_replace(s, {quoted}, {replacement})")
     assert len(matches) > 200 and len(replacements) > 100
     assert_alike(db, f"SELECT {', '.join(matches[:400] + replacements[:300])} FROM t ORDER BY id")

@@ -20,7 +20,7 @@ import xlsxwriter
 import phantomdb
 from phantomdb.core.errors.statements import AmbiguousFile, BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
 from phantomdb.core.files.column_names import names_of_columns
-from phantomdb.core.files.detection.source import Form, SourceFile, opened_source
+from phantomdb.core.files.detection.source import Dialect, SourceFile, opened_source
 from phantomdb.core.files.importing import FileGuess
 
 DAY = datetime.date(2024, 3, 5)
@@ -44,7 +44,7 @@ class Read:
 def read(folder: Path, data: str | bytes, name: str = "data.csv", **form: Any) -> Read:
     path = folder / name
     path.write_bytes(data if isinstance(data, bytes) else data.encode())
-    with opened_source(str(path), Form(**form)) as source:
+    with opened_source(str(path), Dialect(**form)) as source:
         return Read(source)
 
 

@@ -1,4 +1,4 @@
-"""Dates, times and timestamps. core/values/moments.py reads and writes their texts.
+"""Dates, times and timestamps. core/values/datetimes.py reads and writes their texts.
 
 In the binary format moments count from 2000-01-01, and the largest and the smallest number stand for infinity.
 """
@@ -19,7 +19,7 @@ from phantomdb.core.values import (
     TIME,
     TIMESTAMP,
     TIMESTAMPTZ,
-    moments,
+    datetimes,
 )
 from phantomdb.core.values.digits import DIGITS_OF_SECONDS, rounded
 from phantomdb.core.values.infinite import Infinite, infinite
@@ -46,10 +46,10 @@ class Date(Primitive):
     graphql_scalar = "Date"
 
     def parse(self, text: str) -> datetime.date:
-        return moments.read_date(text)
+        return datetimes.read_date(text)
 
     def format(self, value: datetime.date) -> str:
-        return moments.write_date(value)
+        return datetimes.write_date(value)
 
     def styled_format(self, styles: Styles) -> Callable[[datetime.date], str] | None:
         from phantomdb.core.values.styled_texts import write_date
@@ -95,19 +95,19 @@ class Time(_WithSeconds):
     graphql_scalar = "LocalTime"
 
     def parse(self, text: str) -> datetime.time:
-        return moments.read_time(text)
+        return datetimes.read_time(text)
 
     def format(self, value: datetime.time) -> str:
-        return moments.write_time(value)
+        return datetimes.write_time(value)
 
     def send(self, value: datetime.time, encoding: str) -> bytes:
-        return _INT64.pack(moments.clock_of(value))
+        return _INT64.pack(datetimes.clock_of(value))
 
     def receive(self, data: bytes, encoding: str) -> datetime.time:
         (clock,) = _INT64.unpack(data)
-        if not 0 <= clock < moments.MICROSECONDS_PER_DAY:
+        if not 0 <= clock < datetimes.MICROSECONDS_PER_DAY:
             raise DatetimeOutOfRange("time out of range")
-        return moments.time_of(clock)
+        return datetimes.time_of(clock)
 
 
 @register
@@ -118,10 +118,10 @@ class Timestamp(_WithSeconds):
     epoch = _EPOCH
 
     def parse(self, text: str) -> datetime.datetime:
-        return moments.read_timestamp(text)
+        return datetimes.read_timestamp(text)
 
     def format(self, value: datetime.datetime) -> str:
-        return moments.write_timestamp(value)
+        return datetimes.write_timestamp(value)
 
     def styled_format(self, styles: Styles) -> Callable[[datetime.datetime], str] | None:
         from phantomdb.core.values.styled_texts import write_timestamp
@@ -153,7 +153,7 @@ class Timestamptz(Timestamp):
     epoch = _EPOCH_UTC
 
     def parse(self, text: str) -> datetime.datetime:
-        return moments.read_timestamptz(text)
+        return datetimes.read_timestamptz(text)
 
     def format(self, value: datetime.datetime) -> str:
-        return moments.write_timestamptz(value)
+        return datetimes.write_timestamptz(value)

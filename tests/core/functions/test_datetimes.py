@@ -23,7 +23,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
 )
 from phantomdb.core.functions import registry
-from phantomdb.core.functions.moments import arithmetic, zones
+from phantomdb.core.functions.datetimes import arithmetic, zones
 from phantomdb.core.values import (
     DATE,
     DOUBLE,
@@ -39,8 +39,8 @@ from phantomdb.core.values import (
     Type,
 )
 from phantomdb.core.values.casts import cast
+from phantomdb.core.values.datetimes import read_date, read_time, read_timestamp, read_timestamptz
 from phantomdb.core.values.intervals import read_interval
-from phantomdb.core.values.moments import read_date, read_time, read_timestamp, read_timestamptz
 
 _READ = {
     DATE: read_date,
@@ -461,8 +461,8 @@ def test_at_time_zone_refuses_an_interval_with_days() -> None:
 
 def test_skipped_and_repeated_local_times_resolve_as_in_postgresql() -> None:
     zone = zones.zone_of("America/New_York")
-    assert zones.to_moment(datetime(2024, 3, 10, 2, 30), zone) == datetime(2024, 3, 10, 7, 30, tzinfo=UTC)
-    assert zones.to_moment(datetime(2024, 11, 3, 1, 30), zone) == datetime(2024, 11, 3, 6, 30, tzinfo=UTC)
+    assert zones.to_timestamptz(datetime(2024, 3, 10, 2, 30), zone) == datetime(2024, 3, 10, 7, 30, tzinfo=UTC)
+    assert zones.to_timestamptz(datetime(2024, 11, 3, 1, 30), zone) == datetime(2024, 11, 3, 6, 30, tzinfo=UTC)
 
 
 def test_the_clock_functions_give_the_transactions_time() -> None:

@@ -14,7 +14,7 @@ from datetime import UTC, datetime, timedelta, timezone, tzinfo
 from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.core.values import Interval
-from phantomdb.core.values.moments import in_utc
+from phantomdb.core.values.datetimes import in_utc
 from phantomdb.core.values.time_zones import abbreviated, abbreviations, zone_named
 
 
@@ -57,6 +57,6 @@ def to_local(moment: datetime, zone: tzinfo | None = None) -> datetime:
         raise DatetimeOutOfRange(f"timestamp out of range: {moment}") from None
 
 
-def to_moment(local: datetime, zone: tzinfo | None = None) -> datetime:
+def to_timestamptz(local: datetime, zone: tzinfo | None = None) -> datetime:
     """The moment, in UTC, at which clocks in `zone` (None: the session's) show `local`."""
     return in_utc(local, zone or session_zone())

@@ -9,14 +9,14 @@ import pytest
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.values import moments
+from phantomdb.core.values import datetimes
 
 DAYS = "1000-01-01", "2024-02-29", "2023-02-29", "2024-03-31", "2024-10-27", "2999-12-31"
 CLOCKS = " 00:00:00", "T02:30:00.5", " 23:59:59.999999", " 23:59:60", "T24:00:00"
 OFFSETS = "", "Z", "+00", "-00:30", "+14:59", "-03"
 
 
-@pytest.mark.parametrize("read", [moments.read_timestamp, moments.read_timestamptz])
+@pytest.mark.parametrize("read", [datetimes.read_timestamp, datetimes.read_timestamptz])
 def test_both_ways_agree(read: Callable[[str], object], monkeypatch: pytest.MonkeyPatch) -> None:
     def outcome(text: str) -> str:
         try:
@@ -27,5 +27,5 @@ def test_both_ways_agree(read: Callable[[str], object], monkeypatch: pytest.Monk
     texts = list(map("".join, product(DAYS, CLOCKS, OFFSETS)))
     with context.use(context.StatementContext(timezone="Europe/Berlin")):
         quick = list(map(outcome, texts))
-        monkeypatch.setattr(moments, "_of_iso", lambda _text: None)
+        monkeypatch.setattr(datetimes, "_of_iso", lambda _text: None)
         assert quick == list(map(outcome, texts))

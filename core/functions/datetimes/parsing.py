@@ -17,10 +17,10 @@ from datetime import UTC, date, datetime, timedelta
 from msgspec import Struct, field
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange, FeatureNotSupported, InvalidDatetime
+from phantomdb.core.functions.datetimes import zones
+from phantomdb.core.functions.datetimes.fields import JULIAN_DAY_OF_ORDINAL_0
+from phantomdb.core.functions.datetimes.formatting import DAYS, MONTHS, ROMAN_MONTHS, parts_of
 from phantomdb.core.functions.format_patterns import Part
-from phantomdb.core.functions.moments import zones
-from phantomdb.core.functions.moments.fields import JULIAN_DAY_OF_ORDINAL_0
-from phantomdb.core.functions.moments.formatting import DAYS, MONTHS, ROMAN_MONTHS, parts_of
 from phantomdb.core.support.pattern import pattern
 
 _MAX_OFFSET_HOURS = 15
@@ -368,7 +368,7 @@ def parse_timestamp(text: str, template: str) -> datetime:
     except OverflowError:
         raise _out_of_range(text) from None
     if not fields.offset_sign:
-        return zones.to_moment(local)
+        return zones.to_timestamptz(local)
     hours, minutes = fields.get("offset_hours"), fields.get("offset_minutes")
     if not (0 <= hours <= _MAX_OFFSET_HOURS and 0 <= minutes < 60):
         raise _out_of_range(text)

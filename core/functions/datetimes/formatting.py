@@ -15,12 +15,12 @@ from functools import lru_cache
 from msgspec import Struct
 
 from phantomdb.core.errors.statements import InvalidDatetime
+from phantomdb.core.functions.datetimes import zones
+from phantomdb.core.functions.datetimes.arithmetic import DAYS_PER_MONTH, MICROSECONDS_PER_SECOND
+from phantomdb.core.functions.datetimes.fields import JULIAN_DAY_OF_ORDINAL_0, years_of
 from phantomdb.core.functions.format_patterns import Part, ordinal_suffix, parse
-from phantomdb.core.functions.moments import zones
-from phantomdb.core.functions.moments.arithmetic import DAYS_PER_MONTH, MICROSECONDS_PER_SECOND
-from phantomdb.core.functions.moments.fields import JULIAN_DAY_OF_ORDINAL_0, years_of
 from phantomdb.core.values import Interval
-from phantomdb.core.values.moments import is_infinite
+from phantomdb.core.values.datetimes import is_infinite
 
 MONTHS = tuple(calendar.month_name)[1:]
 DAYS = ("Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday")
@@ -88,7 +88,7 @@ def format_timestamp(local: datetime, template: str) -> str | None:
     return _format(_fields(local), template)
 
 
-def format_moment(moment: datetime, template: str) -> str | None:
+def format_timestamptz(moment: datetime, template: str) -> str | None:
     """Formats a moment in the session's time zone."""
     if is_infinite(moment):
         return None

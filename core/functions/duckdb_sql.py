@@ -30,9 +30,9 @@ from phantomdb.core.values import Type
 PYTHON, DIVIDE, VARIANCE, DISTINCT, ORDER, NULLS, TAIL, EACH = (
     f"\0{name}\0" for name in ("python", "divide", "variance", "distinct", "order", "nulls", "tail", "each")
 )
-# LOCAL and MOMENT begin a call and need its closing parenthesis. LOCAL gives the microseconds since 1970 that the local
-# clock shows at a moment, MOMENT those of the moment at which it shows a local time.
-LOCAL, MOMENT, IS_UTC, LOCAL_IN, MOMENT_IN = (
+# LOCAL and TIMESTAMPTZ_OF begin a call and need its closing parenthesis. Both give microseconds since
+# 1970: LOCAL those of the local time of a timestamptz, TIMESTAMPTZ_OF those of the timestamptz of a local time.
+LOCAL, TIMESTAMPTZ_OF, IS_UTC, LOCAL_IN, TIMESTAMPTZ_IN = (
     f"\0{name}\0" for name in ("local", "moment", "is utc", "local in", "moment in")
 )
 # An argument of this length, or with a call in it, is bound to a name instead of written twice.
@@ -71,7 +71,7 @@ def local(moment: str) -> str:
 
 def moment(local_time: str) -> str:
     """SQL for the moment at which the session's clock shows a timestamp."""
-    return f"make_timestamptz({MOMENT}{local_time}))"
+    return f"make_timestamptz({TIMESTAMPTZ_OF}{local_time}))"
 
 
 def without_zone(moment: str) -> str:
@@ -111,5 +111,5 @@ def template(text: str, arguments: Sequence[str]) -> str:
         tail=TAIL,
         each=EACH,
         local_in=LOCAL_IN,
-        moment_in=MOMENT_IN,
+        moment_in=TIMESTAMPTZ_IN,
     )

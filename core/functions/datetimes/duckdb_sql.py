@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.core.functions.forms import IS_UTC, LOCAL, PYTHON, local, moment, once, text_of, without_zone
-from phantomdb.core.functions.moments.fields import UNITS
-from phantomdb.core.functions.registry import DuckForm
+from phantomdb.core.functions.datetimes.fields import UNITS
+from phantomdb.core.functions.duckdb_sql import IS_UTC, LOCAL, PYTHON, local, moment, once, text_of, without_zone
+from phantomdb.core.functions.registry import DuckDBSql
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind, Type
 
@@ -21,7 +21,7 @@ _DOUBLE_EXACT_MAX = 2**53  # whole numbers up to this one are exact as floats
 # ---- arithmetic
 
 
-def in_years(value: str) -> DuckForm:
+def in_years(value: str) -> DuckDBSql:
     """A form that calls the definition, which raises, where DuckDB's result leaves the years 1 to 9999."""
 
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
@@ -42,7 +42,7 @@ def difference(arguments: Sequence[str], _types: Sequence[Type], _result: Type) 
     return f"({without_zone(arguments[0])} - {without_zone(arguments[1])})"
 
 
-def moved_moment(symbol: str, *, is_span_first: bool = False) -> DuckForm:
+def moved_timestamptz(symbol: str, *, is_span_first: bool = False) -> DuckDBSql:
     """A moment plus or minus an interval. Hours and smaller units are the same in any zone. Months and days follow the
     session's clock, so the definition adds them, except in UTC."""
 
@@ -61,7 +61,7 @@ def moved_moment(symbol: str, *, is_span_first: bool = False) -> DuckForm:
     return form
 
 
-def age_of_moments(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+def age_of_timestamptz(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
     return f"age({local(arguments[0])}, {local(arguments[1])})"
 
 
@@ -89,7 +89,7 @@ def _is_short(span: str) -> str:
     return f"abs(date_part('hour', {span})) < 1000000"
 
 
-def _guarded(test: Callable[[Sequence[str]], str], value: Callable[[Sequence[str]], str]) -> DuckForm:
+def _guarded(test: Callable[[Sequence[str]], str], value: Callable[[Sequence[str]], str]) -> DuckDBSql:
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return once(
             arguments,
@@ -101,16 +101,16 @@ def _guarded(test: Callable[[Sequence[str]], str], value: Callable[[Sequence[str
     return form
 
 
-def spans(symbol: str) -> DuckForm:
+def spans(symbol: str) -> DuckDBSql:
     return _guarded(
         lambda names: " AND ".join(map(_is_ordinary, names)), lambda names: f"({names[0]} {symbol} {names[1]})"
     )
 
 
-negated_span: DuckForm = _guarded(lambda names: _is_ordinary(names[0]), lambda names: f"(-{names[0]})")
+negated_span: DuckDBSql = _guarded(lambda names: _is_ordinary(names[0]), lambda names: f"(-{names[0]})")
 
 
-def multiplied_span(position: int) -> DuckForm:
+def multiplied_span(position: int) -> DuckDBSql:
     """The product with a whole number, which leaves no fraction of any part. `position`: the interval's argument
     number."""
 
@@ -167,7 +167,7 @@ _FIELDS: dict[Kind, dict[str, str]] = {
 }
 
 
-def extracted(type_name: str) -> DuckForm:
+def extracted(type_name: str) -> DuckDBSql:
     """extract() and date_part(); `type_name` is DuckDB's type of the result."""
 
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
@@ -207,7 +207,7 @@ def truncated(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -
     return None if unit is None else _truncated(unit, arguments[1])
 
 
-def truncated_moment(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
+def truncated_timestamptz(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
     unit = _unit(arguments[0])
     if unit is None:
         return None

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions.forms import PYTHON, once, text_of
+from phantomdb.core.functions.duckdb_sql import PYTHON, once, text_of
 from phantomdb.core.functions.text.pattern_syntax import regular_expression
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Type
@@ -47,7 +47,7 @@ def _for_its_texts(arguments: Sequence[str], native: Callable[[str], str], *, ne
     return once(arguments[:1], body) if needs_ascii else native(arguments[0])
 
 
-def match_form(*, ignores_case: bool, is_negated: bool) -> Form:
+def match_sql(*, ignores_case: bool, is_negated: bool) -> Form:
     """Of the operator ~ and its kin."""
 
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
@@ -62,7 +62,7 @@ def match_form(*, ignores_case: bool, is_negated: bool) -> Form:
     return form
 
 
-def replace_form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
+def replace_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
     """Of regexp_replace() of the first match. RE2 takes the first alternative that fits, and we take the longest; both
     are the same without alternatives and optional groups, or if the match reaches to the end."""
     if len(arguments) != 3 or (source := _common(arguments[1])) is None:

@@ -14,8 +14,8 @@ from decimal import Decimal
 from typing import Any, TypeVar
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange, FeatureNotSupported, InvalidParameterValue, QueryError
-from phantomdb.core.functions.moments import zones
-from phantomdb.core.functions.moments.arithmetic import (
+from phantomdb.core.functions.datetimes import zones
+from phantomdb.core.functions.datetimes.arithmetic import (
     DAYS_PER_MONTH,
     EPOCH,
     EPOCH_UTC,
@@ -27,7 +27,7 @@ from phantomdb.core.functions.moments.arithmetic import (
     midnight,
 )
 from phantomdb.core.values import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, Interval, Type
-from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, clock_of, is_infinite
+from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of, is_infinite
 
 JULIAN_DAY_OF_ORDINAL_0 = 1_721_425
 MONTHS_PER_YEAR = 12
@@ -206,7 +206,7 @@ def extract_timestamp(field: str, local: datetime) -> Decimal | None:
     return Decimal(_unit_in(field, _OF_TIMESTAMP, TIMESTAMP)(local))
 
 
-def extract_moment(field: str, moment: datetime) -> Decimal | None:
+def extract_timestamptz(field: str, moment: datetime) -> Decimal | None:
     if is_infinite(moment):
         return _of_infinite(field, moment, TIMESTAMPTZ)
     own = _OF_MOMENT.get(UNITS.get(field.lower(), ""))
@@ -257,7 +257,7 @@ def truncate_timestamp(field: str, local: datetime) -> datetime:
     return local if is_infinite(local) else truncate(local)
 
 
-def truncate_moment(field: str, moment: datetime, zone_name: str | None = None) -> datetime:
+def truncate_timestamptz(field: str, moment: datetime, zone_name: str | None = None) -> datetime:
     zone = zones.session_zone() if zone_name is None else zones.zone_of(zone_name)
     truncate, local = _unit_in(field, _TRUNCATE, TIMESTAMPTZ), zones.to_local(moment, zone)
     if is_infinite(moment):
@@ -265,7 +265,7 @@ def truncate_moment(field: str, moment: datetime, zone_name: str | None = None) 
     if UNITS[field.lower()] in _TRUNCATE_CLOCK:
         # Within a day the offset is kept: of the two hours that show 01:30, each has its own start.
         return moment - (local - truncate(local))
-    return zones.to_moment(truncate(local), zone)
+    return zones.to_timestamptz(truncate(local), zone)
 
 
 _MONTHS = {"month": 1, "quarter": 3, "year": 12, "decade": 120, "century": 1200, "millennium": 12_000}

@@ -5,8 +5,8 @@ returns None, and the vector executor calls the Python cast (functions.py). A nu
 whichever DECIMAL its expression has in DuckDB, and DECIMAL(38,16) where a type must be named. A uuid is its text, which
 sorts like its bytes. A JSON value, or a field of a flexible table, is a document (_ext/values/document).
 
-The text may contain marks of functions/forms.py: for the session's time zone, and for the Python cast, which handles
-the values that DuckDB converts differently.
+The text may contain marks of functions/duckdb_sql.py: for the session's time zone, and for the Python cast, which
+handles the values that DuckDB converts differently.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.functions.forms import IS_UTC, LOCAL, PYTHON, fast, local, moment, once
+from phantomdb.core.functions.duckdb_sql import IS_UTC, LOCAL, PYTHON, fast, local, moment, once
 from phantomdb.core.values import JSON_TEXT, TEXT, Kind, Type
 from phantomdb.core.values.casts import caster, keeps_values
 from phantomdb.core.values.json_text import START

@@ -1,7 +1,7 @@
 """Dates, times and intervals: operators, constructors, and the clock.
 
 arithmetic.py, fields.py, formatting.py and parsing.py have the definitions. This module gives
-each its names, types and DuckDB's form; forms.py has the longer forms.
+each its names, types and DuckDB's form; duckdb_sql.py has the longer forms.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
-from phantomdb.core.functions.moments import arithmetic, fields, formatting, forms, parsing, zones
+from phantomdb.core.functions.datetimes import arithmetic, duckdb_sql, fields, formatting, parsing, zones
 from phantomdb.core.functions.numbers import formats
 from phantomdb.core.functions.properties import Operation, Source
-from phantomdb.core.functions.registry import DuckForm, Pattern, Volatility, scalar
+from phantomdb.core.functions.registry import DuckDBSql, Pattern, Volatility, scalar
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.values import (
     BIGINT,
@@ -35,7 +35,7 @@ from phantomdb.core.values import (
     Type,
 )
 from phantomdb.core.values import digits as cast_digits
-from phantomdb.core.values.moments import (
+from phantomdb.core.values.datetimes import (
     MICROSECONDS_PER_DAY,
     clock_of,
     is_infinite,
@@ -54,7 +54,7 @@ def _scalar(
     arguments: tuple[Pattern, ...],
     result: Type,
     python: Callable[..., Any],
-    duckdb: DuckForm | None = None,
+    duckdb: DuckDBSql | None = None,
     volatility: Volatility = IMMUTABLE,
     *,
     summary: str,
@@ -66,7 +66,7 @@ def _scalar(
 
 
 _python: Callable[..., Any]
-_form: DuckForm | None
+_form: DuckDBSql | None
 
 
 # ---- + and -
@@ -87,18 +87,18 @@ def _swapped(python: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
 
 
 for _left, _right, _result, _python, _form, _volatility in (
-    (DATE, INT, DATE, arithmetic.add_days, forms.in_years("({0} + {1})"), IMMUTABLE),
+    (DATE, INT, DATE, arithmetic.add_days, duckdb_sql.in_years("({0} + {1})"), IMMUTABLE),
     (
         DATE,
         INTERVAL,
         TIMESTAMP,
         lambda d, i: arithmetic.add(arithmetic.midnight(d), i),
-        forms.in_years("({0} + {1})"),
+        duckdb_sql.in_years("({0} + {1})"),
         IMMUTABLE,
     ),
     (DATE, TIME, TIMESTAMP, _add_time, "({0} + {1})", IMMUTABLE),
-    (TIMESTAMP, INTERVAL, TIMESTAMP, arithmetic.add, forms.in_years("({0} + {1})"), IMMUTABLE),
-    (TIMESTAMPTZ, INTERVAL, TIMESTAMPTZ, arithmetic.add_moment, forms.moved_moment("+"), STABLE),
+    (TIMESTAMP, INTERVAL, TIMESTAMP, arithmetic.add, duckdb_sql.in_years("({0} + {1})"), IMMUTABLE),
+    (TIMESTAMPTZ, INTERVAL, TIMESTAMPTZ, arithmetic.add_to_timestamptz, duckdb_sql.moved_timestamptz("+"), STABLE),
     (TIME, INTERVAL, TIME, _move_clock, None, IMMUTABLE),
 ):
     _scalar("+", (_left, _right), _result, _python, _form, _volatility, summary="the moment that much later")
@@ -106,9 +106,9 @@ for _left, _right, _result, _python, _form, _volatility in (
     if isinstance(_form, str):
         _mirror = "({1} + {0})"
     elif _left is TIMESTAMPTZ:
-        _mirror = forms.moved_moment("+", is_span_first=True)
+        _mirror = duckdb_sql.moved_timestamptz("+", is_span_first=True)
     elif _form is not None:
-        _mirror = forms.in_years("({1} + {0})")
+        _mirror = duckdb_sql.in_years("({1} + {0})")
     _scalar(
         "+", (_right, _left), _result, _swapped(_python), _mirror, _volatility, summary="the moment that much later"
     )
@@ -117,37 +117,37 @@ _scalar(
     (INTERVAL, INTERVAL),
     INTERVAL,
     arithmetic.sum_of,
-    forms.spans("+"),
+    duckdb_sql.spans("+"),
     summary="the sum of two intervals, part by part",
 )
 
 for _left, _right, _result, _python, _form, _volatility in (
     (DATE, DATE, INT, lambda a, b: (a - b).days, "CAST({0} - {1} AS INTEGER)", IMMUTABLE),
-    (DATE, INT, DATE, lambda d, n: arithmetic.add_days(d, -n), forms.in_years("({0} - {1})"), IMMUTABLE),
+    (DATE, INT, DATE, lambda d, n: arithmetic.add_days(d, -n), duckdb_sql.in_years("({0} - {1})"), IMMUTABLE),
     (
         DATE,
         INTERVAL,
         TIMESTAMP,
         lambda d, i: arithmetic.add(arithmetic.midnight(d), arithmetic.negate(i)),
-        forms.in_years("({0} - {1})"),
+        duckdb_sql.in_years("({0} - {1})"),
         IMMUTABLE,
     ),
     (TIMESTAMP, TIMESTAMP, INTERVAL, arithmetic.difference, "({0} - {1})", IMMUTABLE),
-    (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL, arithmetic.difference, forms.difference, IMMUTABLE),
+    (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL, arithmetic.difference, duckdb_sql.difference, IMMUTABLE),
     (
         TIMESTAMP,
         INTERVAL,
         TIMESTAMP,
         lambda t, i: arithmetic.add(t, arithmetic.negate(i)),
-        forms.in_years("({0} - {1})"),
+        duckdb_sql.in_years("({0} - {1})"),
         IMMUTABLE,
     ),
     (
         TIMESTAMPTZ,
         INTERVAL,
         TIMESTAMPTZ,
-        lambda t, i: arithmetic.add_moment(t, arithmetic.negate(i)),
-        forms.moved_moment("-"),
+        lambda t, i: arithmetic.add_to_timestamptz(t, arithmetic.negate(i)),
+        duckdb_sql.moved_timestamptz("-"),
         STABLE,
     ),
     (
@@ -174,7 +174,7 @@ _scalar(
     (INTERVAL, INTERVAL),
     INTERVAL,
     lambda a, b: arithmetic.sum_of(a, arithmetic.negate(b)),
-    forms.spans("-"),
+    duckdb_sql.spans("-"),
     summary="the difference of two intervals, part by part",
 )
 _scalar(
@@ -182,7 +182,7 @@ _scalar(
     (INTERVAL,),
     INTERVAL,
     arithmetic.negate,
-    forms.negated_span,
+    duckdb_sql.negated_span,
     summary="the opposite interval",
     is_internal=True,
     shown_as="(-{0})",
@@ -192,7 +192,7 @@ _scalar(
     (INTERVAL, DOUBLE),
     INTERVAL,
     arithmetic.multiply,
-    forms.multiplied_span(0),
+    duckdb_sql.multiplied_span(0),
     summary="the interval multiplied by a number",
 )
 _scalar(
@@ -200,7 +200,7 @@ _scalar(
     (DOUBLE, INTERVAL),
     INTERVAL,
     _swapped(arithmetic.multiply),
-    forms.multiplied_span(1),
+    duckdb_sql.multiplied_span(1),
     summary="the interval multiplied by a number",
 )
 _scalar("/", (INTERVAL, DOUBLE), INTERVAL, arithmetic.divide, summary="the interval divided by a number")
@@ -211,7 +211,7 @@ _scalar("/", (INTERVAL, DOUBLE), INTERVAL, arithmetic.divide, summary="the inter
 _EXTRACT = (
     (DATE, fields.extract_date, IMMUTABLE),
     (TIMESTAMP, fields.extract_timestamp, IMMUTABLE),
-    (TIMESTAMPTZ, fields.extract_moment, STABLE),
+    (TIMESTAMPTZ, fields.extract_timestamptz, STABLE),
     (TIME, fields.extract_time, IMMUTABLE),
     (INTERVAL, fields.extract_interval, IMMUTABLE),
 )
@@ -231,7 +231,7 @@ for _type, _python, _volatility in _EXTRACT:
         (TEXT, _type),
         NUMERIC,
         _python,
-        forms.extracted("DECIMAL(38,16)"),
+        duckdb_sql.extracted("DECIMAL(38,16)"),
         _volatility,
         summary="a field of a moment or interval",
     )
@@ -241,7 +241,7 @@ for _type, _python, _volatility in _EXTRACT:
             (TEXT, _type),
             DOUBLE,
             _as_float(_python),
-            forms.extracted("DOUBLE"),
+            duckdb_sql.extracted("DOUBLE"),
             _volatility,
             summary="extract() as a float",
         )
@@ -250,7 +250,7 @@ _scalar(
     (TEXT, DATE),
     DOUBLE,
     _as_float(lambda field, day: fields.extract_timestamp(field, arithmetic.midnight(day))),
-    forms.extracted("DOUBLE"),
+    duckdb_sql.extracted("DOUBLE"),
     summary="extract() as a float",
 )
 
@@ -259,19 +259,21 @@ _scalar(
     (TEXT, TIMESTAMP),
     TIMESTAMP,
     fields.truncate_timestamp,
-    forms.truncated,
+    duckdb_sql.truncated,
     summary="the start of the year, month, day, ... that the moment is in",
 )
 _scalar(
     "date_trunc",
     (TEXT, TIMESTAMPTZ),
     TIMESTAMPTZ,
-    fields.truncate_moment,
-    forms.truncated_moment,
+    fields.truncate_timestamptz,
+    duckdb_sql.truncated_timestamptz,
     STABLE,
     summary="... in the session's zone",
 )
-_scalar("date_trunc", (TEXT, TIMESTAMPTZ, TEXT), TIMESTAMPTZ, fields.truncate_moment, None, summary="... in a zone")
+_scalar(
+    "date_trunc", (TEXT, TIMESTAMPTZ, TEXT), TIMESTAMPTZ, fields.truncate_timestamptz, None, summary="... in a zone"
+)
 _scalar("date_trunc", (TEXT, INTERVAL), INTERVAL, fields.truncate_interval, summary="... of an interval")
 for _type in (TIMESTAMP, TIMESTAMPTZ):
     _scalar(
@@ -289,7 +291,7 @@ _scalar("isfinite", (INTERVAL,), BOOL, lambda _value: True, summary="true")
 # ---- age, overlaps
 
 
-def _age_of_moments(a: datetime, b: datetime) -> Interval:
+def _age_of_timestamptz(a: datetime, b: datetime) -> Interval:
     return arithmetic.age(zones.to_local(a), zones.to_local(b))
 
 
@@ -309,8 +311,8 @@ _scalar(
     "age",
     (TIMESTAMPTZ, TIMESTAMPTZ),
     INTERVAL,
-    _age_of_moments,
-    forms.age_of_moments,
+    _age_of_timestamptz,
+    duckdb_sql.age_of_timestamptz,
     STABLE,
     summary="the years, months and days between two moments",
 )
@@ -351,7 +353,7 @@ def _overlaps_spans(add: Callable[[Any, Any], Any], first_is_span: bool, second_
 
 for _type, _add, _volatility in (
     (TIMESTAMP, arithmetic.add, IMMUTABLE),
-    (TIMESTAMPTZ, arithmetic.add_moment, STABLE),
+    (TIMESTAMPTZ, arithmetic.add_to_timestamptz, STABLE),
     (TIME, _move_clock, IMMUTABLE),
 ):
     for _first in (False, True):
@@ -444,7 +446,7 @@ def _make_timestamp(year: int, month: int, day: int, hour: int, minute: int, sec
 def _make_moment(
     year: int, month: int, day: int, hour: int, minute: int, second: float, zone: str | None = None
 ) -> datetime:
-    return zones.to_moment(
+    return zones.to_timestamptz(
         _make_timestamp(year, month, day, hour, minute, second), None if zone is None else _constructor_zone(zone)
     )
 
@@ -501,7 +503,7 @@ def _to_zone(moment: datetime, zone: str) -> datetime:
 
 
 def _in_zone(local: datetime, zone: str) -> datetime:
-    return zones.to_moment(local, zones.zone_of(zone))
+    return zones.to_timestamptz(local, zones.zone_of(zone))
 
 
 def _to_offset(moment: datetime, offset: Interval) -> datetime:
@@ -509,7 +511,7 @@ def _to_offset(moment: datetime, offset: Interval) -> datetime:
 
 
 def _in_offset(local: datetime, offset: Interval) -> datetime:
-    return zones.to_moment(local, zones.zone_of_interval(offset))
+    return zones.to_timestamptz(local, zones.zone_of_interval(offset))
 
 
 for _type, _zone_type, _result, _python in (
@@ -568,7 +570,7 @@ def _statement_started() -> datetime:
 
 def _time_of_day() -> str:
     template = "Dy Mon DD HH24:MI:SS.US YYYY TZ"
-    return formatting.format_moment(utc_now(), template) or ""
+    return formatting.format_timestamptz(utc_now(), template) or ""
 
 
 _scalar(
@@ -680,7 +682,7 @@ def _format_real(value: float, template: str) -> str | None:
 
 for _type, _python, _volatility in (
     (TIMESTAMP, formatting.format_timestamp, IMMUTABLE),
-    (TIMESTAMPTZ, formatting.format_moment, STABLE),
+    (TIMESTAMPTZ, formatting.format_timestamptz, STABLE),
     (INTERVAL, formatting.format_interval, IMMUTABLE),
     (TIME, formatting.format_time, IMMUTABLE),
     (INT, formats.format_int, IMMUTABLE),
@@ -694,7 +696,7 @@ for _type, _python, _volatility in (
         (_type, TEXT),
         TEXT,
         _python,
-        forms.written if _type in (TIMESTAMP, TIMESTAMPTZ) else None,
+        duckdb_sql.written if _type in (TIMESTAMP, TIMESTAMPTZ) else None,
         _volatility,
         summary="the value written by a template",
         operation=Operation.TO_CHAR,

@@ -16,9 +16,9 @@ from datetime import UTC, date, datetime, time, timedelta
 from typing import TypeVar
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange, DivisionByZero, FeatureNotSupported
-from phantomdb.core.functions.moments import zones
+from phantomdb.core.functions.datetimes import zones
 from phantomdb.core.values import Interval
-from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, at_midnight, clock_of, is_infinite
+from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, at_midnight, clock_of, is_infinite
 
 MICROSECONDS_PER_SECOND = 1_000_000
 MICROSECONDS_PER_HOUR = 3600 * MICROSECONDS_PER_SECOND
@@ -75,7 +75,7 @@ def add(local: datetime, span: Interval) -> datetime:
     return _add_clock(_add_calendar(local, span.months, span.days), span.microseconds)
 
 
-def add_moment(moment: datetime, span: Interval) -> datetime:
+def add_to_timestamptz(moment: datetime, span: Interval) -> datetime:
     """Adds to a timestamp with time zone."""
     if span.months or span.days:
         if zones.is_session_time(moment):
@@ -83,7 +83,7 @@ def add_moment(moment: datetime, span: Interval) -> datetime:
         # two steps, since the zone's offset may change between them
         for months, days in ((span.months, 0), (0, span.days)):
             if months or days:
-                moment = zones.to_moment(_add_calendar(zones.to_local(moment), months, days))
+                moment = zones.to_timestamptz(_add_calendar(zones.to_local(moment), months, days))
     return _add_clock(moment, span.microseconds)
 
 
