@@ -328,7 +328,7 @@ class Database(Resource):
         upkeep = self._instance.parts().get("upkeep")
         result.update(NO_UPKEEP if upkeep is None else upkeep.figures())
         if "copies" in self._instance.parts() or self.store.has_column_copies:
-            result.update(self.queries.copies.figures())
+            result.update(self.queries.copies.metrics())
         else:
             result.update(column_copies=[], column_copy_bytes=0, column_copies_made=0, column_copy_error=None)
         result.update(shortcuts=self._instance.shortcuts.are_on, slow_paths=dict(self._instance.shortcuts.counts))

@@ -226,7 +226,7 @@ PLUGIN_MODULES = {
         "core.query.live.queries": "BoundQuery, LiveQuery, LiveUpdate",
         "core.query.past": "past_timestamp",
         "core.query.planning.counts": "FEW_ROWS, counted, row_count",
-        "core.query.planning.statistics": "analyze",
+        "core.query.planning.analyze": "analyze",
         "core.query.sessions.table_locks": "lock_table",
         "core.storage.timestamps": "LOGICAL_BITS, moment_of",
         "core.support.clock": "utc_now",

@@ -43,7 +43,7 @@ STATEMENT = {
     "core._ext": "rows text values",
     "core._ext.rows": """
         common_rows plan_runs result_fields row_collectors row_expressions row_operators row_reader session_fields
-        statement_figures statement_runs writes""",
+        statement_statistics statement_runs writes""",
     "core._ext.text": "deep_calls parse_trees sql_text",
     "core._ext.values": "document field_path giving_up key_tuple key_values objects record scalars",
     "core.activity": "backends history",

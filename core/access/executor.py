@@ -225,13 +225,13 @@ class GuardedExecutor(Executor):
         return self.unguarded.stream(*self._ready(query, rows, parameters), use)
 
     def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> int:
-        self.require_figures(query, rows.catalog, "a profile")
+        self.require_statistics(query, rows.catalog, "a profile")
         return self.unguarded.profiled(*self._ready(query, rows, parameters))
 
-    def require_figures(self, statement: plan.Statement, catalog: Catalog, what: str) -> None:
+    def require_statistics(self, statement: plan.Statement, catalog: Catalog, what: str) -> None:
         if (guarded := self.prepared.guarded(statement, catalog)) is not None:
             rights = self.session.limits(catalog)
             assert rights is not None
-            rights.require_figures(
+            rights.require_statistics(
                 what, [catalog.table(number) for relation in guarded.used for number in catalog.tables_below(relation)]
             )

@@ -237,12 +237,12 @@ class Rights:
         )
 
     def sees_all(self, table: Table) -> bool:
-        """Whether it may read every row and column, so that figures about the table tell it nothing new."""
+        """Whether it may read every row and column, so that statistics about the table tell it nothing new."""
         return not self.is_limited or (
             not self.has_policies(table) and self.may("select", table) and self.may_use(table)
         )
 
-    def hides_figures_of(self, item: Table | Sequence) -> bool:
+    def hides_statistics_of(self, item: Table | Sequence) -> bool:
         """Whether the statistics of the object, or its last value, would tell the role something new."""
         return (
             not self.sees_all(item)
@@ -263,7 +263,7 @@ class Rights:
             )
         )
 
-    def require_figures(self, what: str, tables: Iterable[Table] | None = None) -> None:
+    def require_statistics(self, what: str, tables: Iterable[Table] | None = None) -> None:
         """Refuses plans and estimates, which tell of hidden rows. `tables`: those that they are about; None: any."""
         if not self.is_limited:
             return

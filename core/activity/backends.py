@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, ParamSpec, TypeVar
 from weakref import WeakValueDictionary, ref
 
-from phantomdb.core._ext.rows.statement_figures import BackendFields
+from phantomdb.core._ext.rows.statement_statistics import BackendFields
 from phantomdb.core.activity.history import TEXT_MAX, History, Statement, Watched
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import SessionTerminated, StatementCancelled

@@ -8,7 +8,7 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.rows.statement_figures import Figures, HistoryFields
+from phantomdb.core._ext.rows.statement_statistics import HistoryFields, StatementStatistics
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.messages import Report
@@ -78,9 +78,9 @@ class History(HistoryFields):
         self.slow_s = SLOW_S
         self._mutex = threading.RLock()  # a finalizer may close a session, which runs a statement
         self._failures: Counter[tuple[str, str]] = Counter()
-        self._recent: dict[Key, Figures] = {}
+        self._recent: dict[Key, StatementStatistics] = {}
         self._fast_count = 0
-        self._normalized: dict[Key, Figures] = {}
+        self._normalized: dict[Key, StatementStatistics] = {}
 
     def note(self, statement: Statement, session: Watched, backend: Origin) -> None:
         key = (
@@ -89,19 +89,19 @@ class History(HistoryFields):
         )
         duration_s = statement.duration_s
         with self._mutex:
-            if (figures := self._recent.get(key)) is None:
+            if (statistics := self._recent.get(key)) is None:
                 if len(self._recent) >= RECENT_MAX:
                     self._normalize()
-                figures = self._recent[key] = Figures()
+                statistics = self._recent[key] = StatementStatistics()
             if statement.error:
-                figures.errors += 1
+                statistics.errors += 1
                 self._failures[statement.language, statement.error] += 1
             elif statement.is_repeated:  # its first attempt was counted as the call
-                figures.total_s += duration_s
-                figures.squares += duration_s * duration_s
-                figures.max_s = max(figures.max_s, duration_s)
+                statistics.total_s += duration_s
+                statistics.squares += duration_s * duration_s
+                statistics.max_s = max(statistics.max_s, duration_s)
             else:
-                figures.note(duration_s, statement.rows)
+                statistics.note(duration_s, statement.rows)
         if self.trace is not None:
             self.trace(statement, session, backend)
         # Nobody listens to a module that nobody has imported.
@@ -116,7 +116,7 @@ class History(HistoryFields):
                 self._collect_fast()
                 self._normalize()
 
-    def entries(self) -> dict[Key, Figures]:
+    def entries(self) -> dict[Key, StatementStatistics]:
         with self._mutex:
             self._collect_fast()
             self._normalize()
@@ -136,15 +136,15 @@ class History(HistoryFields):
         self._fast_count = 0
         for source, by_text in list(self._fast.items()):
             for text in list(by_text):
-                figures = by_text.pop(text)
-                self._recent.setdefault((source, text[:TEXT_MAX]), Figures()).add(figures)
+                statistics = by_text.pop(text)
+                self._recent.setdefault((source, text[:TEXT_MAX]), StatementStatistics()).add(statistics)
 
     def _normalize(self) -> None:
         from phantomdb.core.activity.texts import normalized
 
         recent, self._recent, known = self._recent, {}, self._normalized
-        for (source, text), figures in recent.items():
-            known.setdefault((source, normalized(source[-1], text)), Figures()).add(figures)
+        for (source, text), statistics in recent.items():
+            known.setdefault((source, normalized(source[-1], text)), StatementStatistics()).add(statistics)
         if len(known) > ENTRIES_MAX:
             dropped = max(len(known) - ENTRIES_MAX, ENTRIES_MAX // 10)
             for key in sorted(known, key=lambda key: known[key].total_s)[:dropped]:

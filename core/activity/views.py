@@ -234,7 +234,7 @@ class Viewer:
         return True
 
     def reset(self) -> None:
-        """Raises InsufficientPrivilege if the role may not reset the figures."""
+        """Raises InsufficientPrivilege if the role may not reset the statistics."""
         self._session.require(Role.ADMIN, "reset pg_stat_statements")
         if self._nodes is None:
             self._session.backend.all.history.reset()

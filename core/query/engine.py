@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from phantomdb.core.context import ProgramFunctions
     from phantomdb.core.query.copies.keeper import ColumnCopies
     from phantomdb.core.query.live.hub import ChangeHub
-    from phantomdb.core.query.planning.figures import FiguresCache
     from phantomdb.core.query.planning.known_fields import FieldsCache
+    from phantomdb.core.query.planning.statistics import StatisticsCache
     from phantomdb.core.query.sessions.routines import CallingSession, DetachedRoutines
     from phantomdb.core.query.vector.executor import VectorExecutor
     from phantomdb.core.query.workspace import Workspace
@@ -88,16 +88,16 @@ class QueryEngine:
         return ColumnCopies(self)
 
     @_Part
-    def figures(self) -> FiguresCache:
-        from phantomdb.core.query.planning.figures import FiguresCache
+    def statistics(self) -> StatisticsCache:
+        from phantomdb.core.query.planning.statistics import StatisticsCache
 
-        return FiguresCache(self.tables)
+        return StatisticsCache(self.tables)
 
     @_Part
     def fields(self) -> FieldsCache:
         from phantomdb.core.query.planning.known_fields import FieldsCache
 
-        return FieldsCache(self.tables, lambda: self.figures)
+        return FieldsCache(self.tables, lambda: self.statistics)
 
     @_Part
     def live(self) -> ChangeHub:

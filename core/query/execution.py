@@ -65,7 +65,7 @@ class Executor(QueryExecutor):
             count = program.run_many(rows, parameters)
         finally:
             self.session.sequence_values.update(rows.sequences.noted())
-        self.session.engine.figures.note(program.table, count)
+        self.session.engine.statistics.note(program.table, count)
         return count
 
     def program(self, statement: plan.Change, catalog: Catalog) -> ChangeProgram:
@@ -91,7 +91,7 @@ class Executor(QueryExecutor):
         finally:
             session.statement_start = start
             session.sequence_values.update(rows.sequences.noted())
-        session.engine.figures.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
+        session.engine.statistics.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result
 
     def source_of(self, statement: plan.Change) -> plan.Query:

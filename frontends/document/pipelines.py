@@ -337,7 +337,7 @@ class Aggregation:
         if (below := self._below_view(rows)) is not None:
             return below.explain(rows, hint)
         if (rights := self.session.limits(rows.catalog)) is not None:
-            rights.require_figures(
+            rights.require_statistics(
                 "explain",
                 None
                 if any("$lookup" in str(stage) or "$unionWith" in str(stage) for stage in self._pipeline)
@@ -388,7 +388,7 @@ class Aggregation:
         )
         if not is_indexed or not self._rows.sees_all(table):
             return LOOKUPS_WITHOUT_INDEX
-        return LOOKUPS_WITHOUT_INDEX + int(self.session.engine.figures.of(table).row_count) // DOCUMENTS_PER_LOOKUP
+        return LOOKUPS_WITHOUT_INDEX + int(self.session.engine.statistics.of(table).row_count) // DOCUMENTS_PER_LOOKUP
 
     def _find(
         self,

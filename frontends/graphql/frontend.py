@@ -304,7 +304,7 @@ class GraphqlSession:
     ) -> tuple[list[Any], dict[str, Any]]:
         """(values, extension with the plans)"""
         executor = self.session.executor
-        cached.schema.rights.require_figures("@explain")
+        cached.schema.rights.require_statistics("@explain")
         executor.profiles = []
         try:
             values = self._values(cached, operation, request, _unchanged)

@@ -1,6 +1,6 @@
 # The fields of a session and of its transaction's rows that each statement reads.
 from ..storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
-from .statement_figures cimport BackendFields
+from .statement_statistics cimport BackendFields
 
 cdef class RowsFields:
     cdef readonly object transaction

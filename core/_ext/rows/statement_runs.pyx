@@ -26,7 +26,7 @@ from .row_expressions import computed_rows
 from .row_reader cimport RowReader, is_current
 from .row_reader import STALE as _STALE
 from .session_fields cimport AttemptFields, RowsFields, SessionFields
-from .statement_figures cimport monotonic_s
+from .statement_statistics cimport monotonic_s
 from .writes import LoneChanges
 
 cdef object _computed_rows = computed_rows, _stale = _STALE
@@ -240,7 +240,7 @@ cdef class ChangeRun(StatementRun):
 
     cdef public object table, apply, apply_many, names, types
     cdef public bint takes_numbers, needs_attempt
-    cdef object counts               # TableFigures' changed rows, by table
+    cdef object counts               # PlannerStatistics' changed rows, by table
 
     def run(self, SessionFields session not None, parameters):
         changed = self.applied(session, self.apply, parameters)
@@ -259,7 +259,7 @@ cdef class ChangeRun(StatementRun):
         """Counts the changed rows, and makes their result."""
         count = changed if self.names is None else len(changed)
         if self.counts is None:
-            self.counts = session.engine.figures.changed
+            self.counts = session.engine.statistics.changed
         self.counts[self.table] += count
         if self.names is None:
             return self.result((), (), None, count)

@@ -150,7 +150,7 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
     is_free = _require_loading(session, table)
     if session.in_transaction:
         loaded = session.run(lambda rows: _insert(rows, table.id, columns, batches))
-        session.engine.figures.note(table.id, loaded)
+        session.engine.statistics.note(table.id, loaded)
         return loaded
     pending, few, count = _stoppable(batches), [], 0
     while count <= FEW_ROWS and (batch := next(pending, None)) is not None:
@@ -172,7 +172,7 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
             loaded = session.run(lambda rows: _Ingest(session, rows.unguarded, table.id, columns).run(whole))
     if may_ingest and not takes_tables:
         loaded = _load_in_parts(session, table.id, columns, whole)
-    session.engine.figures.note(table.id, loaded)
+    session.engine.statistics.note(table.id, loaded)
     return loaded
 
 
@@ -377,7 +377,7 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
 
     with _transaction(session):
         loaded = session.run(insert)
-    session.engine.figures.note(table.id, loaded)
+    session.engine.statistics.note(table.id, loaded)
     return refused
 
 

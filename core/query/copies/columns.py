@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core._ext.storage.cursors.scan import Scan
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.planning.figures import TableFigures
+    from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.tables.layout import TableLayout
 
 IDENTITY = ("high", "low")
@@ -76,14 +76,14 @@ def is_current(table: Table, key: ColumnKey) -> bool:
     return key_of(table, key.source) == key
 
 
-def narrow_columns(table: Table, figures: TableFigures) -> list[ColumnKey]:
+def narrow_columns(table: Table, statistics: PlannerStatistics) -> list[ColumnKey]:
     """The columns that cost little to copy, so that the next query finds them."""
 
     def is_narrow(number: int, type_: Type) -> bool:
         if type_.kind not in _OF_ANY_SIZE:
             return True
-        statistics = figures.column(number)
-        return statistics is not None and statistics.average_bytes <= NARROW_BYTES
+        column_statistics = statistics.column(number)
+        return column_statistics is not None and column_statistics.average_bytes <= NARROW_BYTES
 
     keys = [
         key_of(table, column.id)
@@ -93,14 +93,14 @@ def narrow_columns(table: Table, figures: TableFigures) -> list[ColumnKey]:
     return [key for key in keys if key is not None]
 
 
-def row_bytes(keys: Iterable[ColumnKey], figures: TableFigures, stored_bytes: float) -> float:
+def row_bytes(keys: Iterable[ColumnKey], statistics: PlannerStatistics, stored_bytes: float) -> float:
     """An estimate for one row of the copy, before compression. `stored_bytes`: of a row in the store."""
     fixed, texts = 16.0, 0.0
     for key in keys:
         fixed += 16 if key.type.kind in _OF_ANY_SIZE else 8
         if key.type.kind in _OF_ANY_SIZE:
-            statistics = figures.column(key.source) if isinstance(key.source, int) else None
-            texts += stored_bytes if statistics is None else statistics.average_bytes
+            column_statistics = statistics.column(key.source) if isinstance(key.source, int) else None
+            texts += stored_bytes if column_statistics is None else column_statistics.average_bytes
     return fixed + min(texts, stored_bytes)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.planning.figures import FiguresCache
+    from phantomdb.core.query.planning.statistics import StatisticsCache
     from phantomdb.core.query.vector.executor import VectorExecutor
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.tables.rows import TableStore
@@ -16,7 +16,7 @@ class Host(Protocol):
     tables: TableStore
 
     @property
-    def figures(self) -> FiguresCache: ...
+    def statistics(self) -> StatisticsCache: ...
 
     @property
     def vector(self) -> VectorExecutor: ...

@@ -389,7 +389,7 @@ class ColumnCopies:
             self.tend(saves=True)
         self.changes.close()
 
-    def figures(self) -> dict[str, object]:
+    def metrics(self) -> dict[str, object]:
         """For Database.stats()."""
         catalog, listed = self._engine.tables.catalogs.as_of(0), []
         for copy in self.all():

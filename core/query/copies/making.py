@@ -69,11 +69,13 @@ class Making:
         store and of DuckDB."""
         self.timestamp = snapshot.timestamp
         table = engine.tables.catalogs.as_of(self.timestamp).table(self.table)
-        figures = engine.figures.of(table)
-        self._expected_rows, stored_bytes = engine.figures.size_of(table)
-        keys = dict.fromkeys([*(key for key in self.asked if is_current(table, key)), *narrow_columns(table, figures)])
+        statistics = engine.statistics.of(table)
+        self._expected_rows, stored_bytes = engine.statistics.size_of(table)
+        keys = dict.fromkeys(
+            [*(key for key in self.asked if is_current(table, key)), *narrow_columns(table, statistics)]
+        )
         columns = {key: CopiedColumn(f"v{position}", FREE_SCALE) for position, key in enumerate(keys)}
-        each, name = row_bytes(keys, figures, stored_bytes), files.new_name(self.table)
+        each, name = row_bytes(keys, statistics, stored_bytes), files.new_name(self.table)
         path, folder = places.choose(name, each * self._expected_rows)
         copy = ColumnCopy(
             files.Description(name, self.table, table.primary_key, os.urandom(16), self.timestamp, 0, 0, 0, columns),

@@ -1,4 +1,4 @@
-"""Plans as EXPLAIN shows them: a tree of names, details and figures, from the executor that runs the plan.
+"""Plans as EXPLAIN shows them: a tree of names, details and metrics, from the executor that runs the plan.
 
 row executor       its own tree (core/query/rows/parts.py), with estimates; after a measured run also the rows,
                    starts and time of each operator
@@ -20,7 +20,7 @@ from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.rewrite import outputs, walk
 from phantomdb.core.query.explain.expressions import function_name, printed, subqueries_in, table_call
 from phantomdb.core.query.planning.access import choose
-from phantomdb.core.query.planning.figures import FiguresCache
+from phantomdb.core.query.planning.statistics import StatisticsCache
 from phantomdb.core.query.rows import parts as row_plan
 
 if TYPE_CHECKING:
@@ -161,12 +161,12 @@ class Tree:
     def __init__(
         self,
         catalog: Catalog,
-        figures: FiguresCache,
+        statistics: StatisticsCache,
         is_verbose: bool,
         copies: ColumnCopies | None = None,
         groups_of: Callable[[Table], str | None] = lambda _: None,
     ) -> None:
-        self.catalog, self.figures, self.is_verbose, self.copies = catalog, figures, is_verbose, copies
+        self.catalog, self.statistics, self.is_verbose, self.copies = catalog, statistics, is_verbose, copies
         self.groups_of = groups_of  # those that a read of a whole table asks
 
     def node(self, node: plan.Node) -> ExplainedNode:
@@ -250,13 +250,13 @@ class Tree:
         ):
             shown.details["Access"] = f"column copy of {table.name}"
         if node.as_of is None:
-            shown.estimated_rows = self.figures.of(table).row_count
+            shown.estimated_rows = self.statistics.of(table).row_count
         if (groups := self.groups_of(table)) is not None:
             shown.details["Groups"] = groups
         if conditions:
             shown.details["Filter"] = " AND ".join(map(printed, conditions))
         if node.as_of is not None:
-            access = choose(table, node, conditions, self.figures.of(table)) if conditions else None
+            access = choose(table, node, conditions, self.statistics.of(table)) if conditions else None
             if access is not None and not access.is_everything:
                 way = "the primary key" if access.index is None else f"index {access.index.name}"
                 shown.details["Access"] = f"rows by {way}"

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.fast.statements import FastStatement
-    from phantomdb.core.query.planning.figures import TableFigures
+    from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.query.planning.variants import Deciding
 
 Row = tuple[Any, ...]
@@ -90,20 +90,20 @@ class PreparedQuery(PreparedRun):
                 self._forced = executor.prepare(self.query, self.catalog, self._engine, core, is_forced=True)
             return self._forced
         if not self._is_planned or (self._is_stale() and not self._is_extended()):
-            known: dict[int, TableFigures] = {}
+            known: dict[int, PlannerStatistics] = {}
             deciding: set[Deciding] = set()
             self._plan = executor.prepare(self.query, self.catalog, self._engine, core, known=known, deciding=deciding)
             self._deciding = tuple(sorted(deciding))
             # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
             # table could have changed.
-            self._changed = self._engine.figures.changed if known else {}
+            self._changed = self._engine.statistics.changed if known else {}
             self._limits = tuple(
                 [
-                    (table, figures.changed_limit, figures.changed_limit + figures.row_count)
-                    for table, figures in known.items()
+                    (table, statistics.changed_limit, statistics.changed_limit + statistics.row_count)
+                    for table, statistics in known.items()
                 ]
             )
-            self._steps = {table: figures.row_count + LEAST_STEP for table, figures in known.items()}
+            self._steps = {table: statistics.row_count + LEAST_STEP for table, statistics in known.items()}
             self._is_planned, self._forced, self._dividing = True, None, (None, [])
             self._passed = self._to_pass = 0
         return self._plan

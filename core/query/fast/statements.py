@@ -191,7 +191,7 @@ class FastChange(ChangeRun, FastStatement):
         if self.takes_numbers:
             session.sequence_values.update(session.engine.tables.sequences.noted())
         if count is not None:
-            session.engine.figures.note(self.table, count)
+            session.engine.statistics.note(self.table, count)
         return count
 
     def _one_by_one(

@@ -1,4 +1,4 @@
-"""`text <@> query`: minus the BM25 score of a text, by the figures of its index as the statement sees them.
+"""`text <@> query`: minus the BM25 score of a text, by the statistics of its index as the statement sees them.
 
 A ranked scan takes the scores from the index, and does not come here. Anywhere else the text is analysed for each row,
 which gives the same number. planning/scores.py has put the index among the arguments.
@@ -90,7 +90,7 @@ def _caller() -> tuple[SessionState, RowTransaction]:
 
 
 def _kept_score(kept: dict[Any, Any], text: str, query: str, *place: Any) -> float:
-    """`kept` lasts for one run of a statement, so all its rows are scored by the same figures."""
+    """`kept` lasts for one run of a statement, so all its rows are scored by the same statistics."""
     if (scorer := kept.get((SCORE, *place))) is None:
         scorer = kept[SCORE, *place] = _Scorer(*place)
     return scorer(text, query)
@@ -105,7 +105,7 @@ class _Score:
         return FunctionValue(partial(_kept_score, kept), arguments, True)
 
     def __call__(self, text: str, query: str, *place: Any) -> float:
-        """Outside its runs, the figures are kept for as long as the transaction sees the same rows."""
+        """Outside its runs, the statistics are kept for as long as the transaction sees the same rows."""
         _, rows = _caller()
         core = rows.transaction.core
         state, known = (core.snapshot_timestamp, core.mark()), self._kept.get(rows)

@@ -34,7 +34,7 @@ _SIZE = pattern(r"\s*([-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?)\s*([A-Za-z]*)\s
 
 def _bytes(table: Table) -> tuple[int, int]:
     """(bytes of the rows, bytes of the indexes)"""
-    if current_rights(lookup.catalog()).hides_figures_of(table):
+    if current_rights(lookup.catalog()).hides_statistics_of(table):
         raise denied(table)
     return _estimate(table)
 
@@ -82,7 +82,7 @@ def _database(named: int | str) -> int | None:
         return None
     tables = [table for schema in catalog.schemas(database.id) for table in catalog.tables(schema.id)]
     rights = current_rights(catalog)
-    if "pg_read_all_stats" not in rights.names and (hidden := next(filter(rights.hides_figures_of, tables), None)):
+    if "pg_read_all_stats" not in rights.names and (hidden := next(filter(rights.hides_statistics_of, tables), None)):
         if database == lookup.directory().database:
             raise denied(hidden)
         return None

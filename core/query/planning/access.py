@@ -22,17 +22,17 @@ from phantomdb.core.values import Kind
 
 
 def choose(
-    table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Statistics | None = None
+    table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], statistics: Statistics | None = None
 ) -> Access:
     """The cheapest access for a scan under conditions that all must hold."""
-    return min(candidates(table, scan, conditions, figures), key=lambda access: access.cost)
+    return min(candidates(table, scan, conditions, statistics), key=lambda access: access.cost)
 
 
 def candidates(
     table: Table,
     scan: plan.Scan,
     conditions: Sequence[plan.Expression],
-    figures: Statistics | None = None,
+    statistics: Statistics | None = None,
     *,
     is_ordered: bool = True,
     may_skip: bool = False,
@@ -42,7 +42,7 @@ def candidates(
     sources = {item.column.id: item.source for item in scan.columns}
     key_terms = terms(conditions, sources)
     request = Request(
-        table, conditions, key_terms, sources, figures or NoStatistics(), is_ordered, may_skip, is_optimistic
+        table, conditions, key_terms, sources, statistics or NoStatistics(), is_ordered, may_skip, is_optimistic
     )
     return _accesses(request, Premises(conditions, sources).covered)
 
@@ -52,7 +52,7 @@ def search_candidates(
     scan: plan.Scan,
     conditions: Sequence[plan.Expression],
     hints: Sequence[plan.Expression],
-    figures: Statistics,
+    statistics: Statistics,
     orders: Sequence[tuple[Index, Condition]] = (),
 ) -> list[Access]:
     """The accesses of the methods that search. `orders`: only those that rank the rows, of these indexes, each by its
@@ -62,7 +62,7 @@ def search_candidates(
     they may choose what an index reads: that needs only their other arguments, and no value of a row."""
     sources = {item.column.id: item.source for item in scan.columns}
     both = [*conditions, *hints]
-    request = Request(table, both, terms(both, sources), sources, figures, False)
+    request = Request(table, both, terms(both, sources), sources, statistics, False)
     premises, accesses = Premises(both, sources), list[Access]()
     unranked = [(one, None) for one in table.indexes if one.serves_reads and not one.is_ordered]
     for index, order in orders or unranked:
@@ -82,13 +82,13 @@ def candidates_for_terms(
     key_terms: list[KeyTerm],
     conditions: Sequence[plan.Expression],
     implies: Callable[[Index], list[plan.Expression] | None],
-    figures: Statistics | None = None,
+    statistics: Statistics | None = None,
     *,
     is_ordered: bool = True,
 ) -> list[Access]:
     """candidates() for conditions whose terms are known. `implies` returns the conditions that an index's predicate
     already guarantees; None: the index may lack matching rows."""
-    return _accesses(Request(table, conditions, key_terms, {}, figures or NoStatistics(), is_ordered), implies)
+    return _accesses(Request(table, conditions, key_terms, {}, statistics or NoStatistics(), is_ordered), implies)
 
 
 def _accesses(request: Request, implies: Callable[[Index], list[plan.Expression] | None]) -> list[Access]:

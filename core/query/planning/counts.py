@@ -1,6 +1,6 @@
 """Counts the rows of a table and notes keys at equal distances. It reads only the keys, ten million in a second.
 
-A count is kept until too many rows have changed. Planning uses its own estimates (figures.py), which are cheaper and
+A count is kept until too many rows have changed. Planning uses its own estimates (statistics.py), which are cheaper and
 may be far off.
 """
 
@@ -36,7 +36,7 @@ class _Counts(dict[int, RowCount]):
 def counted(engine: QueryEngine, table: Table, *, is_fresh: bool = False) -> RowCount:
     """`is_fresh`: counts now, however few rows have changed."""
     known = engine.shared(_Counts)
-    changed, latest = engine.figures.changed.get(table.id, 0), known.get(table.id)
+    changed, latest = engine.statistics.changed.get(table.id, 0), known.get(table.id)
     if (
         latest is None
         or is_fresh

@@ -1,6 +1,6 @@
 """Changes that other nodes make to a table. This node's statements cannot count them, yet its estimates must follow.
 
-Every few seconds a thread asks which of the tables with figures have changed at all, and counts a share of their rows
+Every few seconds a thread asks which of the tables with statistics have changed at all, and counts a share of their rows
 as changed. So a small table is sampled again at once, and a large one that keeps changing about once a minute.
 """
 
@@ -33,11 +33,11 @@ class ForeignChanges:
         self._store, self._counter, self._least_rows = store, weakref.proxy(counter), least_rows
         self._tables: dict[int, tuple[int, float, float]] = {}  # (known up to, rows, changes until stale)
         threading.Thread(
-            target=_look_now_and_then, args=(weakref.ref(self),), name="phantomdb-figures", daemon=True
+            target=_look_now_and_then, args=(weakref.ref(self),), name="phantomdb-statistics", daemon=True
         ).start()
 
     def follow(self, table: int, row_count: float, stale_after: float) -> None:
-        """The table has new figures, which are stale after so many changes."""
+        """The table has new statistics, which are stale after so many changes."""
         self._tables[table] = self._store.now(), row_count, stale_after
 
     def look(self) -> bool:

@@ -50,7 +50,7 @@ from phantomdb.core.values import (
 from phantomdb.core.values.dynamic_types import type_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.planning.figures import FiguresCache
+    from phantomdb.core.query.planning.statistics import StatisticsCache
     from phantomdb.core.tables.rows import RowTransaction, TableStore
 
 MAX_DEPTH = 5  # levels of nested objects whose fields are listed
@@ -316,10 +316,10 @@ class _Entry(Struct):
 
 class FieldsCache:
     """The known fields of one database: `session.engine.fields`. All threads may share it; concurrent callers may
-    sample the same collection twice. `figures`: loaded when the first collection is looked at."""
+    sample the same collection twice. `statistics`: loaded when the first collection is looked at."""
 
-    def __init__(self, tables: TableStore, figures: Callable[[], FiguresCache]) -> None:
-        self._tables, self._figures = tables, figures
+    def __init__(self, tables: TableStore, statistics: Callable[[], StatisticsCache]) -> None:
+        self._tables, self._statistics = tables, statistics
         self._entries: dict[int, _Entry] = {}
 
     def of(self, table: Table, rows: RowTransaction | None = None) -> KnownFields:
@@ -336,7 +336,7 @@ class FieldsCache:
         own: list[Any] = [layout.decode(*row) for row in rows.space.own_writes(*layout.range(), OWN_ROWS)]
         if not own:
             return known
-        if self._figures().of(table).row_count == 0:  # without documents the type of _id would be "any"
+        if self._statistics().of(table).row_count == 0:  # without documents the type of _id would be "any"
             return known_fields(fields_of_collection(table.enforced_validator, own))
         return known_fields(_joined(known.fields, fields_of_collection("", own)))
 
@@ -385,9 +385,9 @@ class FieldsCache:
         if entry is not None and entry.table is table and self._is_fresh(entry):
             return entry.known
         if table.is_flexible:
-            from phantomdb.core.query.planning.figures import CHANGED_FRACTION, sample_of
+            from phantomdb.core.query.planning.statistics import CHANGED_FRACTION, sample_of
 
-            as_of, changed = self._tables.store.now(), self._figures().changed.get(table.id, 0)
+            as_of, changed = self._tables.store.now(), self._statistics().changed.get(table.id, 0)
             count, sample = sample_of(self._tables, table, [column.id for column in table.columns])
             known = known_fields(fields_of_collection(table.enforced_validator, sample))
             limit = changed + count * CHANGED_FRACTION if count > SMALL_ROWS else None
@@ -399,7 +399,7 @@ class FieldsCache:
 
     def _is_fresh(self, entry: _Entry) -> bool:
         if entry.changed_limit is not None:
-            return self._figures().changed.get(entry.table.id, 0) <= entry.changed_limit
+            return self._statistics().changed.get(entry.table.id, 0) <= entry.changed_limit
         engine = self._tables.store.engine
         now = self._tables.store.now()
         if now != entry.as_of:

@@ -1,4 +1,4 @@
-"""Finds the index whose figures `text <@> query` needs.
+"""Finds the index whose statistics `text <@> query` needs.
 
     SELECT body <@> 'tea' FROM doc            "bm25 score"(body, 'tea', doc, its index, 0)
 

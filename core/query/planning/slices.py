@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.planning.figures import COMPARED, sample_of
+from phantomdb.core.query.planning.statistics import COMPARED, sample_of
 from phantomdb.core.values import Kind, Value
 
 if TYPE_CHECKING:

@@ -36,14 +36,14 @@ EVEN_FACTOR = 1.5  # up to which the most common value may exceed its equal shar
 
 
 def deciding_parameters(
-    table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Statistics
+    table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], statistics: Statistics
 ) -> set[Deciding]:
     """The parameters that decide how the table is best read."""
     if not any(facts(condition).traits & PARAMETER for condition in conditions):
         return set()
     optional = {index for condition in conditions for index in _tested_for_null(condition)}
     compared = _compared_tests(table, conditions)
-    by_value = _by_value(table, scan, conditions, figures)
+    by_value = _by_value(table, scan, conditions, statistics)
     by_value |= _in_indexed_expressions(table, scan, [*conditions, *(test for test, _ in compared)])
     by_value |= {index for _, value in compared for index in _parameters(value)}
     return {(index, False) for index in optional} | {(index, True) for index in by_value}
@@ -71,7 +71,7 @@ def _null_test_of(part: plan.Expression) -> int | None:
     return value.index if isinstance(value, plan.Parameter) else None
 
 
-def _by_value(table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], figures: Statistics) -> set[int]:
+def _by_value(table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], statistics: Statistics) -> set[int]:
     sources = {item.column.id: item.source for item in scan.columns}
     given: dict[int, set[int]] = {}
     for term in terms(conditions, sources):
@@ -82,7 +82,7 @@ def _by_value(table: Table, scan: plan.Scan, conditions: Sequence[plan.Expressio
     if not any(given.values()):
         return set()
     deciding = {
-        column for column in given if given[column] and _is_indexed(table, column) and _is_uneven(figures, column)
+        column for column in given if given[column] and _is_indexed(table, column) and _is_uneven(statistics, column)
     }
     for columns in map(Premises(conditions, sources).open_columns, table.indexes):
         if columns <= given.keys():
@@ -134,10 +134,10 @@ def _is_indexed(table: Table, column: int) -> bool:
     return column in table.primary_key or any(part.column == column for one in table.indexes for part in one.columns)
 
 
-def _is_uneven(figures: Statistics, column: int) -> bool:
+def _is_uneven(statistics: Statistics, column: int) -> bool:
     """Whether the column has few values, of which some are much rarer than others. With a single one, these are all
     that the statistics have not seen."""
-    known = figures.column(column)
+    known = statistics.column(column)
     if known is None or known.distinct_count > FEW_VALUES or not known.most_common:
         return False
     shares = [share for _, share in known.most_common]

@@ -15,7 +15,7 @@ def distinct_count(preparer: Preparer, node: plan.Node, value: plan.Expression) 
     match node:
         case plan.Scan():
             source = next((item.source for item in node.columns if item.column.id == value.id), None)
-            statistics = preparer.figures(node.table).column(source) if isinstance(source, int) else None
+            statistics = preparer.statistics(node.table).column(source) if isinstance(source, int) else None
             return None if statistics is None else max(1.0, statistics.distinct_count)
         case plan.Project():
             meaning = next((item.expression for item in node.items if item.column.id == value.id), value)

@@ -66,7 +66,7 @@ from phantomdb.core.query.rows.parts import (
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.planning.figures import TableFigures
+    from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.query.planning.variants import Deciding
 
 Row = tuple[Any, ...]
@@ -126,18 +126,18 @@ def prepare(
     *,
     is_forced: bool = False,
     delegates_groups: bool = False,
-    known: dict[int, TableFigures] | None = None,
+    known: dict[int, PlannerStatistics] | None = None,
     deciding: set[Deciding] | None = None,
 ) -> RowPlan | None:
     """A plan for the optimized query, or None. `is_forced`: even if the vector executor is cheaper. Queries for stored
     records or with effects are always forced, since the vector executor cannot run them. `core`: a transaction whose
-    own rows count in new estimates. `known` gets the figures on which the choice rests, by table; `deciding` the
+    own rows count in new estimates. `known` gets the statistics on which the choice rests, by table; `deciding` the
     parameters for whose values there may be better plans. `delegates_groups`: large aggregations run as queries of
     their own (delegated.py)."""
     if core is not None and core.write_count:
         for part in walk(query.plan):
             if isinstance(part, plan.Scan) and isinstance(table := catalog.get(part.table), Table):
-                engine.figures.of(table, core)
+                engine.statistics.of(table, core)
     asks = facts(query.plan).traits
     is_forced = is_forced or bool(asks & (RECORD | EFFECTS))
     preparer = _Preparer(catalog, engine, query, is_forced=is_forced)
@@ -149,7 +149,7 @@ def prepare(
             return RowPlan(preparer, root, None)
         if asks & BATCHES and not is_forced and root.cost > UNBATCHED_COST:
             return None
-        most = MOST_COST + TABLE_SHARE * sum(figures.row_count for figures in preparer.known.values())
+        most = MOST_COST + TABLE_SHARE * sum(statistics.row_count for statistics in preparer.known.values())
         if preparer.cost_without_lookup <= most and len(preparer.known) > 1:  # a join may spare it the column copy
             other = _Preparer(catalog, engine, query, is_forced=False)
             other.may_look_up = False
@@ -189,7 +189,7 @@ class _Preparer:
         self.catalog, self.engine, self.query, self.is_forced = catalog, engine, query, is_forced
         self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
         self.may_look_up, self.cost_without_lookup = self.may_give_up, math.inf
-        self.known: dict[int, TableFigures] = {}
+        self.known: dict[int, PlannerStatistics] = {}
         self.deciding: set[Deciding] = set()
         self.hints: dict[int, list[plan.Expression]] = {}
         self.rankings: dict[int, RankedBy] = {}
@@ -212,10 +212,10 @@ class _Preparer:
 
     # ---------------------------------------------------------------- shared by all modules
 
-    def figures(self, table: int) -> TableFigures:
+    def statistics(self, table: int) -> PlannerStatistics:
         if table not in self.known:
             definition = self.catalog.table(table)
-            self.known[table] = self.engine.figures.of(definition)
+            self.known[table] = self.engine.statistics.of(definition)
             self.needs_rows = self.needs_rows or self.engine.tables.layouts.of(definition).expiry is not None
         return self.known[table]
 

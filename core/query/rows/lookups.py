@@ -40,8 +40,8 @@ def lookup(
     wanted: Preference | None,
 ) -> PhysicalNode | None:
     """A cheaper way to the rows of `whole`, which reads all of the table; None: there is none."""
-    engine, table, figures = preparer.engine, preparer.catalog.table(node.table), preparer.figures(node.table)
-    if not FEWEST_ROWS <= figures.row_count <= MOST_ROWS or not preparer.may_look_up or preparer.is_repeated:
+    engine, table, statistics = preparer.engine, preparer.catalog.table(node.table), preparer.statistics(node.table)
+    if not FEWEST_ROWS <= statistics.row_count <= MOST_ROWS or not preparer.may_look_up or preparer.is_repeated:
         return None
     layout = engine.tables.layouts.of(table)
     if layout.expiry is not None or any(facts(condition).traits & (ROUTINE | SUBQUERY) for condition in conditions):
@@ -53,10 +53,10 @@ def lookup(
     if not by_column:
         return None
     matches, column = min(
-        (choose(table, node, [term.condition for term in some], figures).estimated_rows, number)
+        (choose(table, node, [term.condition for term in some], statistics).estimated_rows, number)
         for number, some in by_column.items()
     )
-    cost, chosen = START_COST + figures.row_count * COMPARED_COST + matches * MATCH_COST, by_column[column]
+    cost, chosen = START_COST + statistics.row_count * COMPARED_COST + matches * MATCH_COST, by_column[column]
     if cost >= whole.cost_for(wanted) or not engine.copies.is_allowed:
         return None
     least = 0.0 if _has_keys(table, node) else whole.cost_of(1.0 if wanted is not None and wanted.row_count else None)

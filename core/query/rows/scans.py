@@ -164,7 +164,7 @@ def _by_branches(
 def by_key(preparer: Preparer, node: plan.RowsByKey) -> PhysicalNode:
     """Reads rows by their keys."""
     layout = preparer.engine.tables.layouts.of(preparer.catalog.table(node.table))
-    preparer.figures(node.table)
+    preparer.statistics(node.table)
     columns = tuple([item.column for item in node.columns])
 
     def make(assembly: Assembly) -> Operator:
@@ -212,7 +212,7 @@ class _Scan:
         self.preparer, self.node = preparer, node
         self.table: Table = preparer.catalog.table(node.table)
         self.layout: TableLayout = preparer.engine.tables.layouts.of(self.table)
-        self.figures = preparer.figures(self.table.id)
+        self.statistics = preparer.statistics(self.table.id)
         self.columns = tuple([item.column for item in node.columns])
         self.wanted: tuple[tuple[KeyColumn | None, bool, bool], ...] = ()
         self.row_count: float | None = None
@@ -234,13 +234,13 @@ class _Scan:
             self.table,
             node,
             conditions,
-            self.figures,
+            self.statistics,
             is_ordered=bool(self.wanted),
             may_skip=self.trips is None,
             is_optimistic=preparer.is_optimistic,
         )
         if hints:
-            accesses += search_candidates(self.table, node, conditions, hints, self.figures)
+            accesses += search_candidates(self.table, node, conditions, hints, self.statistics)
         preparer.has_guessed |= any(access.is_guessed for access in accesses)
         accesses += [
             moved
@@ -261,7 +261,7 @@ class _Scan:
         )
         self.access = accesses[0] if len(accesses) == 1 else min(accesses, key=self._cost)
         if self.access.cost > GOOD_COST:
-            preparer.deciding |= deciding_parameters(self.table, node, conditions, self.figures)
+            preparer.deciding |= deciding_parameters(self.table, node, conditions, self.statistics)
         if self.access.may_have_arrays and (not self.wanted or self._direction(self.access) is None):
             self.access.order = ()
         self.conditions = conditions

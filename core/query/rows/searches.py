@@ -50,8 +50,8 @@ def ranked_scan(
     *stored, rank = node.columns
     by, engine = preparer.rankings[rank.column.id], preparer.engine.store.engine
     layout = preparer.engine.tables.layouts.of(preparer.catalog.table(node.table))
-    table, figures = layout.table, preparer.figures(node.table)
-    accesses = search_candidates(table, node, conditions, hints, figures, by.orders)
+    table, statistics = layout.table, preparer.statistics(node.table)
+    accesses = search_candidates(table, node, conditions, hints, statistics, by.orders)
     if not accesses:
         raise NotForRows
     details: dict[str, Detail] = {}
@@ -61,7 +61,7 @@ def ranked_scan(
         if (trips := trips_of(engine.routing, layout)) is not None:
             details["Groups"] = trips.describe()
     access = min(accesses, key=lambda access: access.cost)
-    preparer.deciding |= deciding_parameters(table, node, conditions, figures)
+    preparer.deciding |= deciding_parameters(table, node, conditions, statistics)
     method, columns = _method(layout, access), [item.column for item in stored]
     details["Access"] = access.describe(table) + (", approximate" if method.is_approximate else "")
     if access.rest:
@@ -95,12 +95,14 @@ def ranked_scan(
     if read is None or not (method.extra_rows and conditions):
         return ranked
     plain = replace(node, columns=tuple(stored))
-    ranges = [one for one in candidates(table, plain, conditions, figures) if not (one.is_everything or one.searched)]
+    ranges = [
+        one for one in candidates(table, plain, conditions, statistics) if not (one.is_everything or one.searched)
+    ]
     if not ranges:
         return ranked
     narrowest = min(ranges, key=lambda access: access.read_rows)
     counted = read(replace(node, columns=()), [], replace(narrowest, rest=[]))
-    most = math.isqrt(int(method.extra_rows * figures.row_count))
+    most = math.isqrt(int(method.extra_rows * statistics.row_count))
     narrow = read(plain, conditions, narrowest)
     adaptive = _adaptive(counted, most, narrow, ranked)
     if narrowest.is_guessed:  # so that the range alone never wins by a guess

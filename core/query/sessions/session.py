@@ -700,7 +700,7 @@ class Session(DefiningSession):
             SessionLocks(self, rows),
             SessionRoutines(ref(self), rows),
             rows.catalog,
-            engine.figures.size_of,
+            engine.statistics.size_of,
             self.cancellation,
             (self, rows),
             engine.functions,

@@ -110,8 +110,8 @@ class TransactionSource:
         copies, sources = self._copies, [item.source for item in node.columns]
         if copies is not None and (stored := copies.scan(rows, layout, sources)) is not None:
             return stored
-        figures, is_present = self.engine.figures, rows is self.rows
-        row_count = max(1, round(figures.of(layout.table).row_count))
+        statistics, is_present = self.engine.statistics, rows is self.rows
+        row_count = max(1, round(statistics.of(layout.table).row_count))
         reading = TableReading(
             layout,
             rows,
@@ -119,7 +119,7 @@ class TransactionSource:
             key_range or layout.range(),
             self._check,
             row_count,
-            partial(figures.seen, node.table) if is_present and not key_range else None,
+            partial(statistics.seen, node.table) if is_present and not key_range else None,
         )
         if key_range is not None and (table := reading.table()) is not None:
             return table  # a small part is no reason to copy the whole
@@ -144,7 +144,9 @@ class TransactionSource:
             for other in self._tables
             if isinstance(other.node, plan.Scan) and other.node.as_of is None
         ]
-        return len(tables) > 1 and any(self.engine.figures.of(table).row_count >= keeper.LARGE_ROWS for table in tables)
+        return len(tables) > 1 and any(
+            self.engine.statistics.of(table).row_count >= keeper.LARGE_ROWS for table in tables
+        )
 
     def _all_sources(self, table: int) -> list[plan.Source]:
         """What the statement reads of a table in all its scans."""
@@ -197,7 +199,7 @@ class TransactionSource:
 
     def _part(self, node: plan.Scan, layout: TableLayout, conditions: Sequence[plan.Expression]) -> _Part:
         def make(node: plan.Scan) -> _Part:
-            access = choose(layout.table, node, conditions, self.engine.figures.of(layout.table))
+            access = choose(layout.table, node, conditions, self.engine.statistics.of(layout.table))
             condition = conjunction(conditions)
             assert condition is not None
             columns = tuple(item.column for item in node.columns)

@@ -84,7 +84,7 @@ class FastCollection(FastChange):
         began_s = self.start_clock()
         results: tuple[T] | None = self._run(session, apply, None)
         if results is not None:
-            session.engine.figures.note(self.table, changed)
+            session.engine.statistics.note(self.table, changed)
             self.note(session, began_s, 0)
         return results
 
@@ -142,7 +142,7 @@ class FastCollection(FastChange):
         began_s = self.start_clock()
         counts: tuple[int, int] | None = self._run(session, apply, None)
         if counts is not None:
-            session.engine.figures.note(self.table, counts[1])
+            session.engine.statistics.note(self.table, counts[1])
             self.note(session, began_s, 0)
         return counts
 

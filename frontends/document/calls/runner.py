@@ -152,7 +152,7 @@ class CollectionRunner:
             documents = documents_to_change(core, rows, table)
             result = work(documents)
             documents.finish()
-            core.engine.figures.note(table.id, documents.changed_count)
+            core.engine.statistics.note(table.id, documents.changed_count)
             return result
 
         return self._run(core, "write", run)

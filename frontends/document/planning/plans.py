@@ -64,7 +64,7 @@ def run(
     """The documents after the plan's stages; None: the stages themselves have to run."""
     engine = session.engine
     least = LEAST_ROWS if engine.has_vector else LEAST_ROWS * LOADING_ROWS
-    if not rows.sees_all(table) or engine.figures.of(table).row_count < least:
+    if not rows.sees_all(table) or engine.statistics.of(table).row_count < least:
         return None
     known = engine.fields.of(table, rows)
     kept = engine.shared(_Plans, KEPT_PLANS)

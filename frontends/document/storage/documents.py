@@ -348,7 +348,13 @@ class RowDocuments(Documents):
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
         self._keep_time(filter_)
         return choose(
-            self.rows.transaction.core, self.table, filter_, sort, limit, hint, self.engine.figures.of(self.table.table)
+            self.rows.transaction.core,
+            self.table,
+            filter_,
+            sort,
+            limit,
+            hint,
+            self.engine.statistics.of(self.table.table),
         )
 
     def read_single(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None) -> Iterator[Match]:
@@ -497,7 +503,7 @@ class PlainDocuments(Documents):
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
         self._keep_time(filter_)
-        return choose(self.core, self.table, filter_, sort, limit, hint, self.engine.figures.of(self.table.table))
+        return choose(self.core, self.table, filter_, sort, limit, hint, self.engine.statistics.of(self.table.table))
 
     def scan(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None = None) -> DocumentScan:
         """The scan of an access path without parts; `wanted`: as for read()."""

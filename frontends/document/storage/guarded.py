@@ -134,5 +134,5 @@ class GuardedDocuments(RowDocuments):
             raise
 
     def explain(self, filter_: Filter, sort: Sort, limit: int, hint: Any) -> Document:
-        self._rights.require_figures("explain", [self.table.table])
+        self._rights.require_statistics("explain", [self.table.table])
         return super().explain(filter_, sort, limit, hint)

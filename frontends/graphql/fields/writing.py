@@ -59,7 +59,7 @@ class MutationWriter:
         """Checks all constraints that are not deferred. Returns the keys of the rows that still exist."""
         self._statement.finish()
         for table, count in self._counts.items():
-            self._run.session.engine.figures.note(table, count)
+            self._run.session.engine.statistics.note(table, count)
         if not self._has_steps:
             return keys
         layout = self._run.rows.layout(entity.table.id)  # actions on relations may have deleted some

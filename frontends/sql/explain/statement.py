@@ -96,7 +96,7 @@ def _as_it_runs(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> 
     guarded, rights = session.guarded(bound.statement, catalog), session.limits(catalog)
     if guarded is None or rights is None:
         return bound, parameters
-    rights.require_figures("EXPLAIN", [item for item in map(catalog.get, guarded.used) if isinstance(item, Table)])
+    rights.require_statistics("EXPLAIN", [item for item in map(catalog.get, guarded.used) if isinstance(item, Table)])
     values = guarded.parameters(session, parameter_values(bound.keys, parameters))
     return replace(bound, statement=guarded.statement, keys=tuple(range(len(values)))), values
 
@@ -147,7 +147,7 @@ def _statement(
 ) -> tuple[ExplainedNode, bool]:
     """(what is shown, whether the row executor runs it)"""
     catalog, engine = sql.session.catalog, sql.session.engine
-    tree = Tree(catalog, engine.figures, is_verbose, engine.existing("copies"), partial(groups_of, engine.tables))
+    tree = Tree(catalog, engine.statistics, is_verbose, engine.existing("copies"), partial(groups_of, engine.tables))
     statement = sql.session.executor.as_it_runs(statement)
     if isinstance(statement, plan.Query):
         return _query(sql, statement, values, tree, profiles)

@@ -205,7 +205,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters:
     names = sql.names()
     tables = [_vacuumed(names, item["VacuumRelation"]) for item in node.get("rels", ())]
     if not is_vacuum or is_true(options.get("analyze", "off"), "analyze"):
-        from phantomdb.core.query.planning.statistics import analyze
+        from phantomdb.core.query.planning.analyze import analyze
 
         schemas = names.catalog.schemas(names.database.id)
         rights = sql.session.limits(names.catalog)

@@ -104,7 +104,7 @@ def _sliced(call: Call, session: Session, request: Request, statement: Statement
         session.guarded(query, catalog)  # a refusal comes now, and not with each ticket
         table, rights, bounds = slices.sliced_table(query, catalog), session.limits(catalog), []
         if table is not None and (rights is None or rights.sees_all(table)):  # bounds tell of all rows
-            count = asked or min(math.ceil(session.engine.figures.of(table).row_count / SLICE_ROWS), SLICES)
+            count = asked or min(math.ceil(session.engine.statistics.of(table).row_count / SLICE_ROWS), SLICES)
             count = min(int(count), TICKETS_BYTES // (len(request.text.encode()) + len(request.parameters)))
             bounds = slices.bounds_of(session.engine.tables, table, count) if count > 1 else []
         whole = Slice(

@@ -9,7 +9,7 @@ import pytest
 import phantomdb
 from phantomdb.core.query.fast.prepared import PreparedQuery
 from phantomdb.core.query.fast.queries import FastQuery
-from phantomdb.core.query.planning import figures
+from phantomdb.core.query.planning import statistics
 from phantomdb.frontends.sql.frontend import SqlSession
 
 
@@ -72,10 +72,10 @@ def test_a_plan_that_reads_more_is_made_again(sql: SqlSession) -> None:
 def test_updates_renew_the_statistics_of_columns_without_a_count(
     sql: SqlSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cache, table = sql.session.engine.figures, sql.session.catalog.table(sql.session.engine.table_ids(["t"])[0])
+    cache, table = sql.session.engine.statistics, sql.session.catalog.table(sql.session.engine.table_ids(["t"])[0])
     samples: list[object] = []
-    sample_of = figures.sample_of
-    monkeypatch.setattr(figures, "sample_of", lambda *arguments: samples.append(0) or sample_of(*arguments))
+    sample_of = statistics.sample_of
+    monkeypatch.setattr(statistics, "sample_of", lambda *arguments: samples.append(0) or sample_of(*arguments))
     assert cache.of(table).row_count == 6000
     samples.clear()
     sql.execute("UPDATE t SET n = NULL")

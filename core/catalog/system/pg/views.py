@@ -83,7 +83,7 @@ def _indexes(context: VirtualContext) -> Iterator[Row]:
 
 
 def last_value(catalog: Catalog, sequence: Sequence) -> int | None:
-    if current_rights(catalog).hides_figures_of(sequence):
+    if current_rights(catalog).hides_statistics_of(sequence):
         return None
     value, _, is_called = current().sequences.state(sequence.id, "usage")
     return value if is_called else None

@@ -10,7 +10,7 @@ import pytest
 import phantomdb
 from phantomdb.core.catalog.objects import Table, TableStatistics
 from phantomdb.core.errors import statements as e
-from phantomdb.core.query.planning import figures, statistics
+from phantomdb.core.query.planning import analyze, statistics
 
 
 @pytest.fixture
@@ -42,7 +42,7 @@ def test_analyze_describes_each_column(database: phantomdb.Database) -> None:
     assert made is not None and made.row_count == 1000 and made.bytes > 10_000
     key, text, number, day, document, uuid, nothing = (made.columns[place] for place in range(1, 8))
     assert key.null_fraction == 0 and key.distinct_count == 1000 and key.most_common == ()
-    assert key.histogram[0] == 1 and key.histogram[-1] == 1000 and len(key.histogram) == figures.SLICES + 1
+    assert key.histogram[0] == 1 and key.histogram[-1] == 1000 and len(key.histogram) == statistics.SLICES + 1
     assert abs(int(str(key.histogram[25])) - 500) <= 20
     assert text.distinct_count == 4
     assert dict(text.most_common) == pytest.approx({f"n{place}": 0.25 for place in range(4)})
@@ -64,7 +64,7 @@ def test_analyze_lists_common_values_and_keeps_them_out_of_the_histogram(databas
 
 
 def test_a_large_table_is_described_by_a_sample(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(statistics, "SAMPLE_ROWS", 1000)
+    monkeypatch.setattr(analyze, "SAMPLE_ROWS", 1000)
     fill(database, 5000)
     database.sql("ANALYZE t (a, b)")
     made = found(database)
@@ -75,10 +75,10 @@ def test_a_large_table_is_described_by_a_sample(database: phantomdb.Database, mo
 
 
 def test_distinct_values_are_estimated_from_a_sample() -> None:
-    assert figures.distinct_estimate([1, 2, 3], 6, 6) == 3  # all rows were seen
-    assert figures.distinct_estimate([2, 2, 2], 6, 600) == 3  # none was seen once: there are no others
-    assert figures.distinct_estimate([1, 1, 1], 3, 300) == 300  # a key
-    assert 4 < figures.distinct_estimate([1, 1, 4, 4], 10, 1000) < 1000
+    assert statistics.distinct_estimate([1, 2, 3], 6, 6) == 3  # all rows were seen
+    assert statistics.distinct_estimate([2, 2, 2], 6, 600) == 3  # none was seen once: there are no others
+    assert statistics.distinct_estimate([1, 1, 1], 3, 300) == 300  # a key
+    assert 4 < statistics.distinct_estimate([1, 1, 4, 4], 10, 1000) < 1000
 
 
 def test_analyze_replaces_earlier_statistics(database: phantomdb.Database) -> None:

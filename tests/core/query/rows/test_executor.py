@@ -18,7 +18,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.plans import plan
 from phantomdb.core.query.fast import prepared, statements
 from phantomdb.core.query.fast import queries as fast_queries
-from phantomdb.core.query.planning import figures
+from phantomdb.core.query.planning import statistics
 from phantomdb.core.query.rows import executor
 from phantomdb.core.values import BOOL, BYTES
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -252,18 +252,18 @@ def test_plans_change_with_table_size_and_indexes(shop: SqlSession) -> None:
 def test_the_figures_of_a_table_are_estimated_and_kept(shop: SqlSession) -> None:
     table = shop.session.catalog.find_table("main", "public", "orders")
     assert isinstance(table, Table)
-    known = shop.session.engine.figures.of(table)
+    known = shop.session.engine.statistics.of(table)
     assert known.row_count == 3000
     total, state, day = (known.column(number) for number in (3, 4, 5))
     assert total is not None and state is not None and day is not None
     assert 350 <= total.distinct_count <= 650 and dict(state.most_common)["done"] == pytest.approx(8 / 9, abs=0.05)
     assert 55 <= day.distinct_count <= 65
     assert known.column(1).distinct_count == 3000  # type: ignore[union-attr]
-    assert known is shop.session.engine.figures.of(table)
+    assert known is shop.session.engine.statistics.of(table)
 
 
 def test_the_size_of_a_large_table_is_estimated(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(figures, "COUNTED_ROWS", 500)
+    monkeypatch.setattr(statistics, "COUNTED_ROWS", 500)
     with phantomdb.open("/db3", file_system=MemoryFileSystem(), durability="none") as db:
         sql = SqlSession(db.session())
         for name, key in (("t", "i, i % 10"), ("u", "'k' || lpad(i::text, 6, '0'), i % 10"), ("e", "i, 1")):
@@ -273,25 +273,25 @@ def test_the_size_of_a_large_table_is_estimated(monkeypatch: pytest.MonkeyPatch)
         for name, low, high in (("t", 18_000, 22_000), ("u", 2_000, 200_000), ("e", 0, 0)):
             table = sql.session.catalog.find_table("main", "public", name)
             assert isinstance(table, Table)
-            known = sql.session.engine.figures.of(table)
+            known = sql.session.engine.statistics.of(table)
             assert low <= known.row_count <= high
             if high:
                 assert known.column(2).distinct_count == 10  # type: ignore[union-attr]
         # numbers that are not there are no rows
         sql.execute("INSERT INTO t SELECT i, 1 FROM generate_series(1000001, 1001000) AS g(i)")
         table = sql.session.catalog.find_table("main", "public", "t")
-        assert isinstance(table, Table) and 15_000 <= sql.session.engine.figures.of(table).row_count <= 100_000
+        assert isinstance(table, Table) and 15_000 <= sql.session.engine.statistics.of(table).row_count <= 100_000
         # keys that begin with the same year all over the table
         sql.execute("CREATE TABLE days (year int, month int, number int, PRIMARY KEY (year, month, number))")
         sql.execute("INSERT INTO days SELECT 2013, 1 + i % 12, i FROM generate_series(1, 20000) AS g(i)")
         table = sql.session.catalog.find_table("main", "public", "days")
-        assert isinstance(table, Table) and 5_000 <= sql.session.engine.figures.of(table).row_count <= 40_000
+        assert isinstance(table, Table) and 5_000 <= sql.session.engine.statistics.of(table).row_count <= 40_000
         # hexadecimal digits do not fill their bytes: near keys tell nothing of others
-        monkeypatch.setattr(figures, "COUNTED_ROWS", 10_000)
+        monkeypatch.setattr(statistics, "COUNTED_ROWS", 10_000)
         sql.execute("CREATE TABLE hashes (a text PRIMARY KEY)")
         sql.execute("INSERT INTO hashes SELECT md5(i::text) FROM generate_series(1, 20000) AS g(i)")
         table = sql.session.catalog.find_table("main", "public", "hashes")
-        assert isinstance(table, Table) and 10_000 <= sql.session.engine.figures.of(table).row_count <= 200_000
+        assert isinstance(table, Table) and 10_000 <= sql.session.engine.statistics.of(table).row_count <= 200_000
         sql.session.close()
 
 

@@ -117,7 +117,7 @@ def test_an_oversized_write_of_raw_keys_is_refused_whole(db: phantomdb.Database,
 @CLAUSES
 def test_estimates_follow_what_other_nodes_write(db: phantomdb.Database, clause: str) -> None:
     db.sql(f"CREATE TABLE t (id int PRIMARY KEY) {clause}")
-    figures, table = db.queries.figures, db.queries.tables.catalogs.as_of(0).find_table("main", "public", "t")
+    figures, table = db.queries.statistics, db.queries.tables.catalogs.as_of(0).find_table("main", "public", "t")
     assert figures.of(table).row_count == 0 and isinstance(figures.foreign, ForeignChanges)
     figures.foreign.look()
     assert not figures.changed[table.id]

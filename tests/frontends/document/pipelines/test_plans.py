@@ -223,7 +223,7 @@ def test_the_row_estimate_of_a_large_collection_is_within_a_tenth(db: phantomdb.
     core = db.documents._core_session(None)
     table = core.catalog.find_table("main", "public", "many")
     assert table is not None
-    assert core.engine.figures.of(table).row_count == pytest.approx(60_000, rel=0.1)
+    assert core.engine.statistics.of(table).row_count == pytest.approx(60_000, rel=0.1)
 
 
 def test_a_result_of_too_many_groups_is_left_to_the_stages(

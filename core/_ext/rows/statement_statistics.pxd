@@ -1,9 +1,9 @@
-# The figures of pg_stat_statements, and what a fast statement needs to add to them.
+# The statistics of pg_stat_statements, and what a fast statement needs to add to them.
 
 cimport cython
 
 @cython.final
-cdef class Figures:
+cdef class StatementStatistics:
     cdef public long long calls, errors, rows
     cdef public double total_s, squares, min_s, max_s
     cpdef void note(self, double duration_s, long long rows) noexcept
@@ -13,7 +13,7 @@ cdef class HistoryFields:
     cdef public double slow_s
     cdef readonly dict _fast
     cpdef tuple source(self, session, backend, str language)
-    cdef dict fast_figures(self, tuple source)
+    cdef dict fast_statistics(self, tuple source)
 
 cdef class BackendFields:
     cdef readonly HistoryFields history
@@ -22,7 +22,7 @@ cdef class BackendFields:
     cdef readonly double fast_ended_s
     cdef public unsigned long long count
     cdef object scope
-    cdef dict figures                # by text, of the source of the last fast statement
+    cdef dict statistics                # by text, of the source of the last fast statement
     cdef int note_fast(self, session, scope, str language, str text, double duration_s, long long rows) except -1
 
 cdef double monotonic_s() noexcept

@@ -1,10 +1,10 @@
-"""The figures of pg_stat_statements, and what a fast statement needs to add to them without Python's interpreter."""
+"""The statistics of pg_stat_statements, and what a fast statement needs to add to them without Python's interpreter."""
 
 from collections.abc import Callable
 
 from phantomdb.core.activity.history import History, Origin, Source, Statement, Watched
 
-class Figures:
+class StatementStatistics:
     """Of the runs of one statement. The times are those of the runs that succeeded."""
 
     calls: int
@@ -16,14 +16,14 @@ class Figures:
     max_s: float
     def note(self, duration_s: float, rows: int) -> None:
         """Counts a run that has succeeded."""
-    def add(self, other: Figures) -> None: ...
+    def add(self, other: StatementStatistics) -> None: ...
 
 class HistoryFields:
     """The base of History."""
 
     trace: Callable[[Statement, Watched, Origin], None] | None
     slow_s: float
-    _fast: dict[Source, dict[str, Figures]]  # backends add to these by text, without the mutex
+    _fast: dict[Source, dict[str, StatementStatistics]]  # backends add to these by text, without the mutex
     def source(self, session: Watched, backend: Origin, language: str) -> Source: ...
 
 class BackendFields:

@@ -1,9 +1,9 @@
-"""The figures of pg_stat_statements, and what a fast statement needs to add to them without Python's interpreter.
+"""The statistics of pg_stat_statements, and what a fast statement needs to add to them without Python's interpreter.
 
     HistoryFields    base of History (core/activity/history.py)
     BackendFields    base of Backend (core/activity/backends.py)
 
-No Python code runs between finding a statement's figures and changing them, so the GIL is the only lock needed.
+No Python code runs between finding a statement's statistics and changing them, so the GIL is the only lock needed.
 """
 cimport cython
 from libc.math cimport INFINITY
@@ -16,7 +16,7 @@ cdef double monotonic_s() noexcept:
 
 
 @cython.final
-cdef class Figures:
+cdef class StatementStatistics:
     def __cinit__(self):
         self.min_s = INFINITY
 
@@ -27,7 +27,7 @@ cdef class Figures:
         self.squares += duration_s * duration_s
         self.min_s, self.max_s = min(self.min_s, duration_s), max(self.max_s, duration_s)
 
-    def add(self, Figures other not None):
+    def add(self, StatementStatistics other not None):
         self.calls, self.errors = self.calls + other.calls, self.errors + other.errors
         self.rows += other.rows
         self.total_s, self.squares = self.total_s + other.total_s, self.squares + other.squares
@@ -44,9 +44,9 @@ cdef class HistoryFields:
         is_user = backend.is_user                            # an application has too many users to tell apart
         return "" if is_user else session.user, session.role, is_user, session.name, language
 
-    cdef dict fast_figures(self, tuple source):
-        figures = self._fast.get(source)
-        return self._fast.setdefault(source, {}) if figures is None else figures
+    cdef dict fast_statistics(self, tuple source):
+        statistics = self._fast.get(source)
+        return self._fast.setdefault(source, {}) if statistics is None else statistics
 
 
 cdef class BackendFields:
@@ -55,18 +55,18 @@ cdef class BackendFields:
 
     cdef int note_fast(self, session, scope, str language, str text, double duration_s, long long rows) except -1:
         """Counts a statement that has succeeded on a fast path. `scope`: the session's."""
-        cdef Figures figures
+        cdef StatementStatistics statistics
         if self.history.trace is not None or duration_s >= self.history.slow_s:
             self.note_in_full(session, language, text, duration_s, rows)
             return 0
         if scope is not self.scope or language is not self.fast_language:
-            self.figures = self.history.fast_figures(self.history.source(session, self, language))
+            self.statistics = self.history.fast_statistics(self.history.source(session, self, language))
             self.scope, self.fast_language = scope, language
         self.fast_text, self.fast_ended_s = text, coarse_unix_ms() * 1e-3
         self.count += 1
-        figures = self.figures.get(text)
-        if figures is None:
+        statistics = self.statistics.get(text)
+        if statistics is None:
             self.history.make_room()
-            figures = self.figures.setdefault(text, Figures())
-        figures.note(duration_s, rows)
+            statistics = self.statistics.setdefault(text, StatementStatistics())
+        statistics.note(duration_s, rows)
         return 0

@@ -1,0 +1,67 @@
+"""ANALYZE: computes and stores the statistics of a table's columns, from which planning estimates its conditions.
+
+It counts all rows and reads tens of thousands at equal distances. planning/statistics.py uses the stored statistics until
+too many rows have changed.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.rows.row_reads import sample_rows
+from phantomdb.core.catalog.objects import Table, TableStatistics
+from phantomdb.core.catalog.storage import save_statistics
+from phantomdb.core.query.planning.statistics import column_statistics, compared
+from phantomdb.core.roles import Role
+from phantomdb.core.tables.rows import RowTransaction
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+
+SAMPLE_ROWS = 60_000
+MOST_ROWS = 1 << 62
+
+
+def analyze(session: Session, table: int) -> TableStatistics:
+    """Computes and saves the statistics of a table, in the session's transaction or one of its own. May raise
+    UndefinedTable."""
+    if session.in_transaction:
+        return session.run(lambda rows: _saved(session, rows, table))
+    session.begin("snapshot", is_optimistic=True)  # lets others write to the table meanwhile
+    try:
+        statistics = session.run(lambda rows: _saved(session, rows, table))
+        session.commit()
+    except BaseException:
+        session.rollback()
+        raise
+    session.engine.statistics.analyzed(table)
+    return statistics
+
+
+def _saved(session: Session, rows: RowTransaction, table: int) -> TableStatistics:
+    if isinstance(session.role, str):
+        if not session.rights.owns(rows.catalog.table(table)):
+            session.require(Role.WRITER, "ANALYZE")
+        rows = rows.unguarded
+    rows.fence(table)  # nothing is saved if the table is dropped meanwhile
+    statistics = _gathered(session, rows, rows.catalog.table(table))
+    save_statistics(rows.catalog_space, statistics)
+    return statistics
+
+
+def _gathered(session: Session, rows: RowTransaction, table: Table) -> TableStatistics:
+    layout = rows.layouts.of(table)
+    numbers = [column.id for column in table.columns]
+    reader = layout.reader(session.engine.store.engine, numbers)
+    count, size, _, sample = sample_rows(reader, rows.transaction.core, *layout.range(), MOST_ROWS, SAMPLE_ROWS)
+    if not count:
+        return TableStatistics(table.id, 0, 0)
+    return TableStatistics(
+        table.id,
+        count,
+        size,
+        {
+            number: column_statistics([row[position] for row in sample], *compared(table, number), float(count))
+            for position, number in enumerate(numbers)
+        },
+    )
