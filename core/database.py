@@ -158,7 +158,7 @@ class Database(Resource):
         user = user if user is not None else role if isinstance(role, str) else OWNER
         session = methods.ProgramSession(self, name, user, role)
         if claims is not None:
-            session.settings[CLAIMS] = claims_text(claims)
+            session.settings.values[CLAIMS] = claims_text(claims)
             session.backend.is_user = True
         return session
 

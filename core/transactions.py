@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from phantomdb.core.instance import Instance, Use
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.query.sessions.state import EndedTransaction, Savepoint
+    from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
     from phantomdb.core.storage.store import LocalStore
 
 
@@ -82,7 +82,7 @@ class Transaction(KeyTransaction):
             return session.leave()
         finally:
             if self._ended is not None:
-                session.end_for_good(self._ended)
+                session.transaction_state.end_for_good(self._ended)
 
     @contextmanager
     def savepoint(self) -> Iterator[None]:

@@ -58,7 +58,8 @@ STATEMENT = {
     "core.query.planning": "known_fields optimizer",
     "core.query.planning.optimizer": "effects fields lists nulls pruning pushdown subqueries walks",
     "core.query.rows": "ahead common executor parts",
-    "core.query.sessions": "definitions earlier_view routines services session state",
+    "core.query.sessions": """
+        call_stack definitions earlier_view identity routines services session settings state transaction_state""",
     "core.storage.locks": "advisory",
     "core.support": "bounded budgets cancellation encodings interruptible nesting pattern",
     "core.tables": "collections layout_cache rows subscription temporary",

@@ -54,12 +54,12 @@ class GuardedChanges(ChangeStream):
         self._session, self._tells_definitions = session, has_definitions
         self._tables = None if wanted is None else frozenset(wanted)
         catalog = session.catalog
-        if (rights := session.limits(catalog)) is not None:
+        if (rights := session.identity.limited_rights(catalog)) is not None:
             self._require_tables(rights, catalog)
             for table in catalog.objects.values() if since is not None else ():
                 if isinstance(table, Table) and (wanted is None or table.id in wanted) and _may_follow(rights, table):
                     rights.require_past(table, "earlier changes")
-        session.read_inside = set()
+        session.call_stack.read_relations = set()
         # The rules under which the subscriber has got its rows so far.
         self._catalog = catalog
         if since is not None:
@@ -93,7 +93,7 @@ class GuardedChanges(ChangeStream):
         for number in catalog.objects if self._tables is None else self._tables:
             if isinstance(table := catalog.get(number), Table):
                 with suppress(QueryError):
-                    if _may_follow(rights_of(catalog, self._session.role), table):
+                    if _may_follow(rights_of(catalog, self._session.identity.role), table):
                         found[number] = VisibleRows(self._session, catalog, table, self)
         return found
 
@@ -103,7 +103,7 @@ class GuardedChanges(ChangeStream):
         catalog = self._session.catalog
         if catalog.version == self._catalog.version:
             return set()
-        rights = rights_of(catalog, self._session.role)
+        rights = rights_of(catalog, self._session.identity.role)
         self._require_tables(rights, catalog)
         visible, changed = self._visible_in(catalog), set()
         with ExitStack() as snapshots:
@@ -150,7 +150,7 @@ class GuardedChanges(ChangeStream):
         renewed = self._follow_rules(batch.timestamp - 1)  # the batch may lack the changes of their new inputs
         catalog = self._catalog
         changes = [change for change in batch.changes if self._tables is None or change.table.id in self._tables]
-        rights = self._session.limits(catalog)
+        rights = self._session.identity.limited_rights(catalog)
         if rights is None:  # a table that had policies may have been dropped since
             return tuple(
                 [

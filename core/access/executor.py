@@ -40,10 +40,10 @@ class GuardedQueries(PreparedQueries):
 
     def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
         """None: no rule can concern the session. Raises the errors of Guard."""
-        rights = self._session.limits(catalog)
+        rights = self._session.identity.limited_rights(catalog)
         if rights is None:
             return None
-        kind = self._session.scope[2:]
+        kind = self._session.scope.guard_key()
         cached: tuple[int, Guarded[S]] | None = self._cached(statement, kind)
         if cached is None or cached[0] != catalog.version:
             from phantomdb.core.access.guard import Guard
@@ -87,10 +87,10 @@ class GuardedQueries(PreparedQueries):
         return GuardedStatement(fast, guarded, _parameter_count(statement), fits)
 
     def keep_first(self, statement: plan.Statement, fast: FastStatement) -> None:
-        self._store(statement, ("first", *self._session.scope[2:]), fast)
+        self._store(statement, ("first", *self._session.scope.guard_key()), fast)
 
     def first(self, statement: plan.Statement) -> FastStatement | None:
-        entry = self._cache.pop((id(statement), ("first", *self._session.scope[2:])), None)
+        entry = self._cache.pop((id(statement), ("first", *self._session.scope.guard_key())), None)
         return entry[1] if entry is not None and entry[0] is statement else None
 
 
@@ -191,8 +191,8 @@ class GuardedExecutor(Executor):
 
     def _note(self, guarded: Guarded[Any], rows: RowTransaction) -> None:
         """Makes the commit of a change fail if a grant, policy or role that allowed it has changed."""
-        if self.session.read_inside is not None:
-            self.session.read_inside.update(guarded.used)
+        if self.session.call_stack.read_relations is not None:
+            self.session.call_stack.read_relations.update(guarded.used)
         if changes_rows(guarded.statement):
             rows.fence_all(guarded.used, writes=True)
 
@@ -230,7 +230,7 @@ class GuardedExecutor(Executor):
 
     def require_statistics(self, statement: plan.Statement, catalog: Catalog, what: str) -> None:
         if (guarded := self.prepared.guarded(statement, catalog)) is not None:
-            rights = self.session.limits(catalog)
+            rights = self.session.identity.limited_rights(catalog)
             assert rights is not None
             rights.require_statistics(
                 what, [catalog.table(number) for relation in guarded.used for number in catalog.tables_below(relation)]

@@ -77,13 +77,15 @@ def row_test(
     session: SessionState, catalog: Catalog, table: Table, command: str, is_of_new_row: bool = False
 ) -> RowTest | None:
     """None: no policies apply. Raises the errors of Guard."""
-    rights = rights_of(catalog, session.role)
+    rights = rights_of(catalog, session.identity.role)
     if not rights.has_policies(table):
         return None
-    key = table.id, command, is_of_new_row, session.scope[3]
+    key = table.id, command, is_of_new_row, session.scope.applies_policies
     test: RowTest | None = rights.cache.get(key)
     if test is None:
-        test = rights.cache[key] = RowTest(Guard(rights, catalog, session.scope[3]), table, command, is_of_new_row)
+        test = rights.cache[key] = RowTest(
+            Guard(rights, catalog, session.scope.applies_policies), table, command, is_of_new_row
+        )
     return test
 
 
@@ -182,7 +184,7 @@ class GuardedRows(RowTransaction):
 
     def _refuse(self) -> NoReturn:
         raise InsufficientPrivilege(
-            f'permission denied: role "{self.session.role}" may not use the keys and records of tables'
+            f'permission denied: role "{self.session.identity.role}" may not use the keys and records of tables'
         )
 
     @property
@@ -195,7 +197,7 @@ class GuardedRows(RowTransaction):
 
     @property
     def rights(self) -> Rights:
-        return rights_of(self._unguarded.catalog, self.session.role)
+        return rights_of(self._unguarded.catalog, self.session.identity.role)
 
     def sees_all(self, table: Table) -> bool:
         return self.rights.sees_all(table)
@@ -260,7 +262,7 @@ class GuardedWriter(TableWriter):
         self._own: GuardedRows | None = None
         self._rights.require_use(rules.table)
         require_calls_of_writes(rows.catalog, rules.table)
-        rows.session.require_writing("change rows")
+        rows.session.identity.require_writing("change rows")
         super().__init__(rules, rows.unguarded, unfinished)
         rows.fence_all(self._rights.role_ids, writes=True)
         self._mask = masking(self._rights, rules.table)

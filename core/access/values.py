@@ -125,10 +125,10 @@ class SessionValues:
         self._compiled = [over_row(expression) for expression in expressions]
 
     def of(self, session: SessionState) -> Row:
-        values = session.policy_values.get(self)
+        values = session.identity.policy_values.get(self)
         if values is None:
             with context.use(session.context_without_rows()):
-                values = session.policy_values[self] = tuple([evaluate(()) for evaluate in self._compiled])
+                values = session.identity.policy_values[self] = tuple([evaluate(()) for evaluate in self._compiled])
         return values
 
 

@@ -41,7 +41,7 @@ class VisibleRows:
 
     def __init__(self, session: Session, catalog: Catalog, table: Table, watcher: Watcher) -> None:
         self.catalog, self.table, self._session = catalog, table, session
-        self._rights = rights = rights_of(catalog, session.role)
+        self._rights = rights = rights_of(catalog, session.identity.role)
         self._watched: dict[int, WatchedTable] = {}
         self._of_functions: frozenset[int] = frozenset()
         self._has_run = False
@@ -77,7 +77,7 @@ class VisibleRows:
 
     def _query(self) -> Guarded[plan.Query]:
         """The keys of the visible rows."""
-        applies_policies = self._session.scope[3]
+        applies_policies = self._session.scope.applies_policies
         name = VisibleRows, self.table.id, applies_policies
         query: Guarded[plan.Query] | None = self._rights.cache.get(name)
         if query is None:
@@ -93,7 +93,7 @@ class VisibleRows:
             return False
         of_functions = self._of_functions
         if self._has_run and of_functions:
-            read = self._session.read_inside or ()
+            read = self._session.call_stack.read_relations or ()
             of_functions = frozenset(table for relation in read for table in self.catalog.tables_below(relation))
         watchers: set[Watcher] = set()
         for change in changes:

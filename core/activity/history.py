@@ -12,6 +12,9 @@ from phantomdb.core._ext.rows.statement_statistics import HistoryFields, Stateme
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.messages import Report
+    from phantomdb.core.query.sessions.identity import Identity
+    from phantomdb.core.query.sessions.settings import Settings
+    from phantomdb.core.query.sessions.transaction_state import TransactionState
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.storage.locks.advisory import AdvisoryHolder
     from phantomdb.core.support.cancellation import Cancellation
@@ -32,12 +35,9 @@ class Watched(Protocol):
     """A session."""
 
     name: str
-    user: str
-    role: AnyRole
-    login: tuple[str, AnyRole]
-    settings: dict[str, str]
-    is_failed: bool
-    has_ended: bool
+    settings: Settings
+    identity: Identity
+    transaction_state: TransactionState
     within: Cancellation | None
     advisory_holder: AdvisoryHolder
 
@@ -166,8 +166,8 @@ def _log(statement: Statement, session: Watched, backend: Origin) -> None:
         "pid": backend.number,
         "protocol": backend.protocol,
         "client": backend.address or None,
-        "caller": session.login[0],
-        "role": str(session.role),
+        "caller": session.identity.login[0],
+        "role": str(session.identity.role),
         "database": session.name,
         "language": statement.language,
         "query_id": str(texts.query_id(text)),

@@ -51,17 +51,17 @@ def signal(engine: QueryEngine, pid: int, *, ends: bool) -> bool:
 def _session(backend: Backend) -> SessionReport | None:
     """None: it has no client, does nothing and holds nothing, and may only be waiting for the garbage collector."""
     sessions, running, last = backend.sessions, backend.statement, backend.last
-    is_inside = any(session.in_transaction and not session.has_ended for session in sessions)
+    is_inside = any(session.in_transaction and not session.transaction_state.has_ended for session in sessions)
     if not sessions or not (backend.is_connected or running or is_inside or sessions[0].advisory_holder.holds_any):
         return None
     session, state = sessions[0], "active" if running else "idle in transaction" if is_inside else "idle"
-    if not running and any(one.is_failed for one in sessions):
+    if not running and any(one.transaction_state.is_failed for one in sessions):
         state += " (aborted)"
     found = SessionReport(
         backend.number,
-        Login(session.login[0], str(session.login[1]), backend.is_user),
+        Login(session.identity.login[0], str(session.identity.login[1]), backend.is_user),
         session.name,
-        session.settings.get("application_name", "") or backend.subject,
+        session.settings.values.get("application_name", "") or backend.subject,
         backend.protocol,
         backend.address,
         state,

@@ -34,7 +34,7 @@ class Spans:
                     "db.namespace": session.name,
                     "phantomdb.language": statement.language,
                     "phantomdb.protocol": backend.protocol,
-                    "phantomdb.role": str(session.role),
+                    "phantomdb.role": str(session.identity.role),
                     "phantomdb.pid": backend.number,
                 }
             )

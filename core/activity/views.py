@@ -36,11 +36,11 @@ class Viewer:
     def __init__(self, session: SessionState, catalog: Catalog) -> None:
         self._session, self._catalog, self._nodes = session, catalog, session.backend.all.nodes
         self._statement = session.backend.statement
-        self._is_admin = session.role is Role.ADMIN
+        self._is_admin = session.identity.role is Role.ADMIN
         self._is_blind = session.backend.is_user and not self._is_admin
         self._roles = (
-            memberships(catalog, session.role, only_inherited=True).keys() - BUILT_IN.keys()
-            if isinstance(session.role, str)
+            memberships(catalog, session.identity.role, only_inherited=True).keys() - BUILT_IN.keys()
+            if isinstance(session.identity.role, str)
             else set()
         )
 
@@ -57,7 +57,7 @@ class Viewer:
 
     def _now(self) -> Report:
         """Routines get a new one each time, since they may be waiting for a change."""
-        if self._statement is None or self._session.depth:
+        if self._statement is None or self._session.call_stack.depth:
             return self._ask()
         if self._statement.report is None:
             self._statement.report = self._ask()
@@ -68,7 +68,10 @@ class Viewer:
         session = self._session
         return self._is_admin or (
             not login.is_user
-            and (login.role in self._roles or (login.user, login.role) == (session.user, str(session.role)))
+            and (
+                login.role in self._roles
+                or (login.user, login.role) == (session.identity.user, str(session.identity.role))
+            )
         )
 
     def _sees(self, login: Login) -> bool:
@@ -235,7 +238,7 @@ class Viewer:
 
     def reset(self) -> None:
         """Raises InsufficientPrivilege if the role may not reset the statistics."""
-        self._session.require(Role.ADMIN, "reset pg_stat_statements")
+        self._session.identity.require(Role.ADMIN, "reset pg_stat_statements")
         if self._nodes is None:
             self._session.backend.all.history.reset()
         else:

@@ -27,15 +27,17 @@ def listen(session: SessionState, channel: str) -> None:
         backend.listener = Listener(session.engine, session.name)
         backend.listener.when_ready(backend.wake)
     backend.listener.listen_to(backend.listener.channels | {channel})
-    session.configure(lambda: setattr(session, "channels", session.channels | {channel}))
+    session.configure(lambda: setattr(session.settings, "channels", session.settings.channels | {channel}))
 
 
 def unlisten(session: SessionState, channel: str | None) -> None:
     """UNLISTEN; None: of all channels."""
-    if session.channels:
+    if session.settings.channels:
         session.configure(
             lambda: setattr(
-                session, "channels", session.channels - (session.channels if channel is None else {channel})
+                session.settings,
+                "channels",
+                session.settings.channels - (session.settings.channels if channel is None else {channel}),
             )
         )
 
@@ -44,10 +46,10 @@ def notify(session: SessionState, rows: RowTransaction, channel: str, payload: s
     """NOTIFY. InvalidParameterValue, InsufficientPrivilege."""
     from phantomdb.core.notifications import messages
 
-    if not session.may_write:
-        session.require(Role.WRITER, "send notifications")
+    if not session.identity.may_write:
+        session.identity.require(Role.WRITER, "send notifications")
     write = partial(messages.write, rows.transaction.core, session.name, channel, payload, session.backend.number)
-    if session.earlier_view is None:
+    if session.call_stack.earlier_view is None:
         write()
     else:
-        session.earlier_view.later.append(write)
+        session.call_stack.earlier_view.later.append(write)

@@ -41,7 +41,9 @@ class Executor(QueryExecutor):
         from phantomdb.core.query.changes import locking
 
         has_calls = traits & (EFFECTS | MODIFIES) == EFFECTS
-        if has_calls and self.session.reports_conflicts_early and self.session.has_begun:  # they are made once
+        if (
+            has_calls and self.session.reports_conflicts_early and self.session.transaction_state.has_begun
+        ):  # they are made once
             return locking.run_once(self.session, rows, attempt)
         return locking.run(self.session, rows, attempt, has_effects=bool(traits & EFFECTS))
 
@@ -69,7 +71,7 @@ class Executor(QueryExecutor):
         return count
 
     def program(self, statement: plan.Change, catalog: Catalog) -> ChangeProgram:
-        return self.prepared.change(statement, catalog, is_for_vector=self.session.only_executor == "vector")
+        return self.prepared.change(statement, catalog, is_for_vector=self.session.settings.only_executor == "vector")
 
     def change(
         self,
@@ -82,14 +84,14 @@ class Executor(QueryExecutor):
     ) -> Result:
         """Runs a change. For the last three arguments see ChangeProgram.run()."""
         rows.write_to(program.table, program.reach.fences)
-        session, start = self.session, self.session.statement_start
+        session, start = self.session, self.session.call_stack.statement_start
         has_late_calls = program.is_late or program.late is not None
-        in_turn = partial(each_since, session, start or StatementStart.of(rows)) if has_late_calls else None
-        session.statement_start = None
+        in_turn = partial(each_since, session.call_stack, start or StatementStart.of(rows)) if has_late_calls else None
+        session.call_stack.statement_start = None
         try:
             result = program.result(program.run(self, rows, parameters, source, unfinished, readers, in_turn))
         finally:
-            session.statement_start = start
+            session.call_stack.statement_start = start
             session.sequence_values.update(rows.sequences.noted())
         session.engine.statistics.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result

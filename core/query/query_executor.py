@@ -114,7 +114,7 @@ class QueryExecutor:
     ) -> T:
         """consume(rows_of()), if possible without a list of the rows. It is for a query of stored records, from which
         the row executor never retreats. `consume` may change rows, and must not return None."""
-        if self.session.only_executor is None and self.profiles is None:
+        if self.session.settings.only_executor is None and self.profiles is None:
             check = None if self.session.cancellation is None else self.session.cancellation.check
             result: T | None = self.prepared.of(query, rows.catalog).rows(
                 rows.transaction.core, parameters, rows, None, check, consume
@@ -145,7 +145,7 @@ class QueryExecutor:
             return self._within_budget(prepared, rows, parameters, reason)
         may_run = (
             is_handed_back(reason) or _may_be_needless(reason, prepared.query)
-        ) and not self.session.only_executor
+        ) and not self.session.settings.only_executor
         row_plan, is_own = None, self.profiles is not None
         if isinstance(reason, NumericTooWide) and self._may_delegate(rows):
             row_plan = prepared.dividing_plan(parameters, is_own=is_own)
@@ -162,7 +162,7 @@ class QueryExecutor:
     def _may_delegate(self, rows: RowTransaction) -> bool:
         """Whether a part of a plan can be a query of its own, which reads the rows of the statement's context."""
         caller = context.caller()
-        return not self.session.only_executor and caller is not None and caller[1] is rows.unguarded
+        return not self.session.settings.only_executor and caller is not None and caller[1] is rows.unguarded
 
     def _within_budget(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], reason: MemoryBudgetExceeded
@@ -197,10 +197,10 @@ class QueryExecutor:
     ) -> list[Row] | None:
         """Runs the query in the row executor; None: use the vector executor. FeatureNotSupported: the session allows
         only the row executor, which cannot run it."""
-        if prepared.writes_beside_calls and self.session.statement_start is None:
+        if prepared.writes_beside_calls and self.session.call_stack.statement_start is None:
             run = partial(self._by_rows, prepared, rows, parameters, is_stored=is_stored)
-            return since(self.session, StatementStart.of(rows), run)
-        cancellation, only = self.session.cancellation, self.session.only_executor
+            return since(self.session.call_stack, StatementStart.of(rows), run)
+        cancellation, only = self.session.cancellation, self.session.settings.only_executor
         check = None if cancellation is None else cancellation.check
         core, is_own = rows.transaction.core, self.profiles is not None
         result: list[Row] | None = None
@@ -328,7 +328,7 @@ class QueryExecutor:
         from phantomdb.core.query.vector.rehearsal import BUFFERED_BYTES, rehearsal_of
 
         batches = self._batches(query, rows, parameters, is_streamed=True)
-        rehearsal = None if self.session.only_executor else rehearsal_of(query)
+        rehearsal = None if self.session.settings.only_executor else rehearsal_of(query)
         if rehearsal is None or batches.buffer(BUFFERED_BYTES):
             return batches
         batches.close()

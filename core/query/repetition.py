@@ -8,9 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Protocol, Self
+from typing import TYPE_CHECKING, Protocol, Self
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.call_stack import CallStack
+    from phantomdb.core.query.sessions.transaction_state import Cursor
     from phantomdb.core.storage.locks.holder import HeldLock
     from phantomdb.core.storage.transactions import KeyTransaction
 
@@ -22,9 +24,9 @@ class StaleRows(Exception):
 class Repeating(Protocol):
     """What a Repetition needs of its session."""
 
-    depth: int
+    call_stack: CallStack
     repetition: Repetition | None
-    cursors: dict[str, Any]
+    cursors: dict[str, Cursor]
 
 
 class Repetition:
@@ -50,7 +52,9 @@ class Repetition:
 
     def __init__(self, session: Repeating, transaction: KeyTransaction | None) -> None:
         self._session, self._transaction = session, transaction
-        self.depth = None if transaction is None else session.depth  # of the statements that may raise StaleRows
+        self.depth = (
+            None if transaction is None else session.call_stack.depth
+        )  # of the statements that may raise StaleRows
         self.count = 0  # of the dropped attempts
         self.is_stale = False  # this attempt has gone on with a row that may have changed
         self.has_new_locks = False  # this attempt has locked a row that no earlier one had

@@ -231,7 +231,11 @@ class Collection:
         if find_view(core, core.catalog, self.name) is not None:
             return self.count_documents({}, maxTimeMS=maxTimeMS)
         table = find(core, core.catalog, self.name)
-        if table is not None and (rights := core.limits(core.catalog)) is not None and not rights.sees_all(table):
+        if (
+            table is not None
+            and (rights := core.identity.limited_rights(core.catalog)) is not None
+            and not rights.sees_all(table)
+        ):
             return self.count_documents({}, maxTimeMS=maxTimeMS)  # the last count includes hidden documents
         count = 0 if table is None else row_count(core.engine, table)
         return count if count > FEW_ROWS else self.count_documents({}, maxTimeMS=maxTimeMS)
@@ -352,7 +356,7 @@ class Collection:
         """A change stream, as in PyMongo: the changes that are committed from now on, or after a token."""
         refuse_collation("watch", collation)
         core = self._runner.session(None)
-        core.require_open()
+        core.transaction_state.require_open()
         table = find(core, core.catalog, self.name)
         return ChangeStream(
             core,

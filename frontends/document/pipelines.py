@@ -336,7 +336,7 @@ class Aggregation:
         self._rows = rows
         if (below := self._below_view(rows)) is not None:
             return below.explain(rows, hint)
-        if (rights := self.session.limits(rows.catalog)) is not None:
+        if (rights := self.session.identity.limited_rights(rows.catalog)) is not None:
             rights.require_statistics(
                 "explain",
                 None
@@ -431,7 +431,7 @@ class Aggregation:
         kept = list(documents)  # it may read the collection that it replaces
         target = self._target(target_name, "$out")
         assert self._rows is not None
-        table, rights = target.table.table, self.session.limits(self._rows.catalog)
+        table, rights = target.table.table, self.session.identity.limited_rights(self._rows.catalog)
         if table.cap is not None:
             raise ExpressionError(17152, f"namespace '{table.name}' is capped so it can't be used for $out")
         if rights is not None and rights.has_policies(table):

@@ -56,7 +56,7 @@ def read_on(
     """Up to `count` documents behind a place. If there is none, it waits for the next change, or for `wait_s`.
     `query`: the filter, projection, let and collation."""
     session = runner.session(None)
-    if session.all_rows is not None:
+    if session.transaction_state.rows is not None:
         raise OperationNotSupportedInTransaction("Cannot use a tailable cursor in a transaction")
     documents, reached = _read(runner, query, Place(*place), count)
     if not documents and reached is not None and wait_s > 0:

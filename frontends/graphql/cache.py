@@ -98,10 +98,15 @@ class GraphqlCache:
         """The schema for the session's next request. Outside a transaction it may be out of date: then running the
         request raises StalePlan, and `is_new` reads the catalog again."""
         audience = Audience(
-            session.name, session.role, session.search_path, limits, session.exposed_schemas, session.engine.functions
+            session.name,
+            session.identity.role,
+            session.search_path,
+            limits,
+            session.identity.exposed_schemas,
+            session.engine.functions,
         )
-        if session.all_rows is not None:
-            return self._schema_for(session.permanent_catalog(), audience, session.all_rows)
+        if session.transaction_state.rows is not None:
+            return self._schema_for(session.permanent_catalog(), audience, session.transaction_state.rows)
         cached = self._committed.get(audience)
         if cached is None or is_new or cached.schema.has_collections:
             cached = self._committed.put(audience, self._schema_for(session.permanent_catalog(), audience, None))

@@ -195,8 +195,8 @@ class GraphqlSession:
         """Runs an operation as execute() does, or begins a subscription, which has a session of its own. Refuses
         mutations if `may_change` is false."""
         session, backend = self.session, self.session.backend
-        if session.is_failed:
-            session.require_open()  # raised, as by Transaction.graphql()
+        if session.transaction_state.is_failed:
+            session.transaction_state.require_open()  # raised, as by Transaction.graphql()
         if backend.statement is not None:
             return self._begin(text, variables, operation_name, extensions, may_change)
         self._text = shown = text if isinstance(text, str) else operation_name or "(a persisted operation)"
@@ -247,7 +247,7 @@ class GraphqlSession:
             except RequestError as error:
                 if (
                     not is_new
-                    and self.session.all_rows is None
+                    and self.session.transaction_state.rows is None
                     and (self._cache.of(self.session, self.limits, is_new=True) is not cached)
                 ):
                     continue  # the request may be valid for the tables as they are now
@@ -257,7 +257,7 @@ class GraphqlSession:
 
     def _subscribe(self, text: str, operation_name: str | None, variables: Mapping[str, Any]) -> GraphqlSubscription:
         own = GraphqlSession(self.session.another())
-        own.limits, own.session.statement_timeout_s = self.limits, self.limits.timeout_s
+        own.limits, own.session.settings.statement_timeout_s = self.limits, self.limits.timeout_s
 
         def request() -> tuple[Request, int]:
             """(request, version of the catalog that it is compiled for)"""
@@ -345,7 +345,7 @@ class GraphqlSession:
 
         if not fields:
             return use([])
-        if session.all_rows is None and any(isinstance(field, CompiledResolver) for field in fields):
+        if session.transaction_state.rows is None and any(isinstance(field, CompiledResolver) for field in fields):
             return self._in_time(lambda: self._in_transaction(lambda: session.run(work, writes=operation.is_mutation)))
         return self._in_time(lambda: session.run(work, writes=operation.is_mutation))
 
@@ -360,15 +360,15 @@ class GraphqlSession:
         general."""
         session, fields = self.session, request.compiled.fields
         shortcuts = session.engine.shortcuts
-        if session.all_rows is not None:
+        if session.transaction_state.rows is not None:
             shortcuts.missed("graphql_transaction")
         elif len(fields) != 1 or fields[0].query is None or facts(fields[0].query.plan).traits & CONTEXT:
             shortcuts.missed("graphql_fields")
         elif (
             not shortcuts.are_on
-            or session.statement_timeout_s is not None
+            or session.settings.statement_timeout_s is not None
             or self.limits.timeout_s is not None
-            or (session.only_executor is not None or session.executor.profiles is not None)
+            or (session.settings.only_executor is not None or session.executor.profiles is not None)
         ):
             shortcuts.missed("graphql_setting")
         else:
@@ -397,13 +397,13 @@ class GraphqlSession:
 
     def _in_time(self, call: Callable[[], T]) -> T:
         session, most = self.session, self.limits.timeout_s
-        before = session.statement_timeout_s
+        before = session.settings.statement_timeout_s
         if most is not None and (before is None or most < before):
-            session.statement_timeout_s = most
+            session.settings.statement_timeout_s = most
         try:
             return call()
         finally:
-            session.statement_timeout_s = before
+            session.settings.statement_timeout_s = before
 
 
 def _lift(

@@ -153,7 +153,12 @@ class Backend:
             self._is_skipping = True
 
     def _step(self, received: bytearray) -> Request | None:
-        if self._is_skipping or self._incoming or self._portals.keys() - {""} or self._session.is_failed:
+        if (
+            self._is_skipping
+            or self._incoming
+            or self._portals.keys() - {""}
+            or self._session.transaction_state.is_failed
+        ):
             return None
         return self.fast.step(received) if self._output.encoding == "utf-8" and self._scope == self._sql.scope else None
 
@@ -202,7 +207,9 @@ class Backend:
         if not session.in_transaction:
             self._portals.clear()
             self._reports.notifications(waits=True)
-        self._output.put(_READY[b"E" if session.is_failed else b"T" if session.in_transaction else b"I"])
+        self._output.put(
+            _READY[b"E" if session.transaction_state.is_failed else b"T" if session.in_transaction else b"I"]
+        )
         self._is_idle, self._is_skipping = True, False
 
     @property
@@ -219,7 +226,7 @@ class Backend:
         self.fast.is_ready = (
             self._is_idle
             and self._output.encoding == "utf-8"
-            and not (self._session.is_failed or self._has_waiting_portals)
+            and not (self._session.transaction_state.is_failed or self._has_waiting_portals)
         )
 
     def close(self) -> None:
@@ -355,7 +362,7 @@ class Backend:
             values = reader.read(raw) + prepared.constants
         form = prepared.row_format(sql, formats[1], encoding)
         if (deeper := prepared.for_values(sql, values)) is not None:
-            description, form = deeper, RowFormat(deeper.columns, formats[1], encoding, styles=sql.session.styles)
+            description, form = deeper, RowFormat(deeper.columns, formats[1], encoding, styles=sql.session.scope.styles)
         portal = Portal(prepared, description, values, form, formats)
         portal.awaits_cursor = bool(portal_name) and not prepared.is_empty and sql.is_query(description.statement)
         self._portals[portal_name] = portal
@@ -370,7 +377,7 @@ class Backend:
         if (cursor := self._sql.cursor(name)) is None:
             raise UndefinedCursor(f'portal "{name}" does not exist')
         formats = BINARY_FORMAT if cursor.is_binary else TEXT_FORMAT
-        return RowFormat(cursor.columns, formats, self._output.encoding, styles=self._sql.session.styles)
+        return RowFormat(cursor.columns, formats, self._output.encoding, styles=self._sql.session.scope.styles)
 
     def _target(self, body: bytes) -> tuple[bool, str]:
         """(whether it is a portal, its name) of Describe and Close."""
@@ -429,7 +436,7 @@ class Backend:
                 portal.cursor = self._sql.open_cursor(name, portal.description, portal.values)
 
     def _fetch(self, name: str, form: RowFormat, limit: int) -> None:
-        if self._session.is_failed:
+        if self._session.transaction_state.is_failed:
             raise TransactionAborted
         self._open_cursors()
         cursor = self._sql.cursor(name)
@@ -449,7 +456,7 @@ class Backend:
             result = portal.result = self._sql.run(portal.description, portal.values, is_last=self._is_last)
             self._reports.notices()
             self.fast.learn(portal, result.tag)
-        elif self._session.is_failed:
+        elif self._session.transaction_state.is_failed:
             raise TransactionAborted
         elif form.columns is None:
             raise NotInThatState("the portal has run already")
@@ -474,7 +481,7 @@ class Backend:
             if statement.word in _ENDINGS:  # ROLLBACK TO as well: they are younger than any savepoint
                 for name in [name for name, portal in self._portals.items() if portal.awaits_cursor]:
                     del self._portals[name]
-            elif not self._session.is_failed:
+            elif not self._session.transaction_state.is_failed:
                 self._host.run("query", self._open_cursors)
         if statement.word == "COPY":
             self._host.run("copy", work, "transfer")

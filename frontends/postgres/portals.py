@@ -130,7 +130,7 @@ class Prepared(PreparedStatement):
 
     def row_format(self, sql: Statements, formats: bytes, encoding: str) -> RowFormat:
         """Of the last result of described()."""
-        styles = sql.session.styles
+        styles = sql.session.scope.styles
         if (form := self._formats.get((formats, encoding))) is None or form.styles != styles:
             if len(self._formats) == FORMATS_MAX:
                 self._formats.clear()
@@ -193,7 +193,7 @@ class TextFormats:
             return self._no_rows
         if result.tag == "FETCH" and sql.fetches_binary(statement):
             return RowFormat(columns, BINARY_FORMAT, encoding)
-        styles = sql.session.styles
+        styles = sql.session.scope.styles
         if (form := self._known.get(key)) is None or form.columns != columns or form.styles != styles:
             if len(self._known) == PLANS_MAX:
                 self._known.clear()

@@ -52,7 +52,12 @@ class Reports:
     def settings(self) -> None:
         """Sends ParameterStatus for each value that has changed."""
         session, output = self._session, self._output
-        seen = (*map(session.settings.get, _KEYS), session.user, session.session_user, session.role)
+        seen = (
+            *map(session.settings.values.get, _KEYS),
+            session.identity.user,
+            session.identity.session_user,
+            session.identity.role,
+        )
         if seen == self._seen:
             return
         self._seen = seen
@@ -75,9 +80,9 @@ class Reports:
         """`waits`: for those that are committed by now, such as the session's own. Raises FeedLost."""
         if (listener := self._listener) is None:
             return
-        if listener.channels != self._session.channels:
-            listener.listen_to(self._session.channels)
-        if waits and self._session.channels:
+        if listener.channels != self._session.settings.channels:
+            listener.listen_to(self._session.settings.channels)
+        if waits and self._session.settings.channels:
             listener.catch_up()
         for channel, payload, sender, _ in listener.take_all(NOTIFIED_BYTES):
             self._output.put(

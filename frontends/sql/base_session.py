@@ -183,14 +183,14 @@ class BaseSqlSession(ABC):
         mismatches: dict[tuple[str, ...], int] = {}
         parameter_types(statement.parameters, *passed)  # a value that cannot be sent must not fail the transaction
         while True:
-            if session.is_failed:
-                session.refuse()
+            if session.transaction_state.is_failed:
+                session.transaction_state.refuse()
             try:
                 bound = self._bind(statement, parameters, passed, mismatches)
             except BaseException as error:
                 if isinstance(error, QueryError):
                     statement.placed(error)
-                session.fail()
+                session.transaction_state.fail()
                 raise
             try:
                 return use(bound)
@@ -278,7 +278,7 @@ class BaseSqlSession(ABC):
         """The binder of a statement whose plan will be kept. `types`: of its parameters."""
         session, builder = self.session, Builder(types)
         builder.mismatches, builder.is_kept = dict(mismatches or {}), True
-        builder.styles = session.styles
+        builder.styles = session.scope.styles
         fields = CollectionFields(session.known_fields)
         queries = QueryBinder(
             builder,
@@ -286,8 +286,8 @@ class BaseSqlSession(ABC):
             statement.as_of,
             may_have_effects=True,
         )
-        queries.names.rights = session.limits(queries.names.catalog)
-        queries.names.keeps_views, queries.names.runs_as = queries.names.rights is not None, session.role
+        queries.names.rights = session.identity.limited_rights(queries.names.catalog)
+        queries.names.keeps_views, queries.names.runs_as = queries.names.rights is not None, session.identity.role
         queries.asks_system_columns, queries.running = statement.asks_system_columns, Running(session)
         return queries
 
@@ -295,12 +295,12 @@ class BaseSqlSession(ABC):
         """The context while a statement is bound: for constants that are moments without a zone, or relations."""
         return context.use(
             context.StatementContext(
-                timezone=self.session.scope[1],
-                styles=self.session.styles,
+                timezone=self.session.scope.timezone,
+                styles=self.session.scope.styles,
                 database=names.database.name,
                 search_path=names.search_path,
                 catalog=names.catalog,
-                role=self.session.role,
+                role=self.session.identity.role,
                 functions=self.session.engine.functions,
                 has_older_nodes=self.session.engine.has_older_nodes,
             )

@@ -40,7 +40,7 @@ def obstacle_to_run(
     """Why the next such call cannot take a fast path; None: it can. `key`: its fast_key, if it is the whole text."""
     if bound.fast is None:
         return bound.obstacle
-    if session.only_executor is not None:
+    if session.settings.only_executor is not None:
         return "sql_setting"
     if key is None:
         return "sql_indirect"
@@ -59,7 +59,7 @@ def why_given_up(session: Session, fast: FastStatement) -> Reason:
     """Of a fast statement that was tried."""
     fast = _unguarded(fast)
     if isinstance(fast, FastQuery):
-        if session.statement_timeout_s is not None:
+        if session.settings.statement_timeout_s is not None:
             return "sql_setting"
         if fast.prepared.is_for_vector:
             return "sql_many_rows"
@@ -74,7 +74,7 @@ def described(session: Session, bound: BoundStatement, parameters: Parameters, i
     fast = fast and _unguarded(fast)
     if isinstance(fast, FastRead):
         return "read"
-    if isinstance(fast, FastQuery) and session.statement_timeout_s is not None:
+    if isinstance(fast, FastQuery) and session.settings.statement_timeout_s is not None:
         return "none (sql_setting)"
     if isinstance(fast, FastChange) and fast.has_many_rows():
         return "none (sql_many_rows)"

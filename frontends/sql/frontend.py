@@ -170,7 +170,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         if not getattr(catalog.get(statement.table), "triggers", None):
             return False
         return not (
-            self.session.limits(catalog) is None
+            self.session.identity.limited_rights(catalog) is None
             and representative(rows) is not None
             and executor.as_it_runs(statement) is statement
             and executor.program(statement, catalog).takes_many
@@ -255,7 +255,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return result
         parameters = own_values(parameters)
         self.configuration.text = text
-        key = None if self.session.only_executor else fast_key(text, parameters)
+        key = None if self.session.settings.only_executor else fast_key(text, parameters)
         statements = self._statements(text, parameters)
         if len(statements) == 1:
             if (listed := with_parameter_lists(statements[0], parameters)) is not None:
@@ -396,7 +396,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             if statement.word in DEFINITIONS or statement.is_select_into:
                 from phantomdb.frontends.sql.definitions import statements as definitions
 
-                if self.session.depth:
+                if self.session.call_stack.depth:
                     self.session.backend.note_inner_definition(statement.text)
                 self._plans.templates.clear()  # a new partial index may fix other constants
                 return definitions.run(self, statement, parameters)
@@ -434,7 +434,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             with long.placing():
                 return self.run_with(long.text, long.lists, use)
         parameters = own_values(parameters)
-        if not parameters and self.session.only_executor is None and (lifted := _lifted(text)) is not None:
+        if not parameters and self.session.settings.only_executor is None and (lifted := _lifted(text)) is not None:
             shape, constants, rows = lifted
             outcome = (
                 None

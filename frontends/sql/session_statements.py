@@ -45,7 +45,7 @@ class SessionStatement(FastStatement):
         self._statement, self._bound, self._types = statement, bound, None if types is None else list(types)
 
     def run(self, session: Any, parameters: Sequence[Any]) -> Result | None:
-        if session.is_failed or (values := self._fitting(parameters)) is None:
+        if session.transaction_state.is_failed or (values := self._fitting(parameters)) is None:
             return None
         text = session.frontend("sql").sent or self._statement.text
         result: Result | None = session.backend.run(session, "sql", text, self._execute, session, values)

@@ -142,7 +142,7 @@ class Statements:
         catalog = self.session.catalog
         if (database := catalog.database(self.session.name)) is None:
             return {}
-        role = catalog.role(str(self.session.role))
+        role = catalog.role(str(self.session.identity.role))
         own = () if role is None else role.settings
         of_role = {one.name: one.value for where in (0, database.id) for one in own if one.database == where}
         return dict(database.settings) | of_role
@@ -152,13 +152,13 @@ class Statements:
 
     def seconds(self, name: str) -> float:
         """A setting that is a time, and 0 by default."""
-        text = self.session.settings.get(name)
+        text = self.session.settings.values.get(name)
         return milliseconds(text) / 1000 if text else 0.0
 
     @property
     def encoding(self) -> str:
         """Python's name of client_encoding."""
-        return CODECS[self.session.settings.get("client_encoding", "UTF8")]
+        return CODECS[self.session.settings.values.get("client_encoding", "UTF8")]
 
     @property
     def temporary_folder(self) -> str | None:
@@ -265,8 +265,8 @@ class Statements:
         return found[0] if len(found) == 1 else None
 
     def _require_usable(self, statement: Statement) -> None:
-        if self.session.is_failed and _control(statement) not in ("end", "rollback to"):
-            self.session.refuse()
+        if self.session.transaction_state.is_failed and _control(statement) not in ("end", "rollback to"):
+            self.session.transaction_state.refuse()
 
     # ---------------------------------------------------------------- running
 
@@ -304,7 +304,7 @@ class Statements:
         self._sql.configuration.text = statement.text
 
         def work() -> Result:
-            if bound is not None and session.only_executor is None and description.scope == session.scope:
+            if bound is not None and session.settings.only_executor is None and description.scope == session.scope:
                 result = _again(bound.fast, bound.in_session, session, [values[int(key)] for key in bound.keys])
                 if result is not None:
                     return result
@@ -352,7 +352,7 @@ class Statements:
             self.is_implicit = False
             self.session.rollback()
         elif self.session.in_transaction:
-            self.session.is_failed = True
+            self.session.transaction_state.is_failed = True
 
     # ---------------------------------------------------------------- cursors and COPY
 
@@ -432,7 +432,7 @@ class Statements:
         counter = RunCounter("sql", statement.text, is_sampled=False)
 
         def run(session: Session, _values: Sequence[Any]) -> Result | None:
-            if not session.in_transaction or session.is_failed:
+            if not session.in_transaction or session.transaction_state.is_failed:
                 return None
             began_s = counter.start_clock()
             (session.savepoint if tag == "SAVEPOINT" else session.release)(name)
@@ -443,7 +443,7 @@ class Statements:
 
     def _shortcut(self, fast: FastStatement | None, places: Sequence[int | str]) -> Shortcut | None:
         session = self.session
-        if fast is None or session.only_executor is not None or not session.engine.shortcuts.are_on:
+        if fast is None or session.settings.only_executor is not None or not session.engine.shortcuts.are_on:
             return None
         at_once = fast if type(fast) in (FastRead, FastChange) else None
         if isinstance(fast, FastRead) and isinstance(read := fast.read, RangeQuery):
@@ -465,7 +465,7 @@ class Statements:
         session = self.session
         if session.scope is not self._scope[0]:
             self._scope = session.scope, object() if TEMPORARY_SCHEMA in session.search_path else None
-        return self._scope, session.only_executor, session.settings.get("client_encoding")
+        return self._scope, session.settings.only_executor, session.settings.values.get("client_encoding")
 
 
 class _Conversion:
@@ -476,15 +476,15 @@ class _Conversion:
 
     @property
     def styles(self) -> Styles | None:
-        return self._session.styles
+        return self._session.scope.styles
 
     @property
     def search_path(self) -> tuple[str, ...]:
-        return self._session.scope[0]
+        return self._session.scope.search_path
 
     @property
     def timezone(self) -> str:
-        return self._session.scope[1]
+        return self._session.scope.timezone
 
     @property
     def zone(self) -> datetime.tzinfo:
@@ -496,7 +496,7 @@ class _Conversion:
             context.StatementContext(
                 timezone=self.timezone,
                 database=session.name,
-                role=session.role,
+                role=session.identity.role,
                 search_path=self.search_path,
                 catalog=session.catalog,
             ),

@@ -92,13 +92,13 @@ def _run_until_done(
     is_undone: bool,
 ) -> Result:
     session, notices = sql.session, list(sql.notices)
-    tries = Tries(RETRY_TIMEOUT_S, session.lock_timeout_s)
+    tries = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s)
     session.has_row_work = False
     while True:
         holds = session.has_row_work and not is_kept  # as for a single definition, the writers then wait
         session.begin("serializable" if holds else None)
-        assert session.all_rows is not None
-        transaction = session.all_rows.transaction
+        assert session.transaction_state.rows is not None
+        transaction = session.transaction_state.rows.transaction
         try:
             if holds:
                 transaction._begin_holding()

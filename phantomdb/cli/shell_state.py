@@ -137,7 +137,7 @@ class ShellState:
         except PhantomError as error:
             if (
                 self.is_script
-                and not self.sql.session.is_failed
+                and not self.sql.session.transaction_state.is_failed
                 and (isinstance(error, FeatureNotSupported | UndefinedFunction) or 'role "pg_' in str(error))
                 and (match := _PROGRAMS.match(text) or script_rights.RIGHTS.match(text))
                 and (script_rights.may_be_skipped(text))
@@ -183,7 +183,7 @@ class ShellState:
     def query(self, text: str, parameters: Sequence[Any] = ()) -> Rows:
         """Rows for the shell's own use. In a failed transaction it uses another session."""
         sql = self.sql
-        if sql.session.is_failed:
+        if sql.session.transaction_state.is_failed:
             sql = sql_session(self.db)
         result = self.run(lambda: sql.execute(text, parameters))
         return Rows(result.names, result.types, result.fetchall())
@@ -260,7 +260,7 @@ class ShellState:
     def state(self) -> str:
         """For the prompt: "" outside of a transaction, "*" in one, "!" in one that failed."""
         session = self.sql.session
-        return "!" if session.is_failed else "*" if session.in_transaction else ""
+        return "!" if session.transaction_state.is_failed else "*" if session.in_transaction else ""
 
 
 @contextlib.contextmanager

@@ -46,9 +46,9 @@ class RemoteSession(QueryMethods):
         self._is_given_up = is_given_up
 
     @property
-    def all_rows(self) -> RemoteSession | None:
-        """Like Session.all_rows: None outside a transaction."""
-        return self if self.in_transaction else None
+    def transaction_state(self) -> RemoteSession:
+        """Where code that also takes a Session finds `is_failed`."""
+        return self
 
     @property
     def is_open(self) -> bool:

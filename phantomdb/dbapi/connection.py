@@ -62,7 +62,7 @@ class Connection(Resource, ConnectionFields):
         self._owns_database = owns_database
         try:
             session = database.session(name)
-            session.default_isolation = isolation
+            session.settings.default_isolation = isolation
             if session.catalog.database(name) is None:
                 raise ProgrammingError(f'database "{name}" does not exist')
             self._sql = frontend("sql").session(session)
@@ -124,7 +124,7 @@ class Connection(Resource, ConnectionFields):
         changed what this one read; it was rolled back, and may be run again."""
         if self._database is None:
             self._check()
-        if self._session.all_rows is not None:
+        if self._session.in_transaction:
             try:
                 (self._session if self._history is None else self._history).commit()
             except TRANSLATED as error:

@@ -50,7 +50,7 @@ class History(KeptCalls):
         with suppress(PhantomError):  # the server is still away
             if not self._session.in_transaction:
                 self._session.begin()
-        self._session.is_failed = True
+        self._session.transaction_state.is_failed = True
 
     def commit(self) -> None:
         try:

@@ -374,7 +374,7 @@ class RequestSession:
                 user=caller.name, role=caller.role, claims=caller.claims if caller.user is None else caller.user.claims
             )
         )
-        session.within, session.exposed_schemas = self._cancellation, self._schemas
+        session.within, session.identity.exposed_schemas = self._cancellation, self._schemas
         if near is not None:
             session.commits = OnlyReads()
         session.backend.protocol, session.backend.address = "http", self._address

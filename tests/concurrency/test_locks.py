@@ -62,5 +62,5 @@ def test_a_single_read_queues_behind_a_definition_and_then_sees_it(client: Clien
 
 
 def test_a_lock_timeout_of_zero_is_no_limit(one: Client) -> None:
-    assert one("SHOW lock_timeout") == [("0",)] and one.session.lock_timeout_s == math.inf
-    assert one("RESET lock_timeout", "SHOW lock_timeout") == [("10s",)] and one.session.lock_timeout_s == 10
+    assert one("SHOW lock_timeout") == [("0",)] and one.session.settings.lock_timeout_s == math.inf
+    assert one("RESET lock_timeout", "SHOW lock_timeout") == [("10s",)] and one.session.settings.lock_timeout_s == 10

@@ -189,13 +189,13 @@ class Machine:
     def check(self) -> dict[str, int]:
         """Also inside of the open transaction, as it sees its own writes."""
         session = self.sql.session
-        if session.rows is not None and not session.is_failed:
+        if session.rows is not None and not session.transaction_state.is_failed:
             check_tables(session.rows)
         with self.transaction() as rows:
             return check_tables(rows)
 
     def compare_searches(self) -> None:
-        for condition in () if self.sql.session.is_failed else itertools.chain(*SEARCHES.values()):
+        for condition in () if self.sql.session.transaction_state.is_failed else itertools.chain(*SEARCHES.values()):
             found, scanned = (
                 sorted(self.sql.execute(f"SELECT id FROM t WHERE {form}").fetchall())
                 for form in (condition, f"coalesce({condition}, false)")

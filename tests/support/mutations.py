@@ -404,7 +404,7 @@ MUTATIONS = {
         "tests/server/test_providers.py::test_weak_keys_and_keys_for_other_work_verify_nothing",
     ),
     "a subscription has the schemas that the server hides": Mutation(
-        "core/query/sessions/state.py",
+        "core/query/sessions/identity.py",
         "self.exposed_schemas = other.exposed_schemas",
         "pass",
         "tests/server/test_exposure.py::test_subscriptions_have_nothing_of_a_hidden_schema",

@@ -11,7 +11,7 @@ from cpython.sequence cimport PySequence_Fast_ITEMS
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from .row_expressions cimport RowExpression
-from .session_fields cimport RowsFields, SessionFields
+from .session_fields cimport CallStackFields, RowsFields, SessionFields, TransactionFields
 
 from functools import partial
 
@@ -71,8 +71,8 @@ cdef class Invoker:
         for i in range(count):
             if <object> arguments[i] is None and not <object> PyTuple_GET_ITEM(self.takes_null, i):
                 return None
-        if self.session is not None and self.session.depth:
-            self.session.require_depth()
+        if self.session is not None and self.session.call_stack.depth:
+            self.session.call_stack.require_depth()
         try:
             if self.session is None:
                 result = PyObject_Vectorcall(self.function, arguments, count, NULL)
@@ -92,23 +92,23 @@ cdef class Invoker:
     cdef object nested(self, PyObject **arguments, Py_ssize_t count):
         """Session.nested() for a call that may only read: statements that the function runs in the calling session
         are part of the running statement."""
-        cdef SessionFields session = self.session
-        cdef object transaction = session._transaction
-        cdef RowsFields all_rows = session.all_rows
-        cdef bint owns = session._owns_transaction, is_enclosed = session.is_enclosed
-        cdef bint is_read_only = session.is_read_only
-        session._transaction, session.all_rows = self.rows.transaction, self.rows
-        session._owns_transaction, session.is_enclosed, session.is_read_only = False, True, True
-        session.depth += 1
+        cdef TransactionFields state = self.session.transaction_state
+        cdef CallStackFields call_stack = self.session.call_stack
+        cdef object transaction = state.transaction
+        cdef RowsFields rows = state.rows
+        cdef bint is_owned = state.is_owned, is_read_only = state.is_read_only, is_enclosed = call_stack.is_enclosed
+        state.transaction, state.rows = self.rows.transaction, self.rows
+        state.is_owned, state.is_read_only, call_stack.is_enclosed = False, True, True
+        call_stack.depth += 1
         try:
-            if session.depth > SAME_THREAD_DEPTH:
+            if call_stack.depth > SAME_THREAD_DEPTH:
                 values = [<object> arguments[i] for i in range(count)]
-                return session._with_free_stack(partial(self.function, *values))
+                return self.session._with_free_stack(partial(self.function, *values))
             return PyObject_Vectorcall(self.function, arguments, count, NULL)
         finally:
-            session.depth -= 1
-            session._transaction, session.all_rows = transaction, all_rows
-            session._owns_transaction, session.is_enclosed, session.is_read_only = owns, is_enclosed, is_read_only
+            call_stack.depth -= 1
+            state.transaction, state.rows = transaction, rows
+            state.is_owned, state.is_read_only, call_stack.is_enclosed = is_owned, is_read_only, is_enclosed
 
 
 @cython.final

@@ -70,7 +70,7 @@ cdef class ResultCursor:
             self._refuse()
         self._result, self.rowcount = None, -1
         try:
-            if not connection._autocommit and connection._session.all_rows is None:
+            if not connection._autocommit and not connection._session.in_transaction:
                 connection._begin_for(operation)
             if connection._history is None or connection._autocommit:
                 result = connection._sql.execute_stored(operation, parameters)

@@ -20,15 +20,31 @@ cdef class RowsFields:
     cdef bint locks_at_once(self, frozenset used, object written) except -1
     cpdef int fence_at(self, frozenset relations, tuple keys, bint writes) except -1
 
+cdef class SettingsFields:
+    cdef public object values, default_isolation, only_executor, statement_timeout_s, after_rollback
+
+cdef class IdentityFields:
+    cdef public dict policy_values
+    cdef public bint may_write
+
+cdef class TransactionFields:
+    cdef public RowsFields rows
+    cdef public object transaction, stored_version
+    cdef public list savepoints, pending_builds
+    cdef public bint is_owned, is_autocommit, is_read_only, is_failed, has_ended
+
+cdef class CallStackFields:
+    cdef public Py_ssize_t depth, trigger_depth
+    cdef public bint is_enclosed
+
 cdef class SessionFields:
-    cdef public RowsFields all_rows
+    cdef public SettingsFields settings
+    cdef public IdentityFields identity
+    cdef public TransactionFields transaction_state
+    cdef public CallStackFields call_stack
     cdef public BackendFields backend
-    cdef public object engine, scope, configuration, only_executor, statement_timeout_s, commits, lone_changes
-    cdef public object settings, default_isolation, advisory_holder, cursors
-    cdef public object _transaction, _stored_version, _temporary, _make_routines, _settings_before
-    cdef public list _savepoints, _later
-    cdef public Py_ssize_t depth
-    cdef public bint may_write, is_read_only, is_failed, is_enclosed, _owns_transaction
+    cdef public object engine, scope, configuration, commits, lone_changes, advisory_holder, cursors
+    cdef public object _temporary, _make_routines
     cdef RowsFields new_rows(self, transaction)
     cdef bint must_wait_for(self, frozenset used) except -1
 

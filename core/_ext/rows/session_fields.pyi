@@ -2,7 +2,6 @@
 
 import datetime
 from collections.abc import Callable
-from typing import Any
 
 from phantomdb.core._ext.rows.writes import LoneChanges
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -12,15 +11,17 @@ from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.context import Configuration
 from phantomdb.core.query.engine import QueryEngine
-from phantomdb.core.query.sessions.state import Commits, Cursor, ExecutorName, Savepoint, SessionSettings, SessionState
-from phantomdb.core.roles import AnyRole
+from phantomdb.core.query.sessions.call_stack import CallStack
+from phantomdb.core.query.sessions.identity import Identity
+from phantomdb.core.query.sessions.settings import ExecutorName, Scope, Settings, SettingsSnapshot
+from phantomdb.core.query.sessions.state import Commits, SessionState
+from phantomdb.core.query.sessions.transaction_state import Cursor, Savepoint, TransactionState
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.tables.layout_cache import LayoutCache
 from phantomdb.core.tables.row_triggers import Routines
 from phantomdb.core.tables.rows import ConstraintModes, PendingChecks, RowTransaction
 from phantomdb.core.tables.temporary import TemporaryObjects
-from phantomdb.core.values.styles import Styles
 
 class RowsFields:
     """The base of RowTransaction."""
@@ -34,7 +35,7 @@ class RowsFields:
     trusts_locks: bool  # its locks on tables keep all that it relies on, so its fences need not be claimed
     keeps_snapshot: bool  # its statements are settled, but all read one snapshot
     constraint_modes: ConstraintModes | None  # None: as they are declared
-    make_routines: Callable[[Any], Routines] | None  # of the session that writes
+    make_routines: Callable[[RowTransaction], Routines] | None  # of the session that writes
     _pending: PendingChecks | None
     def __init__(
         self,
@@ -55,42 +56,71 @@ class RowsFields:
     def now(self) -> datetime.datetime:
         """The time that decides which rows have expired; it is the same for the whole transaction."""
     @now.setter
-    def now(self, moment: datetime.datetime) -> None: ...
+    def now(self, timestamp: datetime.datetime) -> None: ...
     def fence_at(self, relations: frozenset[int], keys: tuple[bytes, ...], writes: bool) -> int:
         """RowTransaction.fence_all() for a caller that has the internal keys of the fences."""
     def skips_last_statement(self) -> bool:
         """Whether the commit may follow at once: no check is deferred, and no write is left to settle. If so, what a
         last query has read at "read committed" is forgotten."""
 
+class SettingsFields:
+    """The base of Settings."""
+
+    values: dict[str, str]  # the texts of the settings that have been set, by name
+    default_isolation: Isolation
+    only_executor: ExecutorName | None  # None: whichever fits
+    statement_timeout_s: float | None
+    after_rollback: SettingsSnapshot | None  # None: the open transaction has changed no setting
+
+class IdentityFields:
+    """The base of Identity."""
+
+    may_write: bool  # False: a reader, even while a routine runs with other rights
+    policy_values: dict[object, tuple[object, ...]]  # what core/access has computed from the settings and the role
+
+class TransactionFields:
+    """The base of TransactionState."""
+
+    transaction: KeyTransaction | None
+    rows: RowTransaction | None  # all rows, whatever the role may see
+    stored_version: int  # of the catalog in the store that the transaction sees
+    savepoints: list[Savepoint]
+    pending_builds: list[BuildIndex]  # the indexes to be built after the commit
+    is_owned: bool  # False: a program, or the statement around a routine, ends the transaction
+    is_autocommit: bool  # a statement is running in a transaction of its own
+    is_read_only: bool
+    is_failed: bool  # a statement has failed: only a rollback is possible
+    has_ended: bool  # the session was made for one transaction, which is over
+
+class CallStackFields:
+    """The base of CallStack."""
+
+    depth: int  # how many routines are running, one inside another
+    trigger_depth: int  # how many of them are triggers
+    is_enclosed: bool  # the snapshot of a running statement must not move
+
 class SessionFields:
     """The base of SessionState."""
 
+    settings: Settings
+    identity: Identity
+    transaction_state: TransactionState
+    call_stack: CallStack
     engine: QueryEngine
     backend: Backend
-    all_rows: RowTransaction | None
-    scope: tuple[tuple[str, ...], str, AnyRole, bool, Styles | None, int, int]
-    configuration: Configuration | None
-    only_executor: ExecutorName | None
-    statement_timeout_s: float | None
+    scope: Scope
+    configuration: Configuration | None  # the frontend sets it
     commits: Commits | None
-    lone_changes: LoneChanges | None
-    may_write: bool
-    is_read_only: bool
-    is_failed: bool
-    is_enclosed: bool
-    settings: dict[str, str]
-    default_isolation: Isolation
+    lone_changes: LoneChanges | None  # created on first use (fast/statements.py)
     advisory_holder: AdvisoryHolder
     cursors: dict[str, Cursor]
-    depth: int
-    _transaction: KeyTransaction | None
-    _owns_transaction: bool
-    _stored_version: int
     _temporary: TemporaryObjects
     _make_routines: Callable[[RowTransaction], Routines] | None
-    _settings_before: SessionSettings | None
-    _savepoints: list[Savepoint]
-    _later: list[BuildIndex]
+    @property
+    def in_transaction(self) -> bool:
+        """Whether begin() was called and neither commit() nor rollback() yet."""
+    def note_functions(self) -> None:
+        """Updates `scope` after a change of the Python functions. Any thread may call this."""
     def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
         session has lost advisory locks."""
@@ -106,7 +136,7 @@ class AttemptFields:
     open_rows: RowTransaction | None
     catalog: Catalog
     core: TransactionCore
-    scope: tuple[tuple[str, ...], str, AnyRole, bool, Styles | None, int, int]
+    scope: Scope
     trigger_depth: int
     def __init__(
         self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None

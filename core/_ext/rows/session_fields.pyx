@@ -1,6 +1,7 @@
 """The state that each statement reads, as fields that statement_runs.pyx reaches without a lookup.
 
-    SessionFields    base of SessionState (core/query/sessions/state.py)
+    SessionFields    base of SessionState (core/query/sessions/state.py). SettingsFields, IdentityFields,
+                     TransactionFields and CallStackFields are the bases of its four parts
     RowsFields       base of RowTransaction (core/tables/rows.py)
     AttemptFields    base of Attempt (core/query/fast/attempts.py)
 """
@@ -8,6 +9,8 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stddef cimport size_t
 
 from time import time as _time
+
+from msgspec.structs import replace as _replace
 
 from ..values.giving_up import GiveUp
 from ..storage.hashing cimport key_hash
@@ -110,8 +113,35 @@ cdef class RowsFields:
         return True
 
 
+cdef class SettingsFields:
+    pass
+
+
+cdef class IdentityFields:
+    pass
+
+
+cdef class TransactionFields:
+    def __cinit__(self):
+        self.savepoints, self.pending_builds, self.stored_version, self.is_owned = [], [], 0, True
+
+
+cdef class CallStackFields:
+    pass
+
+
 cdef class SessionFields:
-    """SessionState says what they mean. The methods set and reset those of the open transaction."""
+    """The stub says what the fields mean. The methods set and reset those of the open transaction."""
+
+    @property
+    def in_transaction(self):
+        """Whether begin() was called and neither commit() nor rollback() yet."""
+        return self.transaction_state.transaction is not None
+
+    def note_functions(self):
+        # Compiled, so that Python cannot switch to the session's own thread between reading and setting the scope.
+        functions = self.engine.functions
+        self.scope = _replace(self.scope, functions_generation=0 if functions is None else functions.generation)
 
     cdef RowsFields new_rows(self, transaction):
         cdef RowsFields rows
@@ -125,7 +155,7 @@ cdef class SessionFields:
 
     cdef bint must_wait_for(self, frozenset used) except -1:
         """Whether a statement outside a transaction may have to wait for a lock on one of the relations."""
-        if self.default_isolation == "serializable":
+        if self.settings.default_isolation == "serializable":
             return False
         cdef dict strong = self.engine.store.term.locks.strong
         return strong and not strong.keys().isdisjoint(used)
@@ -135,24 +165,26 @@ cdef class SessionFields:
 
     def _start(self, transaction):
         cdef RowsFields rows = self.new_rows(transaction)    # first: if it fails, the session is as it was
-        self._transaction, self._owns_transaction, self.all_rows = transaction, True, rows
+        cdef TransactionFields state = self.transaction_state
+        state.transaction, state.is_owned, state.rows = transaction, True, rows
         holder, self.backend.transaction_started_s = transaction.holder, _time()
         holder.pid, holder.session = self.backend.number, self.advisory_holder.owner
         if settles(rows.core):
             rows.keeps_snapshot, rows.written_tables = not transaction.renews, holder.writes
             if holder.locks_tables:
                 rows.read_tables, rows.strong_tables = holder.reads, holder.table.strong
-        self._stored_version, self.is_failed = self.all_rows.catalog.stored_version, False
-        del self._savepoints[:]
+        state.stored_version, state.is_failed = rows.catalog.stored_version, False
+        del state.savepoints[:]
 
     def _end(self, bint is_committed=False):
-        if is_committed and self.all_rows is not None and self._temporary.are_used:
-            self._keep_temporary(self.all_rows.catalog)
-        if self._settings_before is not None:
-            self._end_settings(is_committed)
-        self._transaction = self.all_rows = None
-        self.is_failed = self.is_read_only = False
-        del self._savepoints[:], self._later[:]
+        cdef TransactionFields state = self.transaction_state
+        if is_committed and state.rows is not None and self._temporary.are_used:
+            self._keep_temporary(state.rows.catalog)
+        if self.settings.after_rollback is not None:
+            self.settings.end_transaction(is_committed)
+        state.transaction = state.rows = None
+        state.is_failed = state.is_read_only = False
+        del state.savepoints[:], state.pending_builds[:]
         if self.cursors:
             self._end_cursors(is_committed)
 
@@ -162,7 +194,7 @@ cdef class AttemptFields:
 
     def __init__(self, SessionFields caller not None, catalog, core, RowsFields open_rows):
         self.caller, self.catalog, self.core, self.open_rows = caller, catalog, core, open_rows
-        self.scope, self.trigger_depth = caller.scope, caller.trigger_depth
+        self.scope, self.trigger_depth = caller.scope, caller.call_stack.trigger_depth
 
     def use(self, frozenset relations not None, tuple fences not None, written=None):
         if self.caller.must_wait_for(relations) if self.open_rows is None else not self.open_rows.locks_at_once(
@@ -175,7 +207,7 @@ cdef class AttemptFields:
 
     @property
     def timezone(self):
-        return self.scope[1]
+        return self.scope.timezone
 
     @property
     def now(self):

@@ -25,7 +25,7 @@ from .row_expressions cimport RowExpression
 from .row_expressions import computed_rows
 from .row_reader cimport RowReader, is_current
 from .row_reader import STALE as _STALE
-from .session_fields cimport AttemptFields, RowsFields, SessionFields
+from .session_fields cimport AttemptFields, RowsFields, SessionFields, SettingsFields, TransactionFields
 from .statement_statistics cimport monotonic_s
 from .writes import LoneChanges
 
@@ -109,19 +109,20 @@ cdef class StatementRun(RunCounter):
     cdef bint may_run_in(self, SessionFields session, RowsFields rows, object written) except -1:
         """Begins a statement in the open transaction, and locks its tables. False: the transaction has failed, is
         passing a lock or sees another catalog, or a lock is not to be had at once."""
-        if session.is_failed or not rows.locks_at_once(self.used, written):
+        if session.transaction_state.is_failed or not rows.locks_at_once(self.used, written):
             return False
         if rows.core.claims != NULL and not settles(rows.core) and rows.transaction.is_passing:
             return False
-        if (rows.awaits_snapshot or settles(rows.core)) and not session.is_enclosed and not self.renews(session, rows):
-            session.renew(rows)
+        if (rows.awaits_snapshot or settles(rows.core)) and not session.call_stack.is_enclosed:
+            if not self.renews(session, rows):
+                session.transaction_state.renew(rows)
         return rows.catalog is self.catalog or self.is_for(rows.catalog)
 
     cdef bint renews(self, SessionFields session, RowsFields rows) except -1:
-        """SessionState.renew() while the store has the catalog of this statement. False: that has more to do."""
+        """TransactionState.renew() while the store has the catalog of this statement. False: that has more to do."""
         cdef TransactionCore core = rows.core
         if is_holding(core) or rows.catalog is not self.catalog or (
-                session._stored_version != self.catalog.stored_version):
+                session.transaction_state.stored_version != self.catalog.stored_version):
             return False
         if core.has_read:
             rows.awaits_snapshot = False
@@ -154,7 +155,8 @@ cdef class ControlRun(StatementRun):
 
     def run(self, SessionFields session not None, parameters):
         cdef bint begins = self.tag == "BEGIN"
-        if parameters or session.is_failed or session.depth or (session.all_rows is None) != begins:
+        cdef TransactionFields state = session.transaction_state
+        if parameters or state.is_failed or session.call_stack.depth or (state.rows is None) != begins:
             return None
         if begins:
             session.begin()
@@ -182,7 +184,7 @@ cdef class ReadRun(StatementRun):
         return rows
 
     def run(self, SessionFields session not None, parameters):
-        cdef RowsFields rows = session.all_rows
+        cdef RowsFields rows = session.transaction_state.rows
         if len(parameters) != self.parameter_count:
             return None
         try:
@@ -209,9 +211,9 @@ cdef class QueryRun(StatementRun):
     cdef public object names, types, prepared
 
     def run(self, SessionFields session not None, parameters):
-        cdef RowsFields rows = session.all_rows
+        cdef RowsFields rows = session.transaction_state.rows
         values = self.fits(parameters)
-        if values is None or session.statement_timeout_s is not None or session.is_failed:
+        if values is None or session.settings.statement_timeout_s is not None or session.transaction_state.is_failed:
             return None
         if session.must_wait_for(self.used) if rows is None else not self.may_run_in(session, rows, None):
             return None
@@ -269,11 +271,13 @@ cdef class ChangeRun(StatementRun):
         return self.applied(session, apply, parameters)
 
     cdef object applied(self, SessionFields session, apply, parameters):
-        if not session.may_write or session.settings.get("session_replication_role") == "replica":
+        cdef SettingsFields settings = session.settings
+        cdef RowsFields rows = session.transaction_state.rows
+        if not session.identity.may_write or settings.values.get("session_replication_role") == "replica":
             return None
-        if session.all_rows is not None:
-            return self.applied_within(session, session.all_rows, apply, parameters)
-        if session._temporary.at_commit or session.settings.get("default_transaction_read_only") == "on":
+        if rows is not None:
+            return self.applied_within(session, rows, apply, parameters)
+        if session._temporary.at_commit or settings.values.get("default_transaction_read_only") == "on":
             return None
         holder, commits = session.advisory_holder, session.commits
         if holder.term is not None:
@@ -287,7 +291,7 @@ cdef class ChangeRun(StatementRun):
             changes = session.lone_changes = LoneChanges(session.engine.store.engine, session.engine.transaction_bytes)
         if self.needs_attempt:
             apply = partial(self._attempted, session, apply)
-        return changes.run(session.default_isolation == "serializable", self.version_row, self.fences, apply,
+        return changes.run(settings.default_isolation == "serializable", self.version_row, self.fences, apply,
                            parameters, _refusals, commits)
 
     cdef object applied_within(self, SessionFields session, RowsFields rows, apply, parameters):
@@ -295,7 +299,9 @@ cdef class ChangeRun(StatementRun):
         cdef object changed = None
         cdef TransactionCore core = rows.core
         cdef uint64_t mark
-        if core.state != TRANSACTION_OPEN or session.is_read_only or not self.may_run_in(session, rows, self.table):
+        if core.state != TRANSACTION_OPEN or session.transaction_state.is_read_only:
+            return None
+        if not self.may_run_in(session, rows, self.table):
             return None
         core.require_open()
         mark = write_set_mark(core.writes)
@@ -338,7 +344,7 @@ cdef class GuardedRun(StatementRun):
     cdef public object inner, session_values, run_values
     cdef public Py_ssize_t count, width
 
-    def run(self, session, parameters):
+    def run(self, SessionFields session not None, parameters):
         cdef tuple given, values
         if len(parameters) != self.count:
             return None
@@ -347,7 +353,7 @@ cdef class GuardedRun(StatementRun):
                 return None
             given = tuple(parameters)
             if self.session_values is not None:
-                values = (<dict> session.policy_values).get(self.session_values)
+                values = session.identity.policy_values.get(self.session_values)
                 given = (self.session_values.of(session) if values is None else values) + given
             if self.run_values is not None:
                 given = self.run_values(session, given)
@@ -551,7 +557,8 @@ cdef class KnownTexts:
             self.notices.clear()
         if session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(session), session.scope
-        if (is_named or type(parameters) is tuple or type(parameters) is list) and session.only_executor is None:
+        if session.settings.only_executor is None and (
+                is_named or type(parameters) is tuple or type(parameters) is list):
             self.configuration.text = text
             if not parameters:
                 if (result := self.run_known(session, text, ())) is None:

@@ -42,7 +42,8 @@ cdef class HistoryFields:
 
     cpdef tuple source(self, session, backend, str language):
         is_user = backend.is_user                            # an application has too many users to tell apart
-        return "" if is_user else session.user, session.role, is_user, session.name, language
+        identity = session.identity
+        return "" if is_user else identity.user, identity.role, is_user, session.name, language
 
     cdef dict fast_statistics(self, tuple source):
         statistics = self._fast.get(source)

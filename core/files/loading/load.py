@@ -181,7 +181,7 @@ def _load_instead(session: Session, view: View, columns: Sequence[Column], batch
     have to run again."""
     from phantomdb.core.query.changes.instead import ViewChange
 
-    if (rights := session.limits(session.catalog)) is not None:
+    if (rights := session.identity.limited_rights(session.catalog)) is not None:
         rights.require_use(view)
         rights.require("insert", view, [column.id for column in columns])
     types, change = (
@@ -201,7 +201,7 @@ def _load_instead(session: Session, view: View, columns: Sequence[Column], batch
 
 def _require_loading(session: Session, table: Table) -> bool:
     """Whether the rows need no checks of the role's rights. FeatureNotSupported: policies apply, as in PostgreSQL."""
-    rights = session.limits(session.catalog)
+    rights = session.identity.limited_rights(session.catalog)
     if rights is not None and rights.has_policies(table):
         raise FeatureNotSupported(
             "COPY FROM and loads are not supported with row-level security; use INSERT", table=table.name

@@ -66,9 +66,9 @@ def run_once(session: SessionState, rows: RowTransaction, attempt: Callable[[], 
 
 def _begin(session: SessionState, rows: RowTransaction) -> bool:
     """Returns whether the snapshot may still move."""
-    session.require_writing("lock rows")
+    session.identity.require_writing("lock rows")
     rows.transaction.term.require()  # or nothing would keep the rows from changing
-    return session.refresh(rows)
+    return session.transaction_state.refresh(rows)
 
 
 def _may_be_behind(session: SessionState, rows: RowTransaction) -> bool:
@@ -83,7 +83,7 @@ def _renew(session: SessionState, rows: RowTransaction) -> None:
     if not rows.transaction.core.renew():
         time.sleep(PAUSE_S)
     rows.fenced.clear()
-    if session.unsaved(rows, rows.catalog) is not None:
+    if session.transaction_state.unsaved(rows, rows.catalog) is not None:
         rows.after_lock(True)
         raise RetryableConflict("a definition has changed; run the transaction again")
 
@@ -133,7 +133,7 @@ def _take(session: SessionState, rows: RowTransaction, lock: plan.RowLock, parts
     if session.repetition is not None:
         for part, is_new in zip(parts, are_new, strict=True):
             session.repetition.note_lock(part, is_new=is_new)
-    session.note_lock(rows, parts[0])
+    session.transaction_state.note_lock(rows, parts[0])
     _require_current(session, rows, lock, parts, has_waited=has_waited)
     if transaction.holder.is_programs and not transaction.is_pessimistic:  # it may lose the lock: LockHolder.displace()
         rows.validate_row(parts)
@@ -192,7 +192,7 @@ def _require_current(
     """Ends or marks the attempt if the snapshot lacks what the row's previous holder has written."""
     transaction, repetition = rows.transaction, session.repetition
     has_changed = rows.has_changed(parts)
-    if repetition is None or repetition.depth != session.depth:
+    if repetition is None or repetition.depth != session.call_stack.depth:
         if has_changed and not transaction.renews:
             raise RetryableConflict(CONCURRENT_UPDATE)
         if has_changed:  # the statement around the routine then does not settle

@@ -83,27 +83,27 @@ class Attempt(AttemptFields):
 
     @property
     def search_path(self) -> tuple[str, ...]:
-        return self.scope[0]
+        return self.scope.search_path
 
     @property
     def styles(self) -> Styles | None:
-        return self.scope[4]
+        return self.scope.styles
 
     @property
     def zone(self) -> datetime.tzinfo:
-        return zone_named(self.scope[1])
+        return zone_named(self.scope.timezone)
 
     @property
     def user(self) -> str:
-        return self.caller.user
+        return self.caller.identity.user
 
     @property
     def session_user(self) -> str:
-        return self.caller.session_user
+        return self.caller.identity.session_user
 
     @property
     def role(self) -> AnyRole:
-        return self.caller.role
+        return self.caller.identity.role
 
     @property
     def database(self) -> str:
@@ -139,7 +139,7 @@ class QueryAttempt(Attempt):
     __slots__ = ("_depth",)
 
     def __init__(self, caller: SessionState, catalog: Catalog) -> None:
-        super().__init__(caller, catalog, cast("TransactionCore", None), caller.all_rows)
+        super().__init__(caller, catalog, cast("TransactionCore", None), caller.transaction_state.rows)
         self._depth = 0
 
     def call(

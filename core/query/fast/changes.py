@@ -122,12 +122,12 @@ class SessionChange(FastStatement):
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
         if self._to_pass > 0:
             self._to_pass -= 1
-        elif self._fast is not None and not session.depth:
+        elif self._fast is not None and not session.call_stack.depth:
             if (result := self._fast.run(session, parameters)) is not None:
                 self._passed = 0
                 return result
             self._to_pass = self._passed = min(2 * self._passed + 1, MOST_PASSED)
-        if session.is_failed or (values := self._fits(parameters)) is None:
+        if session.transaction_state.is_failed or (values := self._fits(parameters)) is None:
             return None
         assert isinstance(session, Session)
         session.engine.shortcuts.missed("sql_change_in_session")

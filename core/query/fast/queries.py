@@ -79,7 +79,7 @@ class ContextQuery(FastQuery):
     __slots__ = ()
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
-        if session.depth and facts(self.prepared.query.plan).traits & ROUTINE:
+        if session.call_stack.depth and facts(self.prepared.query.plan).traits & ROUTINE:
             return None  # only the session counts the depth and the volatile steps of calls
         if session.configuration is not None and session.configuration.chance is not None:
             return None  # after setseed() a second run would draw other numbers

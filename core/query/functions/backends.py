@@ -88,7 +88,7 @@ register(
         FunctionKind.TABLE,
         (),
         TEXT,
-        lambda: sorted(_caller()[0].channels),
+        lambda: sorted(_caller()[0].settings.channels),
         None,
         summary="the channels of the session's LISTEN",
         volatility=Volatility.VOLATILE,

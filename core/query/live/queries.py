@@ -283,9 +283,9 @@ class LiveResult:
                 self._mismatches[error.label] += 1
                 self._bound = None
                 continue
-            if session.read_inside is None or session.read_inside <= self._watched_inside:
+            if session.call_stack.read_relations is None or session.call_stack.read_relations <= self._watched_inside:
                 return rows
-            self._watched_inside = frozenset(session.read_inside)
+            self._watched_inside = frozenset(session.call_stack.read_relations)
             self._watch(bound)
 
     def _execute(self, bound: BoundQuery) -> list[Row]:
@@ -340,7 +340,9 @@ class LiveResult:
     def _plan(self, bound: BoundQuery) -> BoundQuery:
         """The query as it runs: with the policies, whose tables are dependencies, too, and then the keys of its
         rows."""
-        while (catalog := self.session.catalog).version != bound.version and self.session.limits(catalog) is not None:
+        while (catalog := self.session.catalog).version != bound.version and self.session.identity.limited_rights(
+            catalog
+        ) is not None:
             bound = self._bind()
         self._guarded = self.session.guarded(bound.query, catalog)
         query = bound.query if self._guarded is None else self._guarded.statement
@@ -350,7 +352,7 @@ class LiveResult:
         self._bound = bound._replace(query=query)
         self._watched_inside = frozenset[int]()
         self._watch(self._bound)
-        self.session.read_inside = set()
+        self.session.call_stack.read_relations = set()
         return self._bound
 
     def _by_identity(self, rows: list[Row]) -> Rows:

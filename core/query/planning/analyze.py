@@ -1,7 +1,7 @@
 """ANALYZE: computes and stores the statistics of a table's columns, from which planning estimates its conditions.
 
-It counts all rows and reads tens of thousands at equal distances. planning/statistics.py uses the stored statistics until
-too many rows have changed.
+It counts all rows and reads tens of thousands at equal distances. planning/statistics.py uses the stored statistics
+until too many rows have changed.
 """
 
 from __future__ import annotations
@@ -39,9 +39,9 @@ def analyze(session: Session, table: int) -> TableStatistics:
 
 
 def _saved(session: Session, rows: RowTransaction, table: int) -> TableStatistics:
-    if isinstance(session.role, str):
-        if not session.rights.owns(rows.catalog.table(table)):
-            session.require(Role.WRITER, "ANALYZE")
+    if isinstance(session.identity.role, str):
+        if not session.identity.rights.owns(rows.catalog.table(table)):
+            session.identity.require(Role.WRITER, "ANALYZE")
         rows = rows.unguarded
     rows.fence(table)  # nothing is saved if the table is dropped meanwhile
     statistics = _gathered(session, rows, rows.catalog.table(table))

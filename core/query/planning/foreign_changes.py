@@ -1,7 +1,7 @@
 """Changes that other nodes make to a table. This node's statements cannot count them, yet its estimates must follow.
 
-Every few seconds a thread asks which of the tables with statistics have changed at all, and counts a share of their rows
-as changed. So a small table is sampled again at once, and a large one that keeps changing about once a minute.
+Every few seconds a thread asks which of the tables with statistics have changed at all, and counts a share of their
+rows as changed. So a small table is sampled again at once, and a large one that keeps changing about once a minute.
 """
 
 from __future__ import annotations

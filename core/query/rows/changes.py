@@ -111,7 +111,7 @@ def _run(
     caller = context.caller()
     assert caller is not None
     session, rows = caller
-    session.require_writing("change rows")
+    session.identity.require_writing("change rows")
     source = None if read_source is None else read_source(frame)
     readers = [subquery.reader(frame) for subquery in subqueries]
     unfinished = changes.before_writing(change, frame)

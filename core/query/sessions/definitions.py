@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import Owned, Table
+from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.errors import PhantomError
 from phantomdb.core.plans import plan
 from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.roles import Role
@@ -47,6 +49,7 @@ class DefiningSession(SessionState):
     """The part of Session (session.py) that definitions use."""
 
     has_row_work = False  # the last attempt had a definition that works on rows
+    _private: set[int]  # see _note_private()
 
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
         """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
@@ -71,35 +74,38 @@ class DefiningSession(SessionState):
             change = self._define_with_work(rows, change, needed)
         else:
             self._set_catalog(rows, change.catalog, needed)
-        if isinstance(self.role, str):
-            self.follow_user_schema(rows.catalog)
+        if isinstance(self.identity.role, str):
+            self.identity.follow_user_schema(rows.catalog)
         return change
 
     def require_defining(self) -> None:
         """Refuses the users of an application, who have come with claims, whatever their role owns."""
-        if isinstance(self.role, str) and self.backend.is_user:
-            self.require(Role.WRITER, "change definitions")
+        if isinstance(self.identity.role, str) and self.backend.is_user:
+            self.identity.require(Role.WRITER, "change definitions")
 
     def _with_owners(self, before: Catalog, change: Change, least: Role) -> tuple[Change, Role | None]:
         """The change with the owners of its objects, and the role that it takes to save it. None: it has passed the
         check for a role of CREATE ROLE."""
+        identity = self.identity
         numbers = list(change.catalog.objects.differences(before.objects))
-        if self.is_restricted:
+        if identity.is_restricted:
             temporary = {item.id for item in self._temporary.inside(change.catalog)}
             if not temporary.isdisjoint(numbers):
-                self.require_unrestricted("define temporary objects")
-        creator = self.role if isinstance(self.role, str) and not self._is_writers(before, change, least) else ""
+                identity.require_unrestricted("define temporary objects")
+        creator = (
+            identity.role if isinstance(identity.role, str) and not self._is_writers(before, change, least) else ""
+        )
         if creator or before.has_roles:
             from phantomdb.core.access.owners import with_owners
 
             change = change._replace(catalog=with_owners(before, change.catalog, creator))
         if not creator:
             if any(_owner(change.catalog, number) not in ("", _owner(before, number)) for number in numbers):
-                self.require(Role.ADMIN, "give objects to a role")  # not even temporary ones
+                identity.require(Role.ADMIN, "give objects to a role")  # not even temporary ones
             return change, least
         from phantomdb.core.access.definitions import DefinitionCheck
 
-        rights = self.limits(before)
+        rights = identity.limited_rights(before)
         assert rights is not None
         DefinitionCheck(rights, before, change, self.search_path, partial(self._may_call_python, before)).require()
         return change, None
@@ -109,7 +115,7 @@ class DefiningSession(SessionState):
         objects, and a member of writer does what a writer may."""
         if least is Role.READER:
             return True
-        rights = self.limits(before)
+        rights = self.identity.limited_rights(before)
         if rights is None or rights.level is not Role.WRITER:
             return False
         temporary = {item.id for catalog in (before, change.catalog) for item in self._temporary.inside(catalog)}
@@ -119,11 +125,13 @@ class DefiningSession(SessionState):
     def _may_call_python(self, catalog: Catalog, call: plan.AnyCall) -> bool:
         functions = self.engine.functions
         function = None if functions is None else functions.find(plan.shown_name(call), len(call.arguments))
-        return function is not None and function.allows(self.role, catalog)
+        return function is not None and function.allows(self.identity.role, catalog)
 
     def lock_for_emptying(self, rows: RowTransaction, tables: Sequence[int], *, has_readers: bool = False) -> None:
         """Takes the locks of TRUNCATE. `has_readers`: transactions that only read the tables may go on."""
-        if (rights := self.limits(rows.catalog)) is not None:  # or anybody could hold up the users of any table
+        if (
+            rights := self.identity.limited_rights(rows.catalog)
+        ) is not None:  # or anybody could hold up the users of any table
             for table in map(rows.catalog.table, tables):
                 rights.require_use(table)
                 rights.require("truncate", table)
@@ -151,15 +159,15 @@ class DefiningSession(SessionState):
         self._set_catalog(rows, change.catalog, least)
         for item in change.work:
             table = next(filter(None, map(rows.catalog.get, relations_of(item))), None)
-            if isinstance(table, Table) and isinstance(self.role, str) and not isinstance(item, DropRange):
+            if isinstance(table, Table) and isinstance(self.identity.role, str) and not isinstance(item, DropRange):
                 _require_calls(rows.catalog, table)
-            with self.as_owner(table) if isinstance(table, Table) else nullcontext():
+            with self.identity.as_owner(table) if isinstance(table, Table) else nullcontext():
                 row_work.execute(rows, (item,))
         after = rows.catalog
         if after is not change.catalog:
             rows.catalog = change.catalog  # execute() has set a catalog that is not saved yet
             self._set_catalog(rows, after)
-        self._later += later
+        self.transaction_state.pending_builds += later
         for item in change.work:
             if isinstance(item, EndAtCommit):
                 self._temporary.at_commit[item.table] = item.is_dropped
@@ -170,11 +178,11 @@ class DefiningSession(SessionState):
         savepoint. InsufficientPrivilege: it must be saved, and the session's role is below `least`."""
         if catalog.version == rows.catalog.version:
             return
-        if (unsaved := self.unsaved(rows, catalog)) is not None:
+        if (unsaved := self.transaction_state.unsaved(rows, catalog)) is not None:
             from phantomdb.core.catalog.locks import locks_for
 
             if least is not None:
-                self.require(least, "change definitions")
+                self.identity.require(least, "change definitions")
             self._lock_definitions(rows, locks_for(self.engine.tables.catalogs.at(rows.transaction), unsaved))
             self.engine.tables.catalogs.change(rows.transaction, unsaved, self._private)
             if self.backend.statement is not None:
@@ -182,5 +190,35 @@ class DefiningSession(SessionState):
         if self._temporary.are_used or self._temporary.schema(catalog) is not None:
             mark(rows, self._temporary.inside(rows.catalog), self._temporary.inside(catalog))
             self._temporary.are_used = True
-            self.search_path = self._search_path
+            self.search_path = self.settings.search_path
         rows.catalog = catalog
+
+    def _note_private(self, before: Catalog, after: Catalog) -> None:
+        """Notes the objects of a definition that no other session has seen: new ones, and temporary ones; and the
+        sequences that it restarts."""
+        temporary = {item.id for item in self._temporary.inside(before)}
+        for number in after.objects.differences(before.objects):
+            old, new = before.get(number), after.get(number)
+            is_restarted = (
+                isinstance(old, SequenceObject)
+                and isinstance(new, SequenceObject)
+                and old.restart_counter != new.restart_counter
+            )
+            if old is None or number in temporary or is_restarted:
+                self._private.add(number)
+
+    def _forget_private(self, last: Catalog) -> None:
+        """After a transaction whose last catalog was `last`: deletes the counters of the private objects that are gone
+        whether it has committed or not, and merges those of RESTART. A failure leaves a few bytes, as a rollback
+        does."""
+        private, self._private = self._private, set()
+        with suppress(PhantomError):
+            if gone := [number for number in private if last.get(number) is None and self.catalog.get(number) is None]:
+                self.engine.tables.sequences.forget(gone)
+            for number in private:
+                if isinstance(last.get(number), SequenceObject) and (sequence := self._restarted(number)) is not None:
+                    self.engine.tables.sequences.merge(sequence)
+
+    def _restarted(self, number: int) -> SequenceObject | None:
+        sequence = self.catalog.get(number)
+        return sequence if isinstance(sequence, SequenceObject) and sequence.restart_counter else None

@@ -2,9 +2,9 @@
 
     SELECT name_of(new_user('ann'))          NULL: the STABLE name_of() does not see what new_user() has inserted
 
-A statement that may write while it computes notes its start in the session. If something has been written since, the
-function runs with a view of the transaction's writes that lacks it. What the row writer computes has no such start, so
-a check or a policy that counts rows sees those of its own statement.
+A statement that may write while it computes notes its start in the call stack. If something has been written since,
+the function runs with a view of the transaction's writes that lacks it. What the row writer computes has no such start,
+so a check or a policy that counts rows sees those of its own statement.
 """
 
 from __future__ import annotations
@@ -36,25 +36,25 @@ class StatementStart(NamedTuple):
 
 
 class Viewing(Protocol):
-    """What this module needs of a Session."""
+    """What this module needs of a CallStack."""
 
     statement_start: StatementStart | None
     earlier_view: EarlierView | None
 
 
-def since(session: Viewing, start: StatementStart, compute: Callable[[], T]) -> T:
+def since(call_stack: Viewing, start: StatementStart, compute: Callable[[], T]) -> T:
     """Calls `compute` as a part of the statement that began at `start`."""
-    before, session.statement_start = session.statement_start, start
+    before, call_stack.statement_start = call_stack.statement_start, start
     try:
         return compute()
     finally:
-        session.statement_start = before
+        call_stack.statement_start = before
 
 
-def each_since(session: Viewing, start: StatementStart, rows: Iterable[T]) -> Iterator[T]:
+def each_since(call_stack: Viewing, start: StatementStart, rows: Iterable[T]) -> Iterator[T]:
     """since() for each of the rows, which are computed on demand."""
     waiting = iter(rows)
-    while (row := since(session, start, lambda: next(waiting, None))) is not None:
+    while (row := since(call_stack, start, lambda: next(waiting, None))) is not None:
         yield row
 
 
@@ -67,12 +67,12 @@ class EarlierView:
         self._core, self._mark, self._writes = core, mark, EarlierWrites()
         self.later: list[Callable[[], None]] = []
 
-    def run(self, session: Viewing, call: Callable[[], T]) -> T:
-        session.earlier_view = self
+    def run(self, call_stack: Viewing, call: Callable[[], T]) -> T:
+        call_stack.earlier_view = self
         try:
             result = self._writes.call_as_of(self._core, self._mark, call)
         finally:
-            session.earlier_view = None
+            call_stack.earlier_view = None
         for write in self.later:
             write()
         return result

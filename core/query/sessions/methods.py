@@ -58,7 +58,7 @@ class ProgramSession(Session):
         """A block whose statements commit together, or not at all if it raises. TransactionAborted: one of them has
         failed."""
         self.begin(isolation, is_optimistic=True)
-        self._require()[0].holder.is_programs = True
+        self.transaction_state.current()[0].holder.is_programs = True
         try:
             yield self
             with self.failing():

@@ -19,7 +19,7 @@ from phantomdb.core import context
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
 from phantomdb.core.catalog.signatures import instance_of
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
-from phantomdb.core.query.sessions.earlier_view import EarlierView, Viewing
+from phantomdb.core.query.sessions.earlier_view import EarlierView
 
 if TYPE_CHECKING:
     from random import Random
@@ -28,6 +28,10 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import CatalogObject, Trigger
     from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.indexes.keys import Row
+    from phantomdb.core.query.sessions.call_stack import CallStack
+    from phantomdb.core.query.sessions.identity import Identity
+    from phantomdb.core.query.sessions.settings import Settings
+    from phantomdb.core.query.sessions.transaction_state import TransactionState
     from phantomdb.core.tables.row_triggers import BlockTrigger, Changes
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
@@ -35,18 +39,14 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class CallingSession(Viewing, Protocol):
+class CallingSession(Protocol):
     """What routines need of a Session."""
 
-    is_read_only: bool
-    is_call_read_only: bool
-    settings: dict[str, str]
-    trigger_depth: int
-    volatile_steps: int
-    transition: Changes
+    settings: Settings
+    identity: Identity
+    transaction_state: TransactionState
+    call_stack: CallStack
 
-    @property
-    def is_transaction_read_only(self) -> bool: ...
     @property
     def search_path(self) -> tuple[str, ...]: ...
     @search_path.setter
@@ -54,9 +54,7 @@ class CallingSession(Viewing, Protocol):
     def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T: ...
     def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True) -> T: ...
     def interpreter(self) -> Interpreter: ...
-
     def take_identity(self, other: Any) -> None: ...
-    def as_owner(self, table: Table) -> AbstractContextManager[None]: ...
 
 
 class SessionRoutines:
@@ -75,17 +73,17 @@ class SessionRoutines:
 
     @property
     def trigger_depth(self) -> int:
-        return self._running()[0].trigger_depth
+        return self._running()[0].call_stack.trigger_depth
 
     @property
     def volatile_steps(self) -> int:
         session = self._session()
         assert session is not None
-        return session.volatile_steps
+        return session.call_stack.volatile_steps
 
     @property
     def is_replica(self) -> bool:
-        return self._running()[0].settings.get("session_replication_role") == "replica"
+        return self._running()[0].settings.values.get("session_replication_role") == "replica"
 
     def as_owner(self, table: Table) -> AbstractContextManager[None]:
         """See row_triggers.Routines. InsufficientPrivilege: the table calls what its owner may not execute."""
@@ -93,37 +91,37 @@ class SessionRoutines:
 
         session, rows = self._running()
         require_calls_of_writes(rows.catalog, table)
-        return session.as_owner(table)
+        return session.identity.as_owner(table)
 
     def defer(self, trigger: BlockTrigger, new: Row | None, old: Row | None) -> bool:
         return self._running()[1].pending.defer_trigger(trigger, new, old)
 
     @contextmanager
     def with_transition(self, changes: Changes) -> Iterator[None]:
-        session, _ = self._running()
-        before, session.transition = session.transition, changes
+        call_stack = self._running()[0].call_stack
+        before, call_stack.transition = call_stack.transition, changes
         try:
             yield
         finally:
-            session.transition = before
+            call_stack.transition = before
 
     def transition_rows(self, are_new: bool) -> list[Row]:
         """Those of a transition table of the running trigger."""
-        rows = [new if are_new else old for new, old in self._running()[0].transition]
+        rows = [new if are_new else old for new, old in self._running()[0].call_stack.transition]
         return [row for row in rows if row is not None]
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
         """The row that the trigger's function returns; None: NULL. ObjectInUse: it has changed the table's columns or
         indexes, by which its row is about to be written."""
         session, rows = self._running()
-        catalog = rows.catalog
-        session.trigger_depth += 1
+        catalog, call_stack = rows.catalog, session.call_stack
+        call_stack.trigger_depth += 1
         try:
             returned: Row | None = session.nested(
                 rows, lambda: session.interpreter().fire(table, trigger, operation, new, old), is_enclosed=True
             )
         finally:
-            session.trigger_depth -= 1
+            call_stack.trigger_depth -= 1
         is_before_writing = not trigger.is_after and operation != "TRUNCATE"
         if rows.catalog is not catalog and is_before_writing and isinstance(catalog.get(table.id), Table):
             now = rows.catalog.get(table.id)
@@ -149,24 +147,25 @@ class SessionRoutines:
     def run(self, called: Function, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None) -> Any:
         """The function need not be in the catalog. FeatureNotSupported: it changes rows, though it may not."""
         session, rows = self._running()
+        state, call_stack = session.transaction_state, session.call_stack
         call = partial(session.interpreter().call, called, arguments, columns)
-        if (view := session.earlier_view) is not None:
+        if (view := call_stack.earlier_view) is not None:
             call = partial(view.with_all_writes, call) if called.volatility == "volatile" else call
-        elif (start := session.statement_start) and called.volatility == "stable" and start.has_writes_to_hide(rows):
-            call = partial(EarlierView(rows.transaction.core, start.mark).run, session, call)
-        was_read_only = session.is_read_only
+        elif (start := call_stack.statement_start) and called.volatility == "stable" and start.has_writes_to_hide(rows):
+            call = partial(EarlierView(rows.transaction.core, start.mark).run, call_stack, call)
+        was_read_only = state.is_read_only
         if not (was_read_only or may_write):
-            session.is_call_read_only, session.is_read_only = not session.is_transaction_read_only, True
+            call_stack.is_call_read_only, state.is_read_only = not state.is_declared_read_only, True
         try:
             return session.nested(rows, call, is_enclosed=not may_write)
         except ReadOnlyTransaction:
-            if was_read_only or not session.is_call_read_only:
+            if was_read_only or not call_stack.is_call_read_only:
                 raise
             why = f"it is {called.volatility.upper()}" if called.volatility != "volatile" else "not in this query"
             raise FeatureNotSupported(f"function {called.name} may not change rows: {why}") from None
         finally:
             if not was_read_only:
-                session.is_read_only = session.is_call_read_only = False
+                state.is_read_only = call_stack.is_call_read_only = False
 
 
 class DetachedRoutines:
@@ -205,7 +204,7 @@ class DetachedRoutines:
                 session.take_identity(self._caller)
             session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
         session = sessions[function]
-        with nullcontext() if self._table is None else session.as_owner(self._table):
+        with nullcontext() if self._table is None else session.identity.as_owner(self._table):
             return session.run(
                 lambda rows: SessionRoutines(ref(session), rows.unguarded).call(
                     function, arguments, False, columns, types
@@ -230,7 +229,7 @@ class SettingsOnDemand:
 
     def show(self, name: str) -> str | None:
         is_programs = "." in name and not name.startswith("phantomdb.")
-        return self._session.settings.get(name) if is_programs else self._kept().show(name)
+        return self._session.settings.values.get(name) if is_programs else self._kept().show(name)
 
     def all(self) -> Iterable[tuple[str, str, str]]:
         return self._kept().all()

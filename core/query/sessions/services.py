@@ -37,7 +37,7 @@ class SessionSequences:
         relation = None if database is None else relation_named(catalog, database.id, self._session.search_path, name)
         if relation is None or database is None:
             raise UndefinedTable(f'relation "{name}" does not exist')
-        if (definer := self._session.definer) is not None and relation.owned_by not in ("", definer.role):
+        if (definer := self._session.identity.definer) is not None and relation.owned_by not in ("", definer.role):
             # the caller's search path must not hide the definer's own sequence
             paths = ([schema] for schema in (*self._session.search_path, DEFAULT_SCHEMA))
             others = filter(None, (relation_named(catalog, database.id, path, name) for path in paths))
@@ -48,14 +48,14 @@ class SessionSequences:
 
     def _allowed(self, sequence: SequenceObject, *privileges: str) -> SequenceObject:
         """InsufficientPrivilege: the session's role has none of the privileges."""
-        if (rights := self._session.limits(self._rows.catalog)) is not None:
+        if (rights := self._session.identity.limited_rights(self._rows.catalog)) is not None:
             rights.require_one(privileges, sequence)
         return sequence
 
     def next_value(self, name: str) -> int:
-        self._session.require_writing("take values of sequences")
+        self._session.identity.require_writing("take values of sequences")
         sequence = self._allowed(self._find(name), "usage", "update")
-        self._session.require_movable("nextval()", sequence.id, self._rows.catalog)
+        self._session.transaction_state.require_movable("nextval()", sequence.id, self._rows.catalog)
         self._rows.use_for_writing(sequence.id)
         value = self._rows.sequences.next(sequence)
         self._session.sequence_values[sequence.id] = value
@@ -82,9 +82,9 @@ class SessionSequences:
         return values[0]
 
     def set_value(self, name: str, value: int, is_called: bool) -> int:
-        self._session.require_writing("set sequences")
+        self._session.identity.require_writing("set sequences")
         sequence = self._allowed(self._find(name), "update")
-        self._session.require_movable("setval()", sequence.id, self._rows.catalog)
+        self._session.transaction_state.require_movable("setval()", sequence.id, self._rows.catalog)
         self._rows.sequences.set(sequence, value, is_called)
         if is_called:
             self._session.sequence_values[sequence.id] = value
@@ -101,9 +101,13 @@ class SessionLocks:
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
         committed. LockNotAvailable: lock_timeout has expired. NotLeader: there is no leader to grant it."""
         session, transaction = self._session, self._rows.transaction
-        is_application = isinstance(session.role, str) and not session.backend.is_user and session.rights.is_application
-        if not (is_application and session.may_write):
-            session.require(Role.WRITER, "take advisory locks")  # or a reader could hold up writers
+        is_application = (
+            isinstance(session.identity.role, str)
+            and not session.backend.is_user
+            and session.identity.rights.is_application
+        )
+        if not (is_application and session.identity.may_write):
+            session.identity.require(Role.WRITER, "take advisory locks")  # or a reader could hold up writers
         transaction.term.require()
         target, mode = self._lock(numbers, is_shared)
         owner = transaction.holder if is_local else session.advisory_holder.owner
@@ -119,8 +123,8 @@ class SessionLocks:
                 repetition.note_lock((target, mode), is_new=is_new)
             else:
                 repetition.note_taken(partial(session.advisory_holder.release, target, mode))
-        if not session.refresh(self._rows) and is_taken and is_local:
-            session.note_lock(self._rows, numbers)
+        if not session.transaction_state.refresh(self._rows) and is_taken and is_local:
+            session.transaction_state.note_lock(self._rows, numbers)
         return is_taken
 
     def _lock(self, numbers: tuple[int, ...], is_shared: bool) -> tuple[Target, Mode]:
@@ -128,7 +132,7 @@ class SessionLocks:
 
     def _wait(self, owner: Owner, target: Target, mode: Mode) -> bool:
         """A job may hold such a lock for hours, so the default of lock_timeout does not apply."""
-        timeout_s = self._session.lock_timeout_s if "lock_timeout" in self._session.settings else inf
+        timeout_s = self._session.settings.lock_timeout_s if "lock_timeout" in self._session.settings.values else inf
         try:
             self._rows.transaction.term.locks.acquire(owner, target, mode, timeout_s)
         except RetryableConflict as conflict:

@@ -27,11 +27,9 @@ from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     IntegrityViolation,
-    InvalidSavepoint,
     InvalidTransactionState,
     QueryError,
     ReadOnlyTransaction,
-    StatementTooComplex,
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import MODIFIES, WRITES, facts
@@ -43,7 +41,8 @@ from phantomdb.core.query.sessions.definitions import DefiningSession
 from phantomdb.core.query.sessions.earlier_view import StatementStart, since
 from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDemand
 from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
-from phantomdb.core.query.sessions.state import OpenDatabase, Savepoint
+from phantomdb.core.query.sessions.state import OpenDatabase
+from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Tries
@@ -64,7 +63,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 S = TypeVar("S", bound=plan.Statement)
-MAX_DEPTH = 1024  # of calls and triggers inside each other
 MAX_REPEATS = 8  # of a statement whose routines take other locks each time
 RETRY_TIMEOUT_S = 10.0  # of a statement in a transaction of its own
 
@@ -76,6 +74,8 @@ class StalePlan(Exception):
 class Session(DefiningSession):
     """Made by Database.session()."""
 
+    is_repeated = False  # `commits` makes the call again, after a conflict
+
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
     ) -> None:
@@ -84,12 +84,10 @@ class Session(DefiningSession):
         self._guarded: Executor | None = None
         if role is not Role.ADMIN:
             self._choose_executor()
-        self._owns_transaction, self._make_routines = True, partial(SessionRoutines, ref(self))
-        self._savepoints = []
-        self._later = []  # indexes to be built after the commit
+        self._make_routines = partial(SessionRoutines, ref(self))
+        self._private = set()
         self._frontends: dict[str, Any] = {}
         self._interpreter: Interpreter | None = None
-        self.is_repeated = False  # `commits` makes the call again, after a conflict
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this session, the same object each time. FeatureNotSupported: it is not installed."""
@@ -112,19 +110,19 @@ class Session(DefiningSession):
 
     def another(self) -> Session:
         """A new session with the same role, settings and search path."""
-        self.require_open()
+        self.transaction_state.require_open()
         session = type(self)(self._database, self.name)
         session.take_identity(self)
         return session
 
-    def _follow_role(self) -> None:
-        if self.all_rows is not None and self.role is not Role.ADMIN:
-            self.all_rows.trusts_locks = False
+    def note_role(self) -> None:
+        if self.identity.role is not Role.ADMIN and (rows := self.transaction_state.rows) is not None:
+            rows.trusts_locks = False
         self._choose_executor()
 
     def _choose_executor(self) -> None:
         """Only the admin's plans run as they are."""
-        if self.role is Role.ADMIN:
+        if self.identity.role is Role.ADMIN:
             self.executor = self._unguarded
         else:
             self.executor = self._guarded = self._guarded or _access("executor").GuardedExecutor(self._unguarded)
@@ -134,7 +132,7 @@ class Session(DefiningSession):
 
     def guard(self, rows: RowTransaction) -> RowTransaction:
         """The rows as the session's role may use them (core/access/rows.py)."""
-        if self.limits(rows.catalog) is None:
+        if self.identity.limited_rights(rows.catalog) is None:
             return rows
         guarded: RowTransaction = _access("rows").GuardedRows(self, rows.unguarded)
         return guarded
@@ -142,12 +140,13 @@ class Session(DefiningSession):
     @property
     def rows(self) -> RowTransaction | None:
         """The rows of the open transaction, if there is one, as the session's role may use them."""
-        return None if self.all_rows is None else self.guard(self.all_rows)
+        rows = self.transaction_state.rows
+        return None if rows is None else self.guard(rows)
 
     def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
         """The statement as it runs for the session's role; None: as it is. May raise InsufficientPrivilege."""
         prepared: Any = self.executor.prepared
-        guarded: Guarded[S] | None = None if self.role is Role.ADMIN else prepared.guarded(statement, catalog)
+        guarded: Guarded[S] | None = None if self.identity.role is Role.ADMIN else prepared.guarded(statement, catalog)
         return guarded
 
     def query_unguarded(
@@ -175,48 +174,42 @@ class Session(DefiningSession):
             return table if isinstance(table, int) else self.engine.table_ids([table], self.name, self.search_path)[0]
 
         ids = None if tables is None else list(map(id_of, tables))
-        if self.role is Role.ADMIN:
+        if self.identity.role is Role.ADMIN:
             from phantomdb.core.query.live import hub as live
 
             return live.ChangeStream(self.engine.live, ids, since, timeout_s, has_definitions=has_definitions)
         own = self.another()
-        own.statement_timeout_s = self.statement_timeout_s  # for the queries of policies
+        own.settings.statement_timeout_s = self.settings.statement_timeout_s  # for the queries of policies
         stream: ChangeStream = _access("changes").GuardedChanges(own, ids, since, timeout_s, has_definitions)
         return stream
 
     def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T:
         """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They cannot end
         it, and their errors do not fail it. StatementTooComplex: routines are nested too deeply."""
-        self.require_depth()
+        state, call_stack = self.transaction_state, self.call_stack
+        call_stack.require_depth()
         if self.cancellation is not None:  # a recursion can take for ever without a loop
             self.cancellation.check()
         rows = rows.unguarded
-        before = self._transaction, self.all_rows, self._owns_transaction, self.is_enclosed, self.is_read_only
-        if self._transaction is None and self.settings.get("default_transaction_read_only") == "on":
-            self.is_read_only = True
-        self._transaction, self.all_rows, self._owns_transaction = rows.transaction, rows, False
-        self.is_enclosed = self.is_enclosed or is_enclosed
-        start, self.statement_start = self.statement_start, None
-        self.depth += 1
+        before = state.transaction, state.rows, state.is_owned, call_stack.is_enclosed, state.is_read_only
+        if state.transaction is None and self.settings.values.get("default_transaction_read_only") == "on":
+            state.is_read_only = True
+        state.transaction, state.rows, state.is_owned = rows.transaction, rows, False
+        call_stack.is_enclosed = call_stack.is_enclosed or is_enclosed
+        start, call_stack.statement_start = call_stack.statement_start, None
+        call_stack.depth += 1
         try:
-            if self.depth == 1:
+            if call_stack.depth == 1:
                 return function()
             self.sequence_values.update(rows.sequences.noted())  # they are noted by thread
             return self._with_free_stack(function)
         finally:
-            self.depth -= 1
-            self.statement_start = start
-            self._transaction, self.all_rows, self._owns_transaction, self.is_enclosed, self.is_read_only = before
+            call_stack.depth -= 1
+            call_stack.statement_start = start
+            state.transaction, state.rows, state.is_owned, call_stack.is_enclosed, state.is_read_only = before
 
     def _with_free_stack(self, function: Callable[[], T]) -> T:
         return with_free_stack(function, self.interrupt)
-
-    def require_depth(self) -> None:
-        """StatementTooComplex: one more call would nest routines too deeply."""
-        if self.depth >= MAX_DEPTH:
-            raise StatementTooComplex(
-                f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} deep"
-            )
 
     def run_routine(self, function: Callable[[], T]) -> T:
         """Runs DO or CALL: one statement, whose own statements see what is committed when each begins."""
@@ -233,70 +226,72 @@ class Session(DefiningSession):
         """Begins a transaction as SQL's BEGIN does, by default at the session's level. `is_optimistic`: as
         Database.transaction() does instead, with a snapshot of now and no locks on tables. InvalidTransactionState: one
         is open."""
-        if self._transaction is not None:
-            self.require_open()
+        state = self.transaction_state
+        if state.transaction is not None:
+            state.require_open()
             raise InvalidTransactionState("there is already a transaction in progress")
         if self.commits is not None:
             self.commits.begin()
-        self._open(isolation or self.default_isolation, is_optimistic)
+        self._open(isolation or self.settings.default_isolation, is_optimistic)
         if read_only is None:
-            read_only = self.settings.get("default_transaction_read_only") == "on"
-        self.is_read_only = read_only
+            read_only = self.settings.values.get("default_transaction_read_only") == "on"
+        state.is_read_only = read_only
 
     def _open(self, isolation: Isolation, is_optimistic: bool) -> None:
         transaction = KeyTransaction(self._database.store, None, isolation)
-        if not is_optimistic and isolation != "serializable" and self.may_write:  # a reader holds up nobody
+        if not is_optimistic and isolation != "serializable" and self.identity.may_write:  # a reader holds up nobody
             transaction.begin_waiting()
         transaction.is_programs, transaction.holder.thread = is_optimistic, get_ident()
         self._start(transaction)
-        assert self.all_rows is not None
-        self.all_rows.awaits_snapshot = not (is_optimistic or transaction.renews)
+        rows = self.transaction_state.rows
+        assert rows is not None
+        rows.awaits_snapshot = not (is_optimistic or transaction.renews)
         if transaction.holder.locks_tables:  # no lock keeps a role's rights
-            self.all_rows.trusts_locks = self.role is Role.ADMIN and not transaction.holder.has_older_nodes
+            rows.trusts_locks = self.identity.role is Role.ADMIN and not transaction.holder.has_older_nodes
 
     def set_isolation(self, isolation: Isolation) -> None:
         """Sets the level of the open transaction, which must not have read or written yet. May raise
         InvalidTransactionState."""
-        transaction, _ = self._require()
+        state = self.transaction_state
+        transaction, _ = state.current()
         if transaction.isolation == isolation:
             return
-        if not self._is_untouched():
+        if not state.is_untouched():
             error = InvalidTransactionState("the isolation level must be set before the first query of the transaction")
             error.sqlstate = "25001"  # type: ignore[misc]  # as in PostgreSQL; its code is that of earlier releases
             raise error
         self._open(isolation, False)
         if transaction.holder.held:
-            transaction.holder.hand_over(self._require()[0].holder)
+            transaction.holder.hand_over(state.current()[0].holder)
         transaction.rollback()
 
     def is_before_first_query(self) -> bool:
         """Whether the transaction of BEGIN has not read or written yet, and no query is running."""
-        return self.has_begun and self.cancellation is None and self._is_untouched()
-
-    def _is_untouched(self) -> bool:
-        core = self._require()[0].core
-        return self._owns_transaction and not self._savepoints and not core.write_count and core.refresh()
+        state = self.transaction_state
+        return state.has_begun and self.cancellation is None and state.is_untouched()
 
     def join(self, transaction: KeyTransaction) -> None:
         """Joins an open transaction of the program. Its owner commits it, not this session."""
-        if self._transaction is not None:
+        state = self.transaction_state
+        if state.transaction is not None:
             raise InvalidTransactionState("there is already a transaction in progress")
         self._start(transaction)
-        self._owns_transaction = False
+        state.is_owned = False
 
     def check_deferred(self) -> None:
         """Checks deferred constraints before a joined transaction commits. May raise IntegrityViolation."""
         self.backend.require_alive()
-        if self.all_rows is not None:
-            self._check_deferred(self.all_rows)
+        if (rows := self.transaction_state.rows) is not None:
+            self._check_deferred(rows)
             if self._temporary.are_used:  # this session ends with the transaction
-                self._drop_temporary(self.all_rows)
-            if (transaction := self.all_rows.transaction).holder.for_commit:
+                self._drop_temporary(rows)
+            if (transaction := rows.transaction).holder.for_commit:
                 transaction.holder.lock_for_commit(waits=transaction.isolation == "read committed")
 
     def leave(self) -> list[BuildIndex]:
         """Called after the joined transaction has ended. Returns the indexes to build() after a commit."""
-        later, rows = list(self._later), self.all_rows
+        state = self.transaction_state
+        later, rows = list(state.pending_builds), state.rows
         self._end()
         if self._private and rows is not None:
             self._forget_private(rows.catalog)
@@ -306,14 +301,15 @@ class Session(DefiningSession):
     def commit(self) -> None:
         """Commits; a failed transaction is rolled back instead, as in PostgreSQL. InvalidTransactionState: none is
         open."""
-        transaction, rows = self._require()
-        if not self._owns_transaction:
-            self.require_open()
+        state = self.transaction_state
+        transaction, rows = state.current()
+        if not state.is_owned:
+            state.require_open()
             raise InvalidTransactionState("this transaction is committed by the program that opened it")
-        if self.is_failed:
+        if state.is_failed:
             self.rollback()
             return
-        later, self._later = self._later, []
+        later, state.pending_builds = state.pending_builds, []
         is_committed = False
         try:
             if self.backend.is_terminated:
@@ -346,11 +342,12 @@ class Session(DefiningSession):
 
     def rollback(self) -> None:
         """Undoes everything since begin(); without a transaction it does nothing."""
-        if self._transaction is not None:
-            if not self._owns_transaction:
-                self.require_open()
+        state = self.transaction_state
+        if state.transaction is not None:
+            if not state.is_owned:
+                state.require_open()
                 raise InvalidTransactionState("this transaction is rolled back by the program that opened it")
-            self._transaction.rollback()
+            state.transaction.rollback()
             self._end()
 
     def _end_cursors(self, is_committed: bool) -> None:
@@ -358,57 +355,55 @@ class Session(DefiningSession):
 
     def savepoint(self, name: str) -> None:
         """Sets a savepoint in the open transaction, for rollback_to() and release()."""
-        self._savepoints.append(self.mark(name))
+        self.transaction_state.savepoints.append(self.mark(name))
 
     def mark(self, name: str = "") -> Savepoint:
         """For return_to(). Without a name it belongs to the program, and no statement can release it."""
-        transaction, rows = self._require()
-        if self.is_failed:
-            self.refuse()
-        settings = None if self._settings_before is None else (self._state(), self._settings_after)
+        state = self.transaction_state
+        transaction, rows = state.current()
+        if state.is_failed:
+            state.refuse()
         return Savepoint(
             name,
-            len(self._savepoints) + bool(name),
+            len(state.savepoints) + bool(name),
             transaction.core.mark(),
             transaction.mark_locks(),
             rows.catalog,
-            settings,
+            self.settings.mark(),
             dict(self.cursors),
             rows.constraint_modes,
-            self.is_read_only,
+            state.is_read_only,
         )
 
     def release(self, name: str) -> None:
         """Forgets a savepoint and those after it, and keeps their changes. READ ONLY ends with its savepoint."""
-        position = self._find_savepoint(name)
-        self.is_read_only = self._savepoints[position].is_read_only
-        del self._savepoints[position:]
+        state = self.transaction_state
+        position = state.find_savepoint(name)
+        state.is_read_only = state.savepoints[position].is_read_only
+        del state.savepoints[position:]
 
     def rollback_to(self, name: str) -> None:
         """Undoes what was done since the savepoint, which stays."""
-        self.return_to(self._savepoints[self._find_savepoint(name)])
+        state = self.transaction_state
+        self.return_to(state.savepoints[state.find_savepoint(name)])
 
     def return_to(self, savepoint: Savepoint, written: int | None = None) -> None:
         """Undoes the writes, locks, definitions, settings, cursors and savepoints since mark(). `written`: an
         earlier mark in the writes, from before this session joined."""
-        transaction, rows = self._require()
-        del self._savepoints[savepoint.depth :]
+        state = self.transaction_state
+        transaction, rows = state.current()
+        del state.savepoints[savepoint.depth :]
         rows.undo(savepoint.mark if written is None else written)
         transaction.release_since(savepoint.locks)
-        rows.constraint_modes, self.is_read_only = savepoint.constraint_modes, savepoint.is_read_only
-        self._set_catalog(rows, self._renewed(rows, savepoint.catalog))
-        if self._settings_before is not None:
-            now, self._settings_after = savepoint.settings or (self._settings_before, None)
-            self._set_state(now)
+        rows.constraint_modes, state.is_read_only = savepoint.constraint_modes, savepoint.is_read_only
+        self._set_catalog(rows, state.catalog_after_undo(rows, savepoint.catalog))
+        self.settings.return_to(savepoint.settings)
         self.cursors = {key: cursor for key, cursor in self.cursors.items() if savepoint.cursors.get(key) is cursor}
-        self.is_failed = False
+        state.is_failed = False
 
-    def _find_savepoint(self, name: str) -> int:
-        self._require()
-        for position in range(len(self._savepoints) - 1, -1, -1):
-            if self._savepoints[position].name == name:
-                return position
-        raise InvalidSavepoint(f'savepoint "{name}" does not exist')
+    def ended_transaction(self) -> EndedTransaction:
+        """Returns the argument for TransactionState.end_for_good(), which must work on a closed database, too."""
+        return self.engine.shared(EndedTransaction, self.engine.tables)
 
     # ---------------------------------------------------------------- statements
 
@@ -422,17 +417,18 @@ class Session(DefiningSession):
     ) -> T:
         """Calls `function` with the rows of the open transaction, or of a new one that is then committed. `uses_rows`
         False: only the routines that it calls read or write any. `is_query` False: it does not fix the snapshot."""
-        if writes and not self.may_write:
-            self.require_writing("change rows")
-        if self.role is not Role.ADMIN:
+        identity = self.identity
+        if writes and not identity.may_write:
+            identity.require_writing("change rows")
+        if identity.role is not Role.ADMIN:
             function = partial(self._run_guarded, function)
-        if self.depth:  # the timeout is that of the outermost statement
+        if self.call_stack.depth:  # the timeout is that of the outermost statement
             return self._run_inside(function, writes, uses_rows, is_query)
-        before, self.cancellation = self.cancellation, Cancellation(self.statement_timeout_s, self.within)
+        before, self.cancellation = self.cancellation, Cancellation(self.settings.statement_timeout_s, self.within)
         check, thread.check = thread.check, self.cancellation.check
         try:
             self.cancellation.check()
-            if self._transaction is not None:
+            if self.transaction_state.transaction is not None:
                 return self._run_inside(function, writes, uses_rows, is_query)
             with Repetition(self, None) as repetition:
                 return self._run_alone(function, writes, repetition)
@@ -456,7 +452,7 @@ class Session(DefiningSession):
             raise
 
     def _hide_values(self, error: QueryError, rows: RowTransaction) -> None:
-        if error.detail and (rights := self.limits(rows.catalog)) is not None:
+        if error.detail and (rights := self.identity.limited_rights(rows.catalog)) is not None:
             _access("rows").hide_values(error, rights, rows.catalog)
 
     def _run_deferred(self, rows: RowTransaction) -> None:
@@ -467,17 +463,18 @@ class Session(DefiningSession):
             raise
 
     def _run_inside(self, function: Callable[[RowTransaction], T], writes: bool, uses_rows: bool, is_query: bool) -> T:
-        transaction, rows = self._require()
-        if self.is_failed:
-            self.refuse()
-        if writes and self.is_read_only:
+        state, call_stack = self.transaction_state, self.call_stack
+        transaction, rows = state.current()
+        if state.is_failed:
+            state.refuse()
+        if writes and state.is_read_only:
             raise ReadOnlyTransaction
-        self.renew(rows)
+        state.renew(rows)
         mark, catalog = transaction.core.mark(), rows.catalog
         try:
-            if transaction.is_pessimistic and uses_rows and not self.is_enclosed:
+            if transaction.is_pessimistic and uses_rows and not call_stack.is_enclosed:
                 return self._run_settled(function, transaction, rows)
-            if rows.awaits_snapshot and uses_rows and not self.depth:
+            if rows.awaits_snapshot and uses_rows and not call_stack.depth:
                 with Repetition(self, None):
                     return self._run_behind_locks(function, rows)
             token = statement_context.enter(self._context(rows))
@@ -487,26 +484,27 @@ class Session(DefiningSession):
                 statement_context.leave(token)
         except BaseException as error:
             is_rebound = isinstance(error, (StalePlan, FieldMismatch))
-            self.is_failed, is_query = self._owns_transaction and not is_rebound, is_query and not is_rebound
+            state.is_failed, is_query = state.is_owned and not is_rebound, is_query and not is_rebound
             if transaction.is_open:
                 rows.undo(mark)
-                self._set_catalog(rows, self._renewed(rows, catalog))
-                if self.is_failed and not self._savepoints:  # no savepoint to return to: release its locks now
+                self._set_catalog(rows, state.catalog_after_undo(rows, catalog))
+                if state.is_failed and not state.savepoints:  # no savepoint to return to: release its locks now
                     transaction.rollback()
-                elif self.is_failed:  # others need not wait for ROLLBACK TO
-                    rows.undo(self._savepoints[-1].mark)
-                    transaction.release_since(self._savepoints[-1].locks)
+                elif state.is_failed:  # others need not wait for ROLLBACK TO
+                    rows.undo(state.savepoints[-1].mark)
+                    transaction.release_since(state.savepoints[-1].locks)
                 transaction.leave_turn()
             raise
         finally:
-            if is_query and uses_rows and not self.is_enclosed:
+            if is_query and uses_rows and not call_stack.is_enclosed:
                 rows.awaits_snapshot = False
 
     def _run_behind_locks(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
         """Runs a statement whose snapshot may move. After a wait for a table it starts again, as of that moment."""
+        state = self.transaction_state
         transaction = rows.transaction
         holder, mark, catalog = transaction.holder, transaction.core.mark(), rows.catalog
-        build_count, notice_count, modes = len(self._later), len(self.notices), rows.constraint_modes
+        build_count, notice_count, modes = len(state.pending_builds), len(self.notices), rows.constraint_modes
         before, holder.can_repeat = holder.can_repeat, True
         try:
             while True:
@@ -521,11 +519,11 @@ class Session(DefiningSession):
                     self.repetition.drop()
                 rows.undo(mark)
                 rows.constraint_modes = modes
-                del self._later[build_count:], self.notices[notice_count:]
+                del state.pending_builds[build_count:], self.notices[notice_count:]
                 transaction.term.catch_up()
                 transaction.core.renew()
                 rows.fenced.clear()
-                rows.catalog = catalog = self.caught_up(rows, catalog)
+                rows.catalog = catalog = state.caught_up(rows, catalog)
         finally:
             holder.can_repeat = before
 
@@ -544,11 +542,12 @@ class Session(DefiningSession):
         rows: RowTransaction,
         repetition: Repetition,
     ) -> T:
+        state, call_stack = self.transaction_state, self.call_stack
         mark, catalog, modes = transaction.core.mark(), rows.catalog, rows.constraint_modes
-        build_count, notice_count, repeats = len(self._later), len(self.notices), 0
-        self._locks_inside.clear()
+        build_count, notice_count, repeats = len(state.pending_builds), len(self.notices), 0
+        call_stack.forget_locks()
         while True:
-            self.is_enclosed, self._is_behind_lock = True, False
+            call_stack.is_enclosed, call_stack.is_behind_lock = True, False
             try:
                 if transaction.renews or rows.awaits_snapshot:
                     result = self._run_behind_locks(function, rows)
@@ -560,24 +559,23 @@ class Session(DefiningSession):
             except QueryError as error:
                 if isinstance(error, IntegrityViolation) and transaction.renews and repetition.count < MAX_REPEATS:
                     rows.undo(mark)
-                    repetition.is_stale |= (
-                        not transaction.validate_and_lock()
-                    )  # the row in its way may be on its way out
-                if not repetition.is_stale and (not self._is_behind_lock or repeats == MAX_REPEATS):
+                    # The row that the statement has collided with may be about to be deleted.
+                    repetition.is_stale |= not transaction.validate_and_lock()
+                if not repetition.is_stale and (not call_stack.is_behind_lock or repeats == MAX_REPEATS):
                     raise
             finally:
-                self.is_enclosed = False
-            if self._is_behind_lock and repeats < MAX_REPEATS:
+                call_stack.is_enclosed = False
+            if call_stack.is_behind_lock and repeats < MAX_REPEATS:
                 repeats += 1
-            elif not repetition.is_stale and (not self.may_write or transaction.validate_and_lock()):
+            elif not repetition.is_stale and (not self.identity.may_write or transaction.validate_and_lock()):
                 return result  # a reader locks nothing
             repetition.drop()
             rows.undo(mark)
             rows.constraint_modes = modes
-            self._set_catalog(rows, self._renewed(rows, catalog))
-            del self._later[build_count:], self.notices[notice_count:]
+            self._set_catalog(rows, state.catalog_after_undo(rows, catalog))
+            del state.pending_builds[build_count:], self.notices[notice_count:]
             transaction.core.renew()
-            self.renew(rows)
+            state.renew(rows)
             if self.cancellation is not None:
                 self.cancellation.check()
 
@@ -588,13 +586,14 @@ class Session(DefiningSession):
         if rows.has_deferred_triggers:  # as a statement, which can be cancelled
             self.run(lambda _rows: rows.pending.fire_triggers(), writes=False)
         if rows.transaction.is_pessimistic:
-            self.renew(rows)
+            self.transaction_state.renew(rows)
             self._run_settled(self._run_deferred, rows.transaction, rows)
         else:
             self._run_deferred(rows)
 
     def _run_alone(self, function: Callable[[RowTransaction], T], writes: bool, repetition: Repetition) -> T:
-        if writes and self.settings.get("default_transaction_read_only") == "on":
+        state, settings = self.transaction_state, self.settings
+        if writes and settings.values.get("default_transaction_read_only") == "on":
             raise ReadOnlyTransaction
         if self.commits is not None:
             self.commits.begin()
@@ -605,20 +604,20 @@ class Session(DefiningSession):
             transaction = KeyTransaction(
                 self._database.store,
                 None,
-                ("serializable" if holds or self.default_isolation == "serializable" else "snapshot"),
+                ("serializable" if holds or settings.default_isolation == "serializable" else "snapshot"),
             )
             rows, holder = self._all_rows_of(transaction), transaction.holder
             holder.pid, holder.session = self.backend.number, self.advisory_holder.owner
-            self._stored_version = rows.catalog.stored_version
-            if self.default_isolation != "serializable" and self.may_write:
+            state.stored_version = rows.catalog.stored_version
+            if settings.default_isolation != "serializable" and self.identity.may_write:
                 holder.locks_tables = bool(holder.enter())
-            self._later.clear()
-            self._is_alone = self.is_enclosed = True
+            state.pending_builds.clear()
+            state.is_autocommit = self.call_stack.is_enclosed = True
             is_committed = False
             try:
                 result = self._run_holding(whole, rows) if holds else self._run_behind_locks(whole, rows)
                 is_deferred = self.commits is not None and self.commits.take(
-                    transaction, is_all=not (self._later or self._temporary.are_used)
+                    transaction, is_all=not (state.pending_builds or self._temporary.are_used)
                 )
                 if not is_deferred:
                     with charged_to(None):  # a commit must not fail halfway
@@ -627,7 +626,7 @@ class Session(DefiningSession):
             except RetryableConflict as conflict:
                 transaction.rollback()
                 repetition.drop()
-                tries = tries or Tries(RETRY_TIMEOUT_S, self.lock_timeout_s)
+                tries = tries or Tries(RETRY_TIMEOUT_S, settings.lock_timeout_s)
                 tries.wait(conflict, transaction)
                 del self.notices[notice_count:]
                 holds = self.has_row_work
@@ -645,9 +644,9 @@ class Session(DefiningSession):
                 transaction.rollback()
                 raise
             finally:
-                self._is_alone = self.is_enclosed = False
-                if self._settings_before is not None:
-                    self._end_settings(is_committed)
+                state.is_autocommit = self.call_stack.is_enclosed = False
+                if settings.after_rollback is not None:
+                    settings.end_transaction(is_committed)
                 if self.cursors:
                     self._end_cursors(is_committed)
             if not is_deferred:
@@ -655,8 +654,8 @@ class Session(DefiningSession):
                     self._keep_temporary(rows.catalog)
                 if self._private:
                     self._forget_private(rows.catalog)
-                if self._later:
-                    later, self._later = self._later, []
+                if state.pending_builds:
+                    later, state.pending_builds = state.pending_builds, []
                     self.build(later)
             return result
 
@@ -681,19 +680,20 @@ class Session(DefiningSession):
     def computed(self, rows: RowTransaction, compute: Callable[[], T]) -> T:
         """Computes an expression of a routine as a statement of its own, as far as its STABLE functions can tell."""
         with self.context(rows):
-            return since(self, StatementStart.of(rows), compute)
+            return since(self.call_stack, StatementStart.of(rows), compute)
 
     def _context(self, rows: RowTransaction) -> statement_context.StatementContext:
-        engine = self.engine
+        identity = self.identity
+        engine, scope = self.engine, self.scope
         return statement_context.StatementContext(  # by position: twenty names would take three times as long
             rows.now,
             None,
-            self.settings.get("timezone", "UTC"),
-            self.user,
-            self.session_user,
-            self.role,
+            scope.timezone,
+            identity.user,
+            identity.session_user,
+            identity.role,
             self.name,
-            self._search_path,
+            scope.search_path,
             self.backend.number,
             self._configuration(),
             SessionSequences(self, rows),
@@ -706,7 +706,7 @@ class Session(DefiningSession):
             engine.functions,
             engine.has_older_nodes,
             get_ident(),
-            self.styles,
+            scope.styles,
         )
 
     def execute(
@@ -732,7 +732,7 @@ class Session(DefiningSession):
                 writes=writes,
                 uses_rows=not traits & WRITES or self._uses_rows(statement),
             )
-        if self.reports_conflicts_early and self.has_begun and self.isolation == "serializable":
+        if self.reports_conflicts_early and self.transaction_state.has_begun and self.isolation == "serializable":
             self.run(_require_committable, writes=False, uses_rows=False)
         return result
 
@@ -749,7 +749,7 @@ class Session(DefiningSession):
         _require_version(rows, version)
         rows.use_tables(used)
         result = self.executor.execute(statement, rows, parameters, tag)
-        if writes or self._transaction is not None:  # afterwards: FOR UPDATE must be the first to read
+        if writes or self.transaction_state.transaction is not None:  # afterwards: FOR UPDATE must be the first to read
             rows.fence_all(used, writes=writes)
         return result
 
@@ -762,7 +762,7 @@ class Session(DefiningSession):
 
     def _uses_rows(self, statement: plan.Statement) -> bool:
         """False for SELECT f(1) at "read committed": the function's statements may then each have a new snapshot."""
-        transaction = self._transaction
+        transaction = self.transaction_state.transaction
         return not (
             transaction is not None
             and transaction.is_pessimistic
@@ -775,7 +775,7 @@ class Session(DefiningSession):
         """Runs a statement for the first time by its fast path (fast/statements.py); frontends make the later runs.
         None: use the general path."""
         if (
-            self.only_executor is not None
+            self.settings.only_executor is not None
             or self.executor.profiles is not None
             or not (fast.is_exact or not parameters)
         ):
@@ -875,7 +875,8 @@ class Session(DefiningSession):
 
     def close(self) -> None:
         """Rolls back the open transaction, releases advisory locks and drops temporary objects."""
-        if self._transaction is not None and self._owns_transaction:
+        state = self.transaction_state
+        if state.transaction is not None and state.is_owned:
             self.rollback()
         self.release_locks()
         with suppress(PhantomError):  # on failure, the next open drops them

@@ -34,14 +34,14 @@ def lock_table(
     InsufficientPrivilege."""
     mode, rows = Mode(mode), rows.unguarded
     if mode is not Mode.ACCESS_SHARE:
-        session.require_writing("lock tables")
+        session.identity.require_writing("lock tables")
     relation = rows.catalog.relation(table)
-    if (rights := session.limits(rows.catalog)) is not None:
+    if (rights := session.identity.limited_rights(rows.catalog)) is not None:
         rights.require_use(relation)
     for user, checked in _with_users(rows.catalog, rights, relation):
         if user is not None:
             user.require_one(_PRIVILEGES.get(mode, _WRITING), checked)
-    if not session.may_write:  # a reader holds up nobody
+    if not session.identity.may_write:  # a reader holds up nobody
         rows.fence(table)
         return
     holder = rows.transaction.holder
@@ -66,9 +66,9 @@ def lock_table(
         rows.fence(number)
         if number in stopped and mode >= Mode.SHARE:
             cover_validated(rows.space, *id_range(number))
-    session.note_lock(rows, table)
-    if not session.depth and not rows.transaction.renews and rows.transaction.refresh():
-        rows.catalog = session.caught_up(rows, rows.catalog)
+    session.transaction_state.note_lock(rows, table)
+    if not session.call_stack.depth and not rows.transaction.renews and rows.transaction.refresh():
+        rows.catalog = session.transaction_state.caught_up(rows, rows.catalog)
 
 
 def _passes(rows: RowTransaction, relation: int, mode: Mode) -> bool:
@@ -100,7 +100,7 @@ def _stop_writers(session: SessionState, rows: RowTransaction, table: int) -> No
     rows.transaction.holder.lock_range(bytes([ROWS_PREFIX]) + start, bytes([ROWS_PREFIX]) + stop)
     await_visible(rows.transaction.core, start, stop)
     if rows.transaction.holder.has_older_nodes:
-        session.refresh(rows)
+        session.transaction_state.refresh(rows)
         rows.fence(table)
         cover_validated(rows.space, start, stop)
 
@@ -108,7 +108,11 @@ def _stop_writers(session: SessionState, rows: RowTransaction, table: int) -> No
 def lock_for_definition(session: SessionState, rows: RowTransaction, locks: Sequence[tuple[Target, Mode]]) -> None:
     """Raises RetryableConflict after a deadlock or a wait that was too long, and as RowTransaction.after_lock()."""
     holder = rows.transaction.holder
-    if holder.locks_tables or session._is_alone or (rows.transaction.is_holding and session._owns_transaction):
+    if (
+        holder.locks_tables
+        or session.transaction_state.is_autocommit
+        or (rows.transaction.is_holding and session.transaction_state.is_owned)
+    ):
         has_waited = [holder.outwait(*lock) for lock in locks if session.defines_concurrently]
         has_waited += [holder.lock(*lock) for lock in locks]
         rows.after_lock(any(has_waited))

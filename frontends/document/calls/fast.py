@@ -65,7 +65,9 @@ class FastCollection(FastChange):
 
     def _is_open_to(self, session: Session) -> bool:
         """Nothing here knows of grants and policies."""
-        return session.role is _ADMIN or not (isinstance(session.role, str) or self.documents.table.has_row_security)
+        return session.identity.role is _ADMIN or not (
+            isinstance(session.identity.role, str) or self.documents.table.has_row_security
+        )
 
     def write(self, session: Session, work: Callable[[Documents], T]) -> tuple[T] | None:
         """Runs `work` in a transaction: (result,). None: nothing was changed, take the general path."""
@@ -75,7 +77,9 @@ class FastCollection(FastChange):
 
         def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[T]:
             nonlocal changed
-            documents = PlainDocuments(core, session.engine, self.documents, session.all_rows, self._writer)
+            documents = PlainDocuments(
+                core, session.engine, self.documents, session.transaction_state.rows, self._writer
+            )
             documents.check = check_of(session)
             result = work(documents)
             changed = documents.changed_count
@@ -91,11 +95,11 @@ class FastCollection(FastChange):
     def find_by_id(self, session: Session, filter_: Mapping[str, Any]) -> Any:
         """The document for {"_id": value}, or None. STALE: take the general path, for example for another filter."""
         identity = filter_.get(ID)
-        rows = session.all_rows
+        rows = session.transaction_state.rows
         if (
             type(identity) not in PLAIN
             or len(filter_) > 1
-            or session.is_failed
+            or session.transaction_state.is_failed
             or not self._is_open_to(session)
             or (self.documents.layout.expiry is not None or (rows is not None and not self.is_for(rows.catalog)))
         ):
@@ -149,7 +153,7 @@ class FastCollection(FastChange):
     def find_by_index(self, session: Session, filter_: Mapping[str, Any], most: int = FEW) -> Any:
         """The documents for {path: value}, if an index over the path finds at most `most`. STALE: take the general
         path."""
-        if len(filter_) != 1 or session.all_rows is not None or not self._is_open_to(session):
+        if len(filter_) != 1 or session.transaction_state.rows is not None or not self._is_open_to(session):
             return STALE
         ((path, value),) = filter_.items()
         number = self._indexes.get(path)

@@ -25,8 +25,8 @@ class CallLimit:
         limits: list[tuple[float, type[Exception]]] = []
         if max_time_ms:
             limits.append((time.monotonic() + max_time_ms / 1000, MaxTimeMSExpired))
-        if session.statement_timeout_s is not None:
-            limits.append((time.monotonic() + session.statement_timeout_s, StatementTimeout))
+        if session.settings.statement_timeout_s is not None:
+            limits.append((time.monotonic() + session.settings.statement_timeout_s, StatementTimeout))
         if self._within is not None and self._within.deadline is not None:
             limits.append((self._within.deadline, StatementTimeout))
         self.deadline: float | None = None
@@ -45,7 +45,7 @@ class CallLimit:
 
 def check_of(session: Session, max_time_ms: int | None = None) -> CallLimit | None:
     """The limit that a long read has to check; None: there is none."""
-    if not max_time_ms and session.within is None and session.statement_timeout_s is None:
+    if not max_time_ms and session.within is None and session.settings.statement_timeout_s is None:
         return None
     return CallLimit(session, max_time_ms)
 
@@ -54,7 +54,7 @@ def check_of(session: Session, max_time_ms: int | None = None) -> CallLimit | No
 def limited(session: Session, max_time_ms: int | None = None) -> Iterator[None]:
     """Gives the core's executors the limits of a statement, and `max_time_ms`, for the block. StatementTimeout,
     StatementCancelled."""
-    timeouts_s = session.statement_timeout_s, max_time_ms and max_time_ms / 1000
+    timeouts_s = session.settings.statement_timeout_s, max_time_ms and max_time_ms / 1000
     before, running = session.cancellation, Cancellation(min(filter(None, timeouts_s), default=None), session.within)
     session.cancellation = running
     try:

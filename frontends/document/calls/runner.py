@@ -45,10 +45,10 @@ def without_receipt(session: Session) -> Iterator[None]:
 @contextmanager
 def all_tables(session: Session) -> Iterator[RowTransaction]:
     """The rows of all tables at one snapshot, which is that of the session's transaction if it has one."""
-    if session.all_rows is not None:
-        if session.is_failed:
-            session.refuse()
-        yield session.guard(session.all_rows)
+    if session.transaction_state.rows is not None:
+        if session.transaction_state.is_failed:
+            session.transaction_state.refuse()
+        yield session.guard(session.transaction_state.rows)
         return
     snapshot = session.probe()
     try:
@@ -89,7 +89,7 @@ class CollectionRunner:
     def read(self, transaction: Transaction | None = None, max_time_ms: int | None = None) -> Reading:
         """CommandNotSupportedOnView: the caller has to run a pipeline instead."""
         core = self.session(transaction)
-        rows, fast = core.all_rows, self.fast
+        rows, fast = core.transaction_state.rows, self.fast
         snapshot: Any = None
         documents: Documents
         if rows is None and fast is not None and (plain := fast.snapshot(core)) is not None:
@@ -98,8 +98,8 @@ class CollectionRunner:
             if rows is None:
                 snapshot = core.probe()
                 rows = core.rows_of(snapshot)
-            elif core.is_failed:
-                core.refuse()
+            elif core.transaction_state.is_failed:
+                core.transaction_state.refuse()
             try:
                 table = table_in(core, rows, self.name)
             except CommandNotSupportedOnView:

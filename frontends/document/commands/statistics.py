@@ -145,7 +145,7 @@ def run_validate(session: Session, command: Mapping[str, Any]) -> Document:
     name = collection_name(command["validate"])
     if options_of("validate", command, ("full", "scandata", "background", "repair")).get("repair"):
         raise CommandNotSupported("validate: repair is not supported; drop a damaged index and create it again")
-    session.require(Role.READER, "validate collections")
+    session.identity.require(Role.READER, "validate collections")
     with all_tables(session) as rows:
         if (table := find(session, rows.catalog, name)) is None:
             raise NamespaceNotFound(f"Collection '{session.name}.{name}' does not exist to validate.")

@@ -20,7 +20,7 @@ VERSION = "8.0.0"  # documents have the semantics of this MongoDB
 
 def is_monitor(session: Session) -> bool:
     """Whether the session is told of the machine and of what others do. Users' roles and anonymous visitors are not."""
-    return not isinstance(session.role, str)
+    return not isinstance(session.identity.role, str)
 
 
 def run_server_status(session: Session, command: Mapping[str, Any]) -> Document:

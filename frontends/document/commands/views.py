@@ -53,7 +53,7 @@ def change(session: Session, rows: RowTransaction, view: PipelineView, source: s
 
 def is_listed(session: Session, catalog: Catalog, view: PipelineView) -> bool:
     """Whether the session is told of the collection below the view, and so of the view."""
-    if session.limits(catalog) is None:
+    if session.identity.limited_rights(catalog) is None:
         return True
     for _ in range(VIEW_DEPTH_MAX):
         if (below := names.find_view(session, catalog, view.source)) is None:

@@ -68,7 +68,7 @@ def run(
         return None
     known = engine.fields.of(table, rows)
     kept = engine.shared(_Plans, KEPT_PLANS)
-    key = table.id, session.role, rows.catalog.version, known.version, repr(pipeline)
+    key = table.id, session.identity.role, rows.catalog.version, known.version, repr(pipeline)
     cached = kept.get(key)
     if key not in kept or (
         cached is not None

@@ -38,7 +38,7 @@ ROWS_PER_CHECK = 1000  # of the call's limit
 
 def may_measure(session: Session, rows: RowTransaction, table: Table) -> bool:
     """Figures would tell a role of the rows and columns that are hidden from it."""
-    rights = session.limits(rows.catalog)
+    rights = session.identity.limited_rights(rows.catalog)
     return rights is None or rights.sees_all(table)
 
 

@@ -28,7 +28,7 @@ def schemas(session: Session, catalog: Catalog) -> list[int]:
     database = catalog.database(session.name)
     if database is None:
         return []
-    exposed = session.exposed_schemas
+    exposed = session.identity.exposed_schemas
     path = [name for name in session.search_path if name != TEMPORARY_SCHEMA and (exposed is None or name in exposed)]
     known = (catalog.schema(database.id, name) for name in path)
     return [schema.id for schema in known if schema is not None]
@@ -104,7 +104,7 @@ def renamed(catalog: Catalog, table: Table, name: str) -> Catalog:
 
 def is_listed(session: Session, catalog: Catalog, table: Table) -> bool:
     """Whether the session is told of a table's name, indexes and validator. Anonymous visitors may ask for them."""
-    rights = session.limits(catalog)
+    rights = session.identity.limited_rights(catalog)
     return rights is None or (
         rights.may_use(table)
         and any(rights.may_any(privilege, table) for privilege in ("select", "insert", "update", "delete"))

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 def documents_of(session: Session, rows: RowTransaction, table: Table) -> Documents:
     """The documents of a table, to read them."""
-    rights = session.limits(rows.catalog)
+    rights = session.identity.limited_rights(rows.catalog)
     if rights is not None and not rights.sees_all(table):
         return _guarded(session, rows, table)
     documents = document_table(session.engine, table)
@@ -26,7 +26,7 @@ def documents_of(session: Session, rows: RowTransaction, table: Table) -> Docume
 
 
 def documents_to_change(session: Session, rows: RowTransaction, table: Table) -> RowDocuments:
-    rights = session.limits(rows.catalog)
+    rights = session.identity.limited_rights(rows.catalog)
     if rights is not None and (isinstance(rights.role, str) or rights.has_policies(table)):
         return _guarded(session, rows, table)
     return RowDocuments(rows.unguarded, session.engine, document_table(session.engine, table))

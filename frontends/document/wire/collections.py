@@ -44,7 +44,7 @@ def _tail(
     session = context.session  # which the cursor keeps, while the context goes on with another
     collection = DocumentDatabase(lambda: session).collection(command.collection)
     tail, namespace = collection.find(**options)._tail(), f"{command.database}.{command.value}"
-    cursor = TailCursor(tail, namespace, session.user, session.engine.store.term, awaits=awaits)
+    cursor = TailCursor(tail, namespace, session.identity.user, session.engine.store.term, awaits=awaits)
     return context.keep(command, cursor, cursor.batch(FIRST_BATCH if count is None else count, 0))
 
 
@@ -112,7 +112,7 @@ def _watch(context: Context, command: Command, pipeline: list[Any], options: dic
         events = context.documents.watch(pipeline[1:], is_everywhere=is_everywhere, **arguments)
         command.value = "$cmd.aggregate"
     cursor = ChangeCursor(
-        events, f"{command.database}.{command.value}", context.session.user, context.session.engine.store.term
+        events, f"{command.database}.{command.value}", context.session.identity.user, context.session.engine.store.term
     )
     try:
         batch = cursor.batch(0)
@@ -127,12 +127,12 @@ def get_more(context: Context, command: Command) -> dict[str, Any]:
     count = command.take("batchSize")
     command.done()
     return context.cursors.more(
-        int(command.value), context.session.user, count, command.max_time_ms, context.session.within
+        int(command.value), context.session.identity.user, count, command.max_time_ms, context.session.within
     )
 
 
 def kill_cursors(context: Context, command: Command) -> dict[str, Any]:
-    numbers, user = set(command.take("cursors", [])), context.session.user
+    numbers, user = set(command.take("cursors", [])), context.session.identity.user
     command.done()
     killed = context.cursors.kill(lambda number, cursor: number in numbers and cursor.user == user)
     return {

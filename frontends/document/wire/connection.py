@@ -200,7 +200,7 @@ class DocumentConnection:
             assert run is not None
             self._require_leader(context, command)
             return self._start(run, context, command)
-        session = _shared(context).sessions.get(context.session.user, command.session)
+        session = _shared(context).sessions.get(context.session.identity.user, command.session)
         with session.turn(self, self._running):
             try:
                 goes_on = run is None or (command.is_in_transaction and not command.starts_transaction)
@@ -227,7 +227,7 @@ class DocumentConnection:
     def _start(self, run: Run, context: Context, command: Command) -> Document:
         session = context.session
         session.name, session.within = command.database, self._running
-        session.statement_timeout_s = None if command.max_time_ms is None else command.max_time_ms / 1000
+        session.settings.statement_timeout_s = None if command.max_time_ms is None else command.max_time_ms / 1000
         command.has_begun = True
         if command.name == "getMore":  # it may only be waiting for changes
             return run(context, command)
@@ -297,9 +297,9 @@ class DocumentConnection:
 
     def _end_sessions(self, context: Context, command: Command) -> Document:
         """Ends the transactions and cursors of the caller's sessions; killAllSessions those of any user."""
-        users, identities = {context.session.user}, {session_of(lsid) for lsid in command.value}
+        users, identities = {context.session.identity.user}, {session_of(lsid) for lsid in command.value}
         if command.name == "killAllSessions":
-            context.session.require(Role.ADMIN, "end the sessions of others")
+            context.session.identity.require(Role.ADMIN, "end the sessions of others")
             users, identities = {entry["user"] for entry in command.value}, set()
         elif command.name == "endSessions" and not identities:
             return {"ok": 1.0}

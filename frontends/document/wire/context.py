@@ -56,7 +56,7 @@ class Context:
     ) -> dict[str, Any]:
         """The answer with the first documents; a cursor keeps the others."""
         close = getattr(documents, "close", lambda: None)
-        cursor = OpenCursor(documents, f"{command.database}.{command.value}", self.session.user, close)
+        cursor = OpenCursor(documents, f"{command.database}.{command.value}", self.session.identity.user, close)
         try:
             batch = cursor.batch(FIRST_BATCH if count is None else count)
         except BaseException:

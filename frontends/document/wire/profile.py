@@ -49,7 +49,7 @@ def set_level(context: Context, command: Command) -> dict[str, Any]:
     if level not in (-1, 0, 1, 2):
         raise BadValue(f"profile: the level is 0, 1 or 2, not {level!r}")
     if level >= 0 or slow_ms is not None:
-        context.session.require(Role.ADMIN, "set the profiling level")
+        context.session.identity.require(Role.ADMIN, "set the profiling level")
     profile = profiles_of(context).get(command.database) or Profile(Context(context.session.another()))
     answer = {"was": profile.level, "slowms": profile.slow_ms, "sampleRate": 1.0, "ok": 1.0}
     if level >= 0:

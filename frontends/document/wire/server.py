@@ -103,8 +103,8 @@ def server_status(context: Context, command: Command, shared: Shared) -> dict[st
 def connection_status(context: Context, *, has_keys: bool) -> dict[str, Any]:
     """Who is logged in; on a server without keys, nobody."""
     session = context.session
-    users = [{"user": session.user, "db": "$external"}] if has_keys and session.user else []
-    roles = [{"role": str(session.role), "db": "admin"}] if users else []
+    users = [{"user": session.identity.user, "db": "$external"}] if has_keys and session.identity.user else []
+    roles = [{"role": str(session.identity.role), "db": "admin"}] if users else []
     return {"authInfo": {"authenticatedUsers": users, "authenticatedUserRoles": roles}, "ok": 1.0}
 
 

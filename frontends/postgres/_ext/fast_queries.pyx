@@ -135,7 +135,7 @@ cdef class FastQueries:
             return None
         if request.known.is_ending:
             self.portals.clear()
-        append(request.out, IDLE if request.known.is_ending or self.session.all_rows is None else IN_TRANSACTION)
+        append(request.out, IDLE if request.known.is_ending or not self.session.in_transaction else IN_TRANSACTION)
         return bytes(request.out)
 
     def run_waiting(self, Request request not None):
@@ -235,7 +235,7 @@ cdef class FastQueries:
             values = [given[place] for place in known.places]
             if waits:
                 result = None
-            elif known.is_change and self.session.all_rows is None:
+            elif known.is_change and not self.session.in_transaction:
                 result = self.commit_after(partial(known.run_at_once, self.session, values))
             else:
                 result = known.run_at_once(self.session, values)
@@ -258,7 +258,7 @@ cdef class FastQueries:
             except self.refusals:
                 return False
         self.unnamed = request.unnamed
-        if request.limit > 0 and known.writer is not None and self.session.all_rows is not None:     # it may go on
+        if request.limit > 0 and known.writer is not None and self.session.in_transaction:     # it may go on
             self.portals[""] = known.portal_of(result)
         elif self.portals:
             self.portals.pop("", None)

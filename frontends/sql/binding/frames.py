@@ -50,7 +50,7 @@ def read_file(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node]
     given = None if (open_file := client_files.get()) is None else open_file(path, True)
     session = running.session
     if given is None:
-        session.require(Role.ADMIN, "use files of the server")
+        session.identity.require(Role.ADMIN, "use files of the server")
     if is_frame(given):
         frame = frame_of(given)
     elif given is not None and path.startswith(FRAME_PATH):

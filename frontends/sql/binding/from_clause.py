@@ -256,7 +256,7 @@ class FromBinder:
     def _registered(self, name: str) -> object:
         """The data frame of that name, which only the admin sees, and only if no relation has the name."""
         running = self.queries.running
-        if running is None or not running.session.engine.frames or running.session.role is not Role.ADMIN:
+        if running is None or not running.session.engine.frames or running.session.identity.role is not Role.ADMIN:
             return None
         return running.session.engine.frames.get(name) if self.queries.names.find(name) is None else None
 

@@ -29,10 +29,10 @@ def catalogs(
     SnapshotTooOld."""
     from phantomdb.core.query.past import past_timestamp
 
-    now = utc_now() if session.all_rows is None else session.all_rows.now
+    now = utc_now() if session.transaction_state.rows is None else session.transaction_state.rows.now
     queries = QueryBinder(Builder(types), Names(session.catalog, session.name, session.search_path), statement.as_of)
     by_location: dict[int, Catalog] = {}
-    with context.use(context.StatementContext(timezone=session.scope[1], styles=session.styles)):
+    with context.use(context.StatementContext(timezone=session.scope.timezone, styles=session.scope.styles)):
         for location in statement.as_of:
             moment = bind_moment(queries, location)
             assert moment is not None

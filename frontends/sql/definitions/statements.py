@@ -155,7 +155,7 @@ def _perform(
     """One attempt of run(). `mismatches`: the fields of collections whose types earlier attempts guessed wrong."""
     if statement.kind != "TruncateStmt":
         sql.session.require_defining()
-    rights = sql.session.limits(rows.catalog) if isinstance(sql.session.role, str) else None
+    rights = sql.session.identity.limited_rights(rows.catalog) if isinstance(sql.session.identity.role, str) else None
     types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
     known_fields = partial(sql.session.engine.fields.of, rows=rows) if rights is None else sql.session.known_fields
     fields = CollectionFields(known_fields, statement.kind == "ViewStmt")
@@ -164,7 +164,7 @@ def _perform(
     names = Names(rows.catalog, sql.session.name, search_path, fields)
     names.rights, names.keeps_views = rights, rights is not None
     if statement.kind in ("CreateTableAsStmt", "SelectStmt"):
-        names.runs_as = sql.session.role
+        names.runs_as = sql.session.identity.role
     queries = QueryBinder(builder, names, statement.as_of)
     queries.asks_system_columns = "tableoid" in statement.text.lower()
     queries.configuration, queries.variables = sql.configuration, variables and variables(builder)
@@ -193,7 +193,7 @@ def _perform(
                     else parameter_values(statement.parameters, parameters)
                 )
                 if step.refreshed is not None and step.refreshed.owned_by:
-                    with sql.session.as_definer(step.refreshed.owned_by, is_restricted=True):
+                    with sql.session.identity.as_definer(step.refreshed.owned_by, is_restricted=True):
                         count = sql.session.execute_unguarded(rows, insert).row_count
                 else:
                     count = sql.session.executor.execute(insert, rows, values, "").row_count
@@ -206,15 +206,17 @@ def _perform(
                     fire_for_truncate(rows.catalog.table(table), rows.routines, is_after=step.is_after)
             case Restart():
                 if rights is None or not rights.owns(rows.catalog.sequence(step.sequence)):
-                    sql.session.require(Role.WRITER, "restart sequences")
+                    sql.session.identity.require(Role.WRITER, "restart sequences")
                 sql.session.define(rows, partial(_restarted, rows, step), least=Role.WRITER)
             case Nested():
                 try:
-                    with sql.session.as_definer(step.owner, is_restricted=True) if step.owner else nullcontext():
+                    with (
+                        sql.session.identity.as_definer(step.owner, is_restricted=True) if step.owner else nullcontext()
+                    ):
                         _perform(sql, step.statement, (), None, mismatches, step.search_path, sql.session.guard(rows))
                 except QueryError as error:
                     raise step.statement.placed(error) from None
-    if sql.session.settings.get("client_min_messages", "").startswith("debug"):
+    if sql.session.settings.values.get("client_min_messages", "").startswith("debug"):
         sql.notices += _implicit(definition.tag, before, rows.catalog)
     sql.notices += definition.notices
     return Result(tag=definition.tag, row_count=count)
@@ -255,7 +257,7 @@ def _check_temporary(sql: BaseSqlSession, before: Catalog, after: Catalog) -> No
     if schema is None or not (functions := after.functions(schema.id)):
         return
     if any(before.get(function.id) != function for function in functions):
-        sql.session.require(Role.ADMIN, "define functions")
+        sql.session.identity.require(Role.ADMIN, "define functions")
     if (user := user_of_temporary(after, schema.id)) is not None:
         raise FeatureNotSupported(f"{user} is not temporary, so it cannot use a temporary function")
 

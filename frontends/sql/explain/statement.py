@@ -93,7 +93,7 @@ def _explained(
 def _as_it_runs(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tuple[BoundStatement, Any]:
     """The statement with the views in it, for a role that rules concern. InsufficientPrivilege: they hide something."""
     session, catalog = sql.session, sql.session.catalog
-    guarded, rights = session.guarded(bound.statement, catalog), session.limits(catalog)
+    guarded, rights = session.guarded(bound.statement, catalog), session.identity.limited_rights(catalog)
     if guarded is None or rights is None:
         return bound, parameters
     rights.require_statistics("EXPLAIN", [item for item in map(catalog.get, guarded.used) if isinstance(item, Table)])
@@ -186,7 +186,7 @@ def _query(
     if measured is not None and measured.summary is not None:
         return of_rows(measured.summary, is_measured=True), True
     prepared = sql.session.executor.prepared.of(query, tree.catalog)
-    only = sql.session.only_executor
+    only = sql.session.settings.only_executor
     row_plan = None if only == "vector" or profiles else prepared.variant(values).row_plan(is_forced=only == "row")
     if row_plan is None and only is None and not profiles:
         row_plan = prepared.exact_plan(is_stored=is_stored)

@@ -192,13 +192,15 @@ class EmbeddedStatement:
         while True:
             bound, arguments = planned.bound, planned.arguments(frame.values)
             if planned.is_volatile:
-                session.volatile_steps += 1
-            if session.read_inside is not None:
-                session.read_inside.update(bound.used)
+                session.call_stack.volatile_steps += 1
+            if session.call_stack.read_relations is not None:
+                session.call_stack.read_relations.update(bound.used)
             try:
                 if bound.fields and not frame.sql.has_known_fields(bound):
                     raise StalePlan
-                result = None if bound.fast is None or session.only_executor else bound.fast.run(session, arguments)
+                result = (
+                    None if bound.fast is None or session.settings.only_executor else bound.fast.run(session, arguments)
+                )
                 if result is None:
                     result = session.execute(bound.statement, arguments, bound.tag, bound.used, bound.version)
                 return result, planned
@@ -298,7 +300,7 @@ class EmbeddedExpression(EmbeddedStatement):
                 raise NeedsSession
         elif planned.needs_context:
             if planned.is_volatile:
-                frame.session.volatile_steps += 1
+                frame.session.call_stack.volatile_steps += 1
             if planned.writes_beside_calls:
                 return frame.session.computed(frame.rows, partial(planned.evaluate, frame.values)), planned.type
             if not _is_current(context.current(), frame):
@@ -349,10 +351,11 @@ class EmbeddedExpression(EmbeddedStatement):
 
 def _is_current(running: context.StatementContext, frame: Frame) -> bool:
     """Whether the context of the statement around the routine has not been outdated by the routine."""
+    scope = frame.session.scope
     return (
         running.catalog is frame.rows.catalog
         and running.configuration is frame.session.configuration
-        and ((running.search_path, running.timezone, running.role) == frame.session.scope[:3])
+        and (running.search_path, running.timezone, running.role) == (scope.search_path, scope.timezone, scope.role)
     )
 
 

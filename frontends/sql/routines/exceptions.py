@@ -66,11 +66,13 @@ def raising(
         code = given.get("errcode", "P0001")
         if level < _ERROR:
             severity = _SEVERITIES.get(level, "DEBUG")
-            if level >= _INFO or frame.session.settings.get("client_min_messages", "").startswith(("debug", "log")):
+            if level >= _INFO or frame.session.settings.values.get("client_min_messages", "").startswith(
+                ("debug", "log")
+            ):
                 if frame.attempt is not None:
                     raise NeedsSession
                 state = sqlstate_of(code) if "errcode" in given else "01000" if severity == "WARNING" else "00000"
-                frame.session.volatile_steps += 1
+                frame.session.call_stack.volatile_steps += 1
                 frame.session.notices.append(
                     Notice(given.get("message", code), severity, state, given.get("detail"), given.get("hint"))
                 )

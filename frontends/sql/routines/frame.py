@@ -101,9 +101,9 @@ class Frame:
     ) -> None:
         self.values, self.types, self.result, self.attempt = values, types, result, attempt
         if attempt is None:
-            assert sql.session.all_rows is not None
+            assert sql.session.transaction_state.rows is not None
             self.sql, self.session = sql, sql.session
-            self.rows: RowTransaction = sql.session.all_rows
+            self.rows: RowTransaction = sql.session.transaction_state.rows
         else:
             stand_in: Any = attempt
             self.sql = self.session = self.rows = stand_in

@@ -199,16 +199,18 @@ def _run(function: Function, program: Program, frame: Frame, author: str = "") -
 
 def _is_admins(frame: Frame) -> bool:
     """Whether the body would have the admin's rights, or could take them by SET ROLE, which an attempt cannot run."""
-    return frame.session.role is Role.ADMIN or (frame.attempt is None and frame.session.login[1] is Role.ADMIN)
+    return frame.session.scope.role is Role.ADMIN or (
+        frame.attempt is None and frame.session.identity.login[1] is Role.ADMIN
+    )
 
 
 def _with_rights(function: Function, author: str, session: Session) -> AbstractContextManager[None]:
     """SECURITY DEFINER gives the rights of the owner. Besides, what a role has written never runs with the admin's."""
     if function.is_definer:
-        return session.as_definer(function.owned_by)
-    if author and session.role is Role.ADMIN:
-        return session.as_definer(author, session.user)
-    return session.keeping_role() if author and session.login[1] is Role.ADMIN else nullcontext()
+        return session.identity.as_definer(function.owned_by)
+    if author and session.identity.role is Role.ADMIN:
+        return session.identity.as_definer(author, session.identity.user)
+    return session.identity.keeping_role() if author and session.identity.login[1] is Role.ADMIN else nullcontext()
 
 
 # -------------------------------------------------------------------- functions and procedures
@@ -227,7 +229,7 @@ def call(
         from phantomdb.frontends.sql.routines.aggregates.folding import fold
 
         return fold(sql, function, arguments, attempt)
-    rows = sql.session.all_rows if attempt is None else attempt
+    rows = sql.session.transaction_state.rows if attempt is None else attempt
     assert rows is not None
     _, _, signature, program = sql.session.engine.shared(Programs).of(function, rows.catalog)
     result = signature.result
@@ -368,7 +370,7 @@ def fire(
 ) -> tuple[Any, ...] | None:
     """The row that the trigger's function returns; None: NULL. With an `attempt`, the function does not see the
     session. NoReturn, and errors of the statements in it."""
-    engine, rows = sql.session.engine, sql.session.all_rows if attempt is None else attempt
+    engine, rows = sql.session.engine, sql.session.transaction_state.rows if attempt is None else attempt
     assert rows is not None
     shown: Relation = table
     if table.partitioning is not None and not trigger.for_statement:

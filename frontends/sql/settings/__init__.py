@@ -135,16 +135,16 @@ def _replication_role(text: str) -> str:
 
 
 def _search_path(session: Session, value: str) -> None:
-    session.set_search_path(value)
+    session.identity.apply_search_path(value)
 
 
 def _role(session: Session, _value: str) -> None:
-    session.note_role()
+    session.identity.update()
 
 
 def _authorization(session: Session, _value: str) -> None:
-    session.settings.pop("role", None)
-    session.note_role()
+    session.settings.values.pop("role", None)
+    session.identity.update()
 
 
 def _scope(session: Session, _value: str) -> None:
@@ -152,19 +152,19 @@ def _scope(session: Session, _value: str) -> None:
 
 
 def _statement_timeout(session: Session, value: str) -> None:
-    session.statement_timeout_s = milliseconds(value) / 1000 or None
+    session.settings.statement_timeout_s = milliseconds(value) / 1000 or None
 
 
 def _lock_timeout(session: Session, value: str) -> None:
-    session.lock_timeout_s = milliseconds(value) / 1000 or math.inf
+    session.settings.lock_timeout_s = milliseconds(value) / 1000 or math.inf
 
 
 def _executor(session: Session, value: str) -> None:
-    session.only_executor = None if value == "auto" else "row" if value == "row" else "vector"
+    session.settings.only_executor = None if value == "auto" else "row" if value == "row" else "vector"
 
 
 def _default_isolation(session: Session, value: str) -> None:
-    session.default_isolation = LEVELS[value]
+    session.settings.default_isolation = LEVELS[value]
 
 
 # -------------------------------------------------------------------- the table
@@ -283,25 +283,29 @@ def _declared(name: str) -> Setting | None:
 def value_of(session: Session, name: str) -> str:
     """The value that SHOW gives. May raise UndefinedObject."""
     if name == "transaction_isolation":
-        asked = session.settings.get(name) or session.settings.get(f"default_{name}")
+        asked = session.settings.values.get(name) or session.settings.values.get(f"default_{name}")
         is_uncommitted = asked == _UNCOMMITTED and session.isolation == LEVELS[_UNCOMMITTED]
         return _UNCOMMITTED if is_uncommitted else SHOWN_LEVELS[session.isolation]
     if name == "transaction_deferrable":
-        return session.settings.get(name) or value_of(session, f"default_{name}")
+        return session.settings.values.get(name) or value_of(session, f"default_{name}")
     if name == "transaction_read_only":
         return (
             value_of(session, f"default_{name}")
             if not session.in_transaction
-            else ("on" if session.is_read_only else "off")
+            else ("on" if session.transaction_state.is_read_only else "off")
         )
     if name == "session_authorization":
-        return session.session_user
+        return session.identity.session_user
     if name == "is_superuser":
-        return "on" if session.role is Role.ADMIN else "off"
-    if name == "search_path" and name not in session.settings and session.search_path[-2:-1] == (session.role,):
+        return "on" if session.identity.role is Role.ADMIN else "off"
+    if (
+        name == "search_path"
+        and name not in session.settings.values
+        and session.search_path[-2:-1] == (session.identity.role,)
+    ):
         return '"$user", public'
-    if name in session.settings:
-        return session.settings[name]
+    if name in session.settings.values:
+        return session.settings.values[name]
     if (setting := _declared(name)) is None:
         hint = (
             "; PostgreSQL's SQL has: SELECT table_name FROM information_schema.tables"
@@ -325,28 +329,28 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
         _set_transaction(session, name, setting, value)
         return
     if not is_local:
-        session.require_unrestricted(f'set parameter "{name}"')
+        session.identity.require_unrestricted(f'set parameter "{name}"')
     configuration = session.configuration if isinstance(session.configuration, SessionConfiguration) else None
     is_reset = value is None
     if is_reset and configuration is not None:
         value = configuration.defaults.get(name)
     if name in _OF_THE_USER:
         with session.failing():
-            session.require_role(value, name)
+            session.identity.require_role(value, name)
     if name == "datestyle" and value is not None:  # it keeps the part that is not named
         value = _date_style(value, setting.default if is_reset else value_of(session, name))
     shown = setting.default if value is None else setting.check(value)
     if name == "session_replication_role" and shown == "replica" and not is_reset:  # the admin has set that default
         with session.failing():
-            session.require(Role.ADMIN, "switch triggers and foreign keys off")
+            session.identity.require(Role.ADMIN, "switch triggers and foreign keys off")
     if name == "client_encoding" and shown != "UTF8" and not (configuration and configuration.converts_text):
         raise FeatureNotSupported(f'client_encoding "{value}": outside PostgreSQL\'s protocol it is always UTF8')
 
     def change() -> None:
         if value is None:
-            session.settings.pop(name, None)
+            session.settings.values.pop(name, None)
         else:
-            session.settings[name] = shown
+            session.settings.values[name] = shown
         if setting.effect is not None:
             setting.effect(session, shown)
 
@@ -357,7 +361,7 @@ def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> Abstrac
     """The SET clauses of a function, for the time of a call."""
     if not settings:
         return nullcontext()
-    before, path = session.settings.copy(), session.search_path
+    before, path = session.settings.values.copy(), session.search_path
 
     def change() -> None:
         for name, value in settings:
@@ -369,7 +373,7 @@ def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> Abstrac
             if name == "search_path":  # a program may have set it without SET
                 session.search_path = path
 
-    return session.changed_for_call(change, undo)
+    return session.identity.changed_for_call(change, undo)
 
 
 def stored_setting(node: Node, configuration: Configuration | None) -> tuple[str, str | None]:
@@ -393,20 +397,20 @@ def _set_transaction(session: Session, name: str, setting: Setting, value: str |
     if not session.in_transaction:
         return
     if name == "transaction_isolation":
-        session.set_isolation(session.default_isolation if value is None else LEVELS[setting.check(value)])
+        session.set_isolation(session.settings.default_isolation if value is None else LEVELS[setting.check(value)])
     if name != "transaction_read_only":
         _show_as(session, name, setting.check(value or value_of(session, f"default_{name}")))
         return
     only_reads = setting.check(value or "off") == "on"
-    if session.is_read_only and not only_reads and not session.is_before_first_query():
+    if session.transaction_state.is_read_only and not only_reads and not session.is_before_first_query():
         raise ActiveTransaction("transaction read-write mode must be set before any query, and outside of savepoints")
-    session.is_read_only = only_reads
+    session.transaction_state.is_read_only = only_reads
 
 
 def _show_as(session: Session, name: str, value: str) -> None:
     """Keeps a mode of the open transaction that has no effect, for SHOW."""
     if value_of(session, name) != value:
-        session.configure(lambda: session.settings.__setitem__(name, value), is_local=True)
+        session.configure(lambda: session.settings.values.__setitem__(name, value), is_local=True)
 
 
 # Names that are not shown in lower case.
@@ -438,7 +442,7 @@ class SessionConfiguration:
             return None
 
     def all(self) -> list[tuple[str, str, str]]:
-        own, declared = sorted(self._session.settings.items()), SETTINGS | _tuning()
+        own, declared = sorted(self._session.settings.values.items()), SETTINGS | _tuning()
         return [
             (_SHOWN.get(name, name), value_of(self._session, name), setting.meaning)
             for name, setting in sorted(declared.items())
@@ -573,7 +577,7 @@ def _written_value(name: str, nodes: list[Node]) -> str:
 
 
 def reset_all(session: Session, *, keeps_user: bool = True) -> None:
-    for name in list(session.settings):
+    for name in list(session.settings.values):
         if not keeps_user or name not in _OF_THE_USER:
             set_value(session, name, None)
 

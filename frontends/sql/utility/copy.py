@@ -95,7 +95,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
     if isinstance(file, str) and (open_file := client_files.get()) is not None:
         file = open_file(file, "is_from" in node) or file
     if isinstance(file, str):
-        sql.session.require(Role.ADMIN, "use files of the server")
+        sql.session.identity.require(Role.ADMIN, "use files of the server")
     form, (table, columns) = _stated(sql, node), _target(sql, node)
     if table is not None and "is_from" in node:
         with (
@@ -109,7 +109,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
 
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
-    form = replace(form, styles=sql.session.styles)
+    form = replace(form, styles=sql.session.scope.styles)
     count = sql.stream(
         _source(statement, table, columns, form),
         lambda rows: export(rows, file, form) if isinstance(file, str) else write(rows, file, form),
@@ -150,7 +150,7 @@ def _load_nothing(sql: BaseSqlSession, statement: Statement, table: Table, colum
 def _stated(sql: BaseSqlSession, node: Node) -> FileFormat:
     """The format that the options state. A client's own data is in its encoding."""
     options, is_read = node.get("options", []), "is_from" in node
-    encoding = "UTF8" if "filename" in node else sql.session.settings.get("client_encoding", "UTF8")
+    encoding = "UTF8" if "filename" in node else sql.session.settings.values.get("client_encoding", "UTF8")
     form = (
         _format(options, is_read, CODECS[encoding]) if _form_of(options) is None or not is_read else FileFormat("auto")
     )

@@ -17,7 +17,7 @@ from phantomdb.frontends.sql.syntax.parse import Node, Statement, query_of
 
 def run_prepare(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
     name = node["name"]
-    sql.session.require_unrestricted("execute PREPARE")
+    sql.session.identity.require_unrestricted("execute PREPARE")
     if name in sql.prepared:
         raise DuplicateStatement(f'prepared statement "{name}" already exists')
     types = tuple([type_of(item["TypeName"], sql.names()) for item in node.get("argtypes", ())])

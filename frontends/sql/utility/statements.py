@@ -57,8 +57,8 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Re
     handler = _HANDLERS.get(kind)
     if handler is None:
         raise FeatureNotSupported(f"{statement.word} is not supported", position=0)
-    if sql.session.is_failed and node.get("kind") not in _ENDINGS:
-        sql.session.refuse()
+    if sql.session.transaction_state.is_failed and node.get("kind") not in _ENDINGS:
+        sql.session.transaction_state.refuse()
     return handler(sql, statement, node, parameters)
 
 
@@ -73,7 +73,9 @@ def _transaction(sql: BaseSqlSession, statement: Statement, node: Node, _paramet
         case "BEGIN" | "START":
             if session.in_transaction:
                 sql.notices.append(warning("there is already a transaction in progress", ActiveTransaction.sqlstate))
-                if session.has_begun:  # that of db.transaction() keeps the modes that the program has given it
+                if (
+                    session.transaction_state.has_begun
+                ):  # that of db.transaction() keeps the modes that the program has given it
                     with session.failing():
                         settings.set_modes(session, node.get("options", []))
             else:
@@ -103,10 +105,10 @@ def _end(sql: BaseSqlSession, word: str, *, is_chained: bool) -> Result:
         if is_chained:
             raise NoActiveTransaction(f"{word} AND CHAIN can only be used in transaction blocks")
         sql.notices.append(warning("there is no transaction in progress", NoActiveTransaction.sqlstate))
-    isolation, read_only = session.isolation, session.is_read_only
+    isolation, read_only = session.isolation, session.transaction_state.is_read_only
     deferrable = settings.value_of(session, "transaction_deferrable")
     if word == "COMMIT" and session.in_transaction:
-        word = "ROLLBACK" if session.is_failed else word
+        word = "ROLLBACK" if session.transaction_state.is_failed else word
         session.commit()
     else:
         session.rollback()
@@ -185,7 +187,7 @@ def _discard(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters
         settings.reset_all(sql.session, keeps_user=False)
         sql.prepared.clear()
         sql.session.cursors.clear()
-        sql.session.channels = frozenset()
+        sql.session.settings.channels = frozenset()
         sql.session.release_locks()
     if what in ("ALL", "TEMP"):
         sql.session.discard_temporary()
@@ -208,7 +210,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters:
         from phantomdb.core.query.planning.analyze import analyze
 
         schemas = names.catalog.schemas(names.database.id)
-        rights = sql.session.limits(names.catalog)
+        rights = sql.session.identity.limited_rights(names.catalog)
         every = [item for schema in schemas for item in names.catalog.tables(schema.id)]
         is_owner = rights is not None and rights.level is None and rights.is_application
         for table in tables or (filter(rights.owns, every) if rights is not None and is_owner else every):
@@ -226,7 +228,7 @@ def _vacuumed(names: Names, item: Node) -> Table:
 
 
 def _checkpoint(sql: BaseSqlSession, _statement: Statement, _node: Node, _parameters: Parameters) -> Result:
-    sql.session.require(Role.ADMIN, "CHECKPOINT")
+    sql.session.identity.require(Role.ADMIN, "CHECKPOINT")
     sql.session.engine.store.flush()
     return Result(tag="CHECKPOINT")
 

@@ -9,7 +9,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.query.sessions.state import require
+from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
 from phantomdb.server.cluster.status import Status
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response

@@ -102,7 +102,7 @@ def _sliced(call: Call, session: Session, request: Request, statement: Statement
     with _reading(session, 0, None) as (snapshot, now):
         query, catalog = session.frontend("sql").bind(statement, parameters).statement, session.catalog
         session.guarded(query, catalog)  # a refusal comes now, and not with each ticket
-        table, rights, bounds = slices.sliced_table(query, catalog), session.limits(catalog), []
+        table, rights, bounds = slices.sliced_table(query, catalog), session.identity.limited_rights(catalog), []
         if table is not None and (rights is None or rights.sees_all(table)):  # bounds tell of all rows
             count = asked or min(math.ceil(session.engine.statistics.of(table).row_count / SLICE_ROWS), SLICES)
             count = min(int(count), TICKETS_BYTES // (len(request.text.encode()) + len(request.parameters)))
@@ -135,7 +135,7 @@ def _reading(session: Session, snapshot: int, now: datetime | None) -> Iterator[
     transaction = KeyTransaction(session.engine.store, 0, "snapshot", as_of=snapshot)
     try:
         session.join(transaction)
-        rows, session.is_read_only = session.all_rows, True
+        rows, session.transaction_state.is_read_only = session.transaction_state.rows, True
         assert rows is not None
         if now is not None:
             rows.now = now
@@ -211,9 +211,9 @@ def _read_slice(session: Session, ticket: Slice, give: Give) -> None:
 def _require_rights(session: Session, statement: Statement, parameters: Parameters, snapshot: int) -> None:
     """A snapshot has the grants and policies of its own time, so a ticket must not outlive a change of them."""
     today = session.catalog
-    if session.limits(today) is None or (then := session.engine.tables.catalogs.as_of(snapshot)).version == (
-        today.version
-    ):
+    if session.identity.limited_rights(today) is None or (
+        then := session.engine.tables.catalogs.as_of(snapshot)
+    ).version == (today.version):
         return
     guarded = session.guarded(session.frontend("sql").bind(statement, parameters).statement, today)
     if guarded is not None and any(today.get(number) != then.get(number) for number in guarded.used):

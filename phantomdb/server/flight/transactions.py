@@ -121,7 +121,7 @@ class Transactions:
     def _commit(self, call: Call, name: bytes, expected: float | None) -> None:
         with self.use(call, name) as found:
             try:
-                if found.session.is_failed:
+                if found.session.transaction_state.is_failed:
                     raise TransactionAborted
                 if expected not in (None, found.ingested):
                     raise InvalidTransactionState(

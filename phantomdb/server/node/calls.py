@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, NotLeader, SnapshotClosed
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.sessions.state import require
+from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role, role_named
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.core.support.cancellation import Cancellation
@@ -254,7 +254,7 @@ class Calls(SessionCalls):
         name, role, *_ = self.client.log_in(str(greeting.get("key") or ""))
         session = self.database.session(greeting.get("database") or "main", name, role, greeting.get("claims"))
         if (wanted := greeting.get("role")) is not None:
-            session.log_in_as(role := role_named(wanted))
+            session.identity.log_in_as(role := role_named(wanted))
         self.sql = session.frontend("sql")
         self._session = session
         session.backend.connect(self.client.protocol, self.client.origin.address, lambda _: self._peer.hang_up())
@@ -299,7 +299,7 @@ class Calls(SessionCalls):
     def _configure(self, settings: dict[str, str]) -> None:
         for setting in settings.items():
             self.sql.execute("SELECT set_config(?, ?, false)", setting)
-        self._settings = dict(self.session.settings)
+        self._settings = dict(self.session.settings.values)
 
     def call_outcome(self, session: bytes, number: int) -> Answer:
         """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""
@@ -396,8 +396,8 @@ class Calls(SessionCalls):
         answer = Rows(None, None, None, result.tag, result.row_count, None, notices, self.state, number)
         if self._version > 1 and self.placement.has_new_routes():
             answer.state |= int(State.NEW_ROUTES)
-        if session.settings != self._settings and not session.in_transaction:
-            answer.settings = self._settings = dict(session.settings)
+        if session.settings.values != self._settings and not session.in_transaction:
+            answer.settings = self._settings = dict(session.settings.values)
         if not result.has_rows:
             return answer
         if not self._takes_json_text:
@@ -431,7 +431,7 @@ class Calls(SessionCalls):
         """Set the isolation level for BEGIN and for single statements."""
         if level not in ISOLATIONS:
             raise InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {level!r}")
-        self.session.default_isolation = level
+        self.session.settings.default_isolation = level
         return Done()
 
     def _keep(self, pages: Iterator[Any]) -> int:
@@ -543,7 +543,7 @@ class Calls(SessionCalls):
         least = _DATABASE.get(method)
         if least is None:
             raise InvalidArgument(f"there is no method {method!r} of databases here")
-        self.session.require(least, method)
+        self.session.identity.require(least, method)
         return Done(getattr(self.database, method)(*arguments))
 
     def call_access(self, role: str | None, schemas: list[str], routes: list[str]) -> Answer:
@@ -552,7 +552,7 @@ class Calls(SessionCalls):
 
         from phantomdb.server.users.report import access_report, assuming
 
-        self.session.require(Role.ADMIN, "review the rights of roles")
+        self.session.identity.require(Role.ADMIN, "review the rights of roles")
         options = assuming(self._server.admission.options, schemas, routes)
         return Done(msgspec.to_builtins(access_report(self.database, options, role)))
 

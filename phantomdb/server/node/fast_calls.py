@@ -80,21 +80,21 @@ class FastCalls:
         if calls.receipts is not None and calls.receipts is not self._session:
             self._session = calls.receipts
             self._changes.leave_receipts(*calls.receipts.session_state)
-        self._changes.may_write = session.may_write
-        if isinstance(session.role, str):  # the general path asks whether it may use keys and values
+        self._changes.may_write = session.identity.may_write
+        if isinstance(session.identity.role, str):  # the general path asks whether it may use keys and values
             answers.calls.pop("kv", None)
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
         # Only at this level does a commit validate all that its statement has read.
-        may_be_early = session.default_isolation == "serializable" and self._store.is_sharded
+        may_be_early = session.settings.default_isolation == "serializable" and self._store.is_sharded
         answers.needs_only_tick = self._placement.needs_only_tick if may_be_early else None
-        answers.is_inside = inner is not None or session.all_rows is not None
+        answers.is_inside = inner is not None or session.in_transaction
         if not answers.is_inside:
             calls.client.set_in_transaction(False)
-        transaction = calls.transaction or (session.all_rows and session.all_rows.transaction)
+        transaction = calls.transaction or session.transaction_state.transaction
         answers.is_ready = (
             session.engine.shortcuts.are_on
-            and session.only_executor is None
-            and (inner is None or (inner.scope == session.scope and inner.only_executor is None))
+            and session.settings.only_executor is None
+            and (inner is None or (inner.scope == session.scope and inner.settings.only_executor is None))
             and not (transaction and transaction.is_holding)
         )  # its statements may wait for locks
 
@@ -188,9 +188,12 @@ class FastCalls:
         session = self._calls.session
         if (
             self._calls.inner is not None
-            or session.is_failed
-            or (session.all_rows is None) != (text == "BEGIN")
-            or (session.all_rows is not None and session.all_rows.transaction.core.write_count)
+            or session.transaction_state.is_failed
+            or (session.transaction_state.rows is None) != (text == "BEGIN")
+            or (
+                session.transaction_state.rows is not None
+                and session.transaction_state.rows.transaction.core.write_count
+            )
         ):
             return None
         self._calls.client.set_in_transaction(True)  # if it raises, the general path refuses BEGIN
@@ -259,6 +262,6 @@ class FastCalls:
 
     def _ended(self, answer: Done) -> Wire:
         """The part of after_call() that the end of a transaction by a call can change."""
-        is_inside = self._answers.is_inside = self._calls.session.all_rows is not None
+        is_inside = self._answers.is_inside = self._calls.session.transaction_state.rows is not None
         self._calls.client.set_in_transaction(is_inside)
         return Done.status, answer.value

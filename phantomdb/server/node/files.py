@@ -87,7 +87,7 @@ class FileCalls:
     def call_upload(self, number: int | None, data: bytes) -> Answer:
         """Append to a file; without a number, to a new one."""
         if number is None:
-            self.session.require_writing("send files")
+            self.session.identity.require_writing("send files")
             number, file = self._new_file()
         else:
             file = self._file(number)

@@ -95,7 +95,7 @@ class NodeHost:
                 if isinstance(key, Exchange) and key.role is not None:
                     if catalog.role(key.role.name) != key.role:
                         raise Unauthorized(f'role "{key.role.name}" has changed during the login; connect again')
-                    session.rights.require("connect", database)
+                    session.identity.rights.require("connect", database)
                 self._session = session
                 session.backend.connect(self._client.protocol, self._client.origin.address, self.end)
                 session.backend.wake = self._line.wake
@@ -188,13 +188,13 @@ class NodeHost:
     def take_obstacle(self) -> Obstacle | None:
         """What a change has just met in answer_at_once(), if it may wait for that without a thread."""
         session = self._session
-        if session is None or session.all_rows is None:
+        if session is None or session.transaction_state.rows is None:
             return None
-        obstacle = session.all_rows.transaction.take_obstacle()
+        obstacle = session.transaction_state.rows.transaction.take_obstacle()
         if (
             obstacle is None
-            or session.lock_timeout_s < EXACT_LOCK_S
-            or (session.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S
+            or session.settings.lock_timeout_s < EXACT_LOCK_S
+            or (session.settings.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S
         ):
             return None
         self.note_request(True)
@@ -212,7 +212,7 @@ class NodeHost:
     def _ending_core(self) -> TransactionCore | None:
         """That of the open transaction, if the loop may end it."""
         session = self._session
-        if session is None or (rows := session.all_rows) is None or not session.ends_at_once:
+        if session is None or (rows := session.transaction_state.rows) is None or not session.ends_at_once:
             return None
         core = rows.transaction.core
         return core if core.write_count <= AT_ONCE_WRITES_MAX and core.routed is None else None

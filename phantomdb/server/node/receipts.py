@@ -116,7 +116,7 @@ class Receipts:
         drop_attempt: Callable[[], None],
     ) -> Wire:
         session = self._session
-        tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, session.lock_timeout_s), True
+        tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s), True
         while True:
             drop_attempt()
             with self._database.transaction(isolation="snapshot") as probe:

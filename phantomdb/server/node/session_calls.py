@@ -15,7 +15,7 @@ from phantomdb.server.node.files import FileCalls
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.query.sessions.state import Savepoint
+    from phantomdb.core.query.sessions.transaction_state import Savepoint
     from phantomdb.core.transactions import Transaction
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.receipts import Receipts
@@ -71,7 +71,7 @@ class SessionCalls(FileCalls):
                 state |= _HOLDS_AFTER_END
             if session.commit_leaves_state:
                 state |= _HOLDS_AFTER_COMMIT
-        return state | (_FAILED if session.is_failed else _IN_TRANSACTION)
+        return state | (_FAILED if session.transaction_state.is_failed else _IN_TRANSACTION)
 
     # ---------------------------------------------------------------- transactions
 
@@ -101,23 +101,25 @@ class SessionCalls(FileCalls):
         change what it has read until it ends. A reader, or a role of the catalog, gets neither: it must hold up no
         one."""
         session = self.session
-        if not session.may_write or isinstance(session.role, str):
+        if not session.identity.may_write or isinstance(session.identity.role, str):
             turn, holds = None, False
         if self.transaction is not None:
             raise InvalidArgument("this connection already has a transaction; end it first")
-        if isinstance(session.role, str):  # or the transaction's session would take a new role of that name
-            session.limits(session.catalog)
+        if isinstance(session.identity.role, str):  # or the transaction's session would take a new role of that name
+            session.identity.limited_rights(session.catalog)
         transaction = self.database.transaction(isolation=isolation)  # type: ignore[arg-type]
         inner = self._inner
         if inner is None or self._is_inner_used or inner.sequence_values:
-            inner = self._inner = self.database.session(session.name, *session.login, session.settings.get(CLAIMS))
-            if session.role != session.login[1]:  # after SET ROLE
+            inner = self._inner = self.database.session(
+                session.name, *session.identity.login, session.settings.values.get(CLAIMS)
+            )
+            if session.identity.role != session.identity.login[1]:  # after SET ROLE
                 inner.take_identity(session)
             inner.backend = session.backend.shared_with(inner)
         inner.within, self._is_inner_used = self._interruption, turn is not None  # it may wait for its turn
         transaction.use(inner)
         self.transaction, self._savepoints = transaction, []
-        if turn is not None and session.may_write:  # a reader meets no conflict, and may take no lock
+        if turn is not None and session.identity.may_write:  # a reader meets no conflict, and may take no lock
             try:
                 transaction.sql("SELECT pg_advisory_xact_lock(?)", [turn])
             except BaseException:

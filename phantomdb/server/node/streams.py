@@ -76,7 +76,7 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
     if kind == "notifications":
         return _listened(database, session, *arguments)
     if kind == "watch":
-        session.require(Role.READER, "use keys and values")
+        session.identity.require(Role.READER, "use keys and values")
         return _watched(database, arguments[0] if arguments else None)
     if kind == "documents":
         from phantomdb.frontends.document.watching import token_after

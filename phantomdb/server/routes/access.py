@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core.query.sessions.state import require
+from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 from phantomdb.server.users.report import AccessReport, access_report

@@ -111,7 +111,7 @@ def described(session: Session) -> CatalogAnswer:
 
 def _database(session: Session, catalog: Catalog, database: Database) -> CatalogDatabase:
     relations: list[Relation] = []
-    rights = session.limits(catalog)
+    rights = session.identity.limited_rights(catalog)
     for schema in catalog.schemas(database.id):
         relations += [
             _view(schema, item) if isinstance(item, View) else _table(session, catalog, schema, item)
@@ -202,7 +202,7 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
 
 
 def _row_estimate(session: Session, catalog: Catalog, table: Table) -> int | None:
-    rights = session.limits(catalog)
+    rights = session.identity.limited_rights(catalog)
     try:
         return row_count(session.engine, table) if rights is None or rights.sees_all(table) else None
     except GroupUnavailable:

@@ -66,7 +66,7 @@ def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
     from phantomdb.core.files.importing import Import, Importer, Quiet
     from phantomdb.core.files.names import Name
 
-    session.require_writing("load files")
+    session.identity.require_writing("load files")
     form = Dialect(
         upload.format,
         upload.delimiter,

@@ -7,7 +7,7 @@ from datetime import datetime
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core.query.sessions.state import require
+from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 

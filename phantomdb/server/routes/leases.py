@@ -70,8 +70,8 @@ class Leases:
         """`place` is the transaction's in the quota."""
         token = secrets.token_urlsafe(24)
         session.commits = receipt = TokenReceipt(token, session)
-        assert session.all_rows is not None
-        loop, term = asyncio.get_running_loop(), session.all_rows.transaction.term
+        assert session.transaction_state.rows is not None
+        loop, term = asyncio.get_running_loop(), session.transaction_state.rows.transaction.term
 
         def lose() -> None:
             with suppress(RuntimeError):  # the loop has ended

@@ -16,7 +16,7 @@ from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from starlette.responses import Response
 
 from phantomdb.core.activity.backends import Backends
-from phantomdb.core.query.sessions.state import require
+from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
 from phantomdb.server.admission.counters import BOUNDS_S
 from phantomdb.server.routes.operations import Call, HttpOperation

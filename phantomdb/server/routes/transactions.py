@@ -79,7 +79,7 @@ async def commit(call: Call[None]) -> Response:
         session = lease.session
         session.commits = lease.receipt = TokenReceipt(lease.token, session)
         try:
-            if session.is_failed:
+            if session.transaction_state.is_failed:
                 session.rollback()
                 raise TransactionAborted("a statement of the transaction had failed; it has been rolled back")
             session.commit()

@@ -128,7 +128,7 @@ def _routes(database: Database, catalog: Catalog, exposure: Exposure, role: str)
         routes = {number: [f"/{GRAPHQL} {name}"] for number, name in _graphql_fields(catalog, exposure, role).items()}
     if COLLECTIONS in exposure.open_routes:
         with database.session(role=role) as session:
-            session.exposed_schemas = exposure.schemas
+            session.identity.exposed_schemas = exposure.schemas
             for name in session.documents.list_collection_names():
                 if isinstance(table := catalog.find_table(MAIN, DEFAULT_SCHEMA, name), Table):
                     routes.setdefault(table.id, []).append(f"/{COLLECTIONS}/{name}")

@@ -106,7 +106,7 @@ def test_hidden_rows_change_no_answer(seed: int, monkeypatch: pytest.MonkeyPatch
 
     def noted(executor: QueryExecutor, *arguments: Any, **named: Any) -> Any:
         rows = by_rows(executor, *arguments, **named)
-        runs.add((executor.session.only_executor, "vector" if rows is None else "row"))
+        runs.add((executor.session.settings.only_executor, "vector" if rows is None else "row"))
         return rows
 
     monkeypatch.setattr(QueryExecutor, "_by_rows", noted)

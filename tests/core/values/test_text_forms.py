@@ -74,7 +74,7 @@ def test_zoned_times_and_bits_are_taken_as_parameters(sql: SqlSession) -> None:
 def test_both_executors_order_and_aggregate_alike(sql: SqlSession, executor: str) -> None:
     rows = [(number, text, f"{number:03b}") for number, text in enumerate(reversed(TIMES))]
     sql.execute_many("INSERT INTO t VALUES (?, ?, ?)", rows)
-    sql.session.only_executor = executor
+    sql.session.settings.only_executor = executor
     assert [at for (at,) in sql.execute("SELECT at FROM t ORDER BY at").fetchall()] == TIMES
     assert sql.execute("SELECT min(at), max(at), bit_or(b) FROM t WHERE b & B'001' = B'001'").fetchall() == [
         ("02:30:00+04:30", "16:15:03.123456+00", "111")

@@ -195,7 +195,7 @@ def shared() -> Iterator[phantomdb.Database]:
 @pytest.mark.parametrize("example", READS + OF_THE_OWNER, ids=str)
 def test_reads_obey_grants_and_policies(shared: phantomdb.Database, example: Example, executor: str | None) -> None:
     ada = As(shared)
-    ada.session.only_executor = executor
+    ada.session.settings.only_executor = executor
     for _ in range(3):  # with plans that others have made
         shared.graphql(example.text)
         As(shared, "b").graphql(example.text)

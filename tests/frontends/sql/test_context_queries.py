@@ -86,10 +86,15 @@ def test_each_field_of_a_statements_context_is_in_its_place() -> None:
     """The session gives them by position."""
     with phantomdb.open(":memory:") as db:
         session = db.session()
-        session.user, session.session_user = "one", "other"
+        session.identity.user, session.identity.session_user = "one", "other"
         found, rows = session.run(lambda rows: (context.current(), rows))
         assert (found.now, found.statement_started, found.timezone, found.styles) == (rows.now, None, "UTC", None)
-        assert (found.user, found.session_user, found.role, found.database) == ("one", "other", session.role, "main")
+        assert (found.user, found.session_user, found.role, found.database) == (
+            "one",
+            "other",
+            session.identity.role,
+            "main",
+        )
         assert (found.search_path, found.process_id) == (session.search_path, session.backend.number)
         assert (found.catalog, found.caller, found.functions) == (
             rows.catalog,

@@ -47,7 +47,7 @@ def test_any_and_all_look_up_a_long_array(sql: SqlSession, type_: str) -> None:
             for n in range(300)
         ]
         for executor in ("rows", "vector"):
-            sql.session.only_executor = executor
+            sql.session.settings.only_executor = executor
             assert sql.execute("SELECT id, a = ANY (?) FROM item ORDER BY id", [items]).fetchall() == expected
             assert sql.execute("SELECT id, a <> ALL (?) FROM item ORDER BY id", [items]).fetchall() == [
                 (n, None if there is None else not there) for n, there in expected
@@ -55,7 +55,7 @@ def test_any_and_all_look_up_a_long_array(sql: SqlSession, type_: str) -> None:
             assert sql.execute("SELECT id FROM item WHERE a = ANY (?) OR id = 0 ORDER BY id", [items]).fetchall() == [
                 (n,) for n, there in expected if there or n == 0
             ]
-        sql.session.only_executor = None
+        sql.session.settings.only_executor = None
 
 
 @pytest.mark.parametrize("type_", VALUES)
@@ -112,10 +112,10 @@ def test_a_list_of_rows_is_looked_up_by_the_key(sql: SqlSession, count: int) -> 
     found = list(range(0, count, 2))
     left = 2000 - len(found)
     for executor in ("rows", "vector"):
-        sql.session.only_executor = executor
+        sql.session.settings.only_executor = executor
         assert [a for (a,) in sql.execute(f"SELECT a FROM item WHERE (a, b) IN ({rows}) ORDER BY a")] == found
         assert sql.execute(f"SELECT count(*) FROM item WHERE (a, b) NOT IN ({rows})").fetchall() == [(left,)]
-    sql.session.only_executor = None
+    sql.session.settings.only_executor = None
     access = next(
         row[0] for row in sql.execute(f"EXPLAIN SELECT * FROM item WHERE (a, b) IN ({rows})") if "Access" in row[0]
     )
@@ -170,6 +170,6 @@ def test_overlap_with_a_long_array_is_looked_up(sql: SqlSession, type_: str) -> 
         ):
             expected = [(n, None if array is None else holds(array)) for n, array in enumerate(given)]
             for executor in ("rows", "vector"):
-                sql.session.only_executor = executor
+                sql.session.settings.only_executor = executor
                 assert sql.execute(f"SELECT id, {test} FROM item ORDER BY id", [items]).fetchall() == expected, test
-    sql.session.only_executor = None
+    sql.session.settings.only_executor = None

@@ -94,10 +94,10 @@ def test_special_parameters_work_on_both_paths(sql: SqlSession) -> None:
 def test_numeric_nan_sorts_by_default_and_is_refused_by_the_vector_executor(sql: SqlSession) -> None:
     query = "SELECT id, row_number() OVER (ORDER BY n) FROM t ORDER BY 2"
     assert [row[0] for row in sql.execute(query).fetchall()] == [3, 4, 2, 1, 5]
-    sql.session.only_executor = "vector"
+    sql.session.settings.only_executor = "vector"
     try:
         with pytest.raises(NumericTooWide, match="NaN"):
             sql.execute(query)
     finally:
-        sql.session.only_executor = None
+        sql.session.settings.only_executor = None
     assert str(sql.stream("SELECT n FROM t WHERE id = 1", lambda rows: rows.fetchall())) == str([(NAN,)])

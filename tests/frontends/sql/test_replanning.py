@@ -81,7 +81,7 @@ def test_updates_renew_the_statistics_of_columns_without_a_count(
     sql.execute("UPDATE t SET n = NULL")
     after = cache.of(table)
     assert (after.row_count, samples) == (6000, [])
-    statistics = after.column(table.columns[2].id)
-    assert statistics is not None and statistics.null_fraction == 1
+    column = after.column(table.columns[2].id)
+    assert column is not None and column.null_fraction == 1
     sql.execute("DELETE FROM t WHERE a >= 200")
     assert cache.of(table).row_count == 1000

@@ -234,9 +234,9 @@ def test_reset_restores_defaults(sql: SqlSession) -> None:
     sql.execute("RESET timezone")
     assert show(sql, "timezone") == "UTC" and show(sql, "statement_timeout") == "5ms"
     sql.execute("SET statement_timeout TO DEFAULT")
-    assert sql.session.statement_timeout_s is None
+    assert sql.session.settings.statement_timeout_s is None
     sql.execute("RESET ALL")
-    assert sql.session.search_path == ("public",) and sql.session.settings == {}
+    assert sql.session.search_path == ("public",) and sql.session.settings.values == {}
 
 
 @pytest.mark.parametrize(
@@ -267,10 +267,10 @@ def test_reset_restores_defaults(sql: SqlSession) -> None:
     ],
 )
 def test_wrong_settings_are_refused_and_change_nothing(sql: SqlSession, text: str, kind: type[Exception]) -> None:
-    before = dict(sql.session.settings)
+    before = dict(sql.session.settings.values)
     with pytest.raises(kind):
         sql.execute(text)
-    assert sql.session.settings == before
+    assert sql.session.settings.values == before
 
 
 def test_show_all_lists_the_settings(sql: SqlSession) -> None:
@@ -284,11 +284,11 @@ def test_show_all_lists_the_settings(sql: SqlSession) -> None:
 def test_rollback_takes_settings_back(sql: SqlSession) -> None:
     sql.execute("SET statement_timeout = 1")
     sql.execute("BEGIN; SET statement_timeout = 2; SAVEPOINT s; SET statement_timeout = 3")
-    assert sql.session.statement_timeout_s == 0.003
+    assert sql.session.settings.statement_timeout_s == 0.003
     sql.execute("ROLLBACK TO s")
-    assert sql.session.statement_timeout_s == 0.002
+    assert sql.session.settings.statement_timeout_s == 0.002
     sql.execute("ROLLBACK")
-    assert sql.session.statement_timeout_s == 0.001 and show(sql, "statement_timeout") == "1ms"
+    assert sql.session.settings.statement_timeout_s == 0.001 and show(sql, "statement_timeout") == "1ms"
     sql.execute("BEGIN; SAVEPOINT s; SET statement_timeout = 4; ROLLBACK TO s")
     assert show(sql, "statement_timeout") == "1ms"
     sql.execute("COMMIT; BEGIN; SET statement_timeout = 5; COMMIT")
@@ -343,7 +343,7 @@ def test_declared_types_convert_the_arguments(sql: SqlSession) -> None:
 def test_discard_all_resets_the_session(sql: SqlSession) -> None:
     sql.execute("PREPARE p AS SELECT 1; SET app.a = 'x'; CREATE SEQUENCE s; SELECT nextval('s')")
     assert sql.execute("DISCARD ALL").tag == "DISCARD ALL"
-    assert not sql.prepared and not sql.session.settings
+    assert not sql.prepared and not sql.session.settings.values
     with pytest.raises(e.NotInThatState):
         sql.execute("SELECT currval('s')")
     with pytest.raises(e.InvalidTransactionState):

@@ -248,8 +248,8 @@ class Target:
     def try_out(self, text: str, parameters: Any = ()) -> PhantomError | None:
         """The error, if it is one with a code that is the statement's; all others are failures."""
         # a mixed statement may compute for ever, or have set another time
-        self.sql.session.statement_timeout_s = STATEMENT_TIMEOUT_S
-        self.sql.session.lock_timeout_s = STATEMENT_TIMEOUT_S
+        self.sql.session.settings.statement_timeout_s = STATEMENT_TIMEOUT_S
+        self.sql.session.settings.lock_timeout_s = STATEMENT_TIMEOUT_S
         found: PhantomError | None = None
         try:
             result = self.sql.execute(text, parameters)

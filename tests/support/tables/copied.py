@@ -20,7 +20,7 @@ def fill(db: phantomdb.Database, rows: int = ROWS) -> None:
 
 def session_of(db: phantomdb.Database, executor: str | None = "vector") -> SqlSession:
     session = db.session()
-    session.only_executor = executor
+    session.settings.only_executor = executor
     return SqlSession(session)
 
 

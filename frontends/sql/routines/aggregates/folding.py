@@ -119,8 +119,8 @@ def fold(
 
 def _fold_of(sql: BaseSqlSession, function: Function, is_moving: bool) -> _Fold:
     session, aggregate = sql.session, function.aggregate
-    assert aggregate is not None and session.all_rows is not None
-    folds, catalog = session.engine.shared(_Folds), session.all_rows.catalog
+    assert aggregate is not None and session.transaction_state.rows is not None
+    folds, catalog = session.engine.shared(_Folds), session.transaction_state.rows.catalog
     key = id(function), is_moving, catalog.version, session.scope
     if (known := folds.get(key)) is not None:
         return known

@@ -151,9 +151,9 @@ class History:
         print(self.sessions.index(sql), text)
         answers = []
         for executor in (tried, "row"):
-            sql.session.only_executor = executor
+            sql.session.settings.only_executor = executor
             answers.append(Counter(sql.execute(text).fetchall()))
-        sql.session.only_executor = None
+        sql.session.settings.only_executor = None
         assert answers[0] == answers[1], text
 
     def look_back(self) -> None:
@@ -348,9 +348,9 @@ def test_queries_beside_writers_see_one_moment(db: phantomdb.Database, monkeypat
             assert ask(db, sql=sql) == [(ROWS, ROWS)]
             sql.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
             squares = ask(db, "SELECT sum(l.a * r.a) FROM t l JOIN t r USING (id)", sql)
-            sql.session.only_executor = "row"
+            sql.session.settings.only_executor = "row"
             assert ask(db, "SELECT sum(a * a) FROM t", sql) == squares
-            sql.session.only_executor = "vector"
+            sql.session.settings.only_executor = "vector"
             sql.execute("COMMIT")
 
     def tend(_: int) -> None:

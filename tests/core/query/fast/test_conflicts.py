@@ -104,7 +104,7 @@ def test_threads_lose_no_update(db: phantomdb.Database, isolation: Any) -> None:
     def work(number: int) -> None:
         try:
             sql = opened(db)
-            sql.session.default_isolation = isolation
+            sql.session.settings.default_isolation = isolation
             for step in range(60):
                 sql.execute("UPDATE item SET price = ?, grp = ? WHERE id = ?", (float(step), number * 100 + step, 1))
                 row = sql.execute("SELECT price, grp FROM item WHERE id = ?", (1,)).fetchone()

@@ -109,7 +109,7 @@ def test_numerics_stored_from_a_query_keep_their_scale(large: phantomdb.Database
     sql = session_of(large, None)
     sql.execute(f"BEGIN; {change.format(source)}")
     try:
-        sql.session.only_executor = "row"
+        sql.session.settings.only_executor = "row"
         stored, wanted = (
             ask(large, f"SELECT * FROM {rows} WHERE id > 0 ORDER BY id LIMIT 3", sql)
             for rows in ("c", f"({source}) AS s")

@@ -72,11 +72,11 @@ def read(
         node = plan.Limit(plan.Sort(node, (plan.SortKey(field),)), plan.Literal(BIGINT, count))
     output = builder.column(type_, "x")
     query = plan.Query(plan.Project(node, (plan.Item(output, field),)), ("x",), (output,))
-    session.only_executor = executor
+    session.settings.only_executor = executor
     try:
         return [row[0] for row in session.execute(query).fetchall()]
     finally:
-        session.only_executor = None
+        session.settings.only_executor = None
 
 
 @pytest.mark.parametrize("executor", ["row", "vector"])

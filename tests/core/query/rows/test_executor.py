@@ -390,7 +390,7 @@ def test_a_condition_on_the_row_key_filters_rows() -> None:
         scan = plan.Scan(table.id, (plan.ScanColumn(key, plan.ROW_KEY), plan.ScanColumn(column, table.columns[0].id)))
         keys = [row[0] for row in session.execute(plan.Query(scan, ("",), (key,))).fetchall()]
         later = plan.Call(BOOL, ">", (key, plan.Literal(BYTES, keys[6])))
-        session.only_executor = "row"
+        session.settings.only_executor = "row"
         assert session.execute(plan.Query(plan.Filter(scan, later), ("",), (column,))).fetchall() == [(8,), (9,), (10,)]
         session.close()
 

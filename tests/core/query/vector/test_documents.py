@@ -113,11 +113,11 @@ def session() -> Iterator[SqlSession]:
 
 
 def by(session: SqlSession, executor: Any, text: str) -> list[Any]:
-    session.session.only_executor = executor
+    session.session.settings.only_executor = executor
     try:
         return session.execute(text).fetchall()
     finally:
-        session.session.only_executor = None
+        session.session.settings.only_executor = None
 
 
 def shown(rows: list[Any]) -> list[str]:
@@ -179,8 +179,8 @@ def test_distinct_json_agg_and_except_all_over_json_are_refused(session: SqlSess
 def test_users_get_json_text_in_arrow(session: SqlSession) -> None:
     executors: tuple[Any, ...] = ("row", "vector")
     for executor in executors:
-        session.session.only_executor = executor
+        session.session.settings.only_executor = executor
         found = session.execute("SELECT j FROM doc WHERE id IN (1, 2, 9) ORDER BY id").arrow()
         assert found.column(0).to_pylist() == ['{"a": 1.0, "bc": [1.0, 2.00]}', "1", None]
         assert str(found.schema.types[0]) == "string"
-    session.session.only_executor = None
+    session.session.settings.only_executor = None

@@ -65,7 +65,7 @@ def scans(monkeypatch: pytest.MonkeyPatch) -> Scans:
 def by_vector(database: phantomdb.Database, text: str, parameters: Any = ()) -> list[Any]:
     """The rows, by the vector executor whatever the estimates say."""
     session = database.session()
-    session.only_executor = "vector"
+    session.settings.only_executor = "vector"
     return SqlSession(session).execute(text, parameters).fetchall()
 
 

@@ -34,7 +34,7 @@ def fill(db: phantomdb.Database, clause: str) -> None:
 
 def by_vector(db: phantomdb.Database, text: str) -> list[tuple[object, ...]]:
     session = db.session()
-    session.only_executor = "vector"
+    session.settings.only_executor = "vector"
     return session.frontend("sql").execute(text).fetchall()
 
 

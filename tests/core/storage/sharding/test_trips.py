@@ -49,7 +49,7 @@ def both() -> Iterator[Both]:
 def run_undone(database: phantomdb.Database, text: str, isolation: str = "serializable") -> list[tuple[object, ...]]:
     transaction = database.transaction(isolation=isolation)
     try:
-        transaction.frontend("sql").session.only_executor = "row"
+        transaction.frontend("sql").session.settings.only_executor = "row"
         return sorted(transaction.sql(text).fetchall(), key=repr)
     finally:
         transaction.rollback()

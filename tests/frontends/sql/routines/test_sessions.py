@@ -10,7 +10,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors.statements import RaisedException, ReadOnlyTransaction, StatementTimeout
-from phantomdb.core.query.sessions.state import SessionState
+from phantomdb.core.query.sessions.transaction_state import TransactionState
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -81,7 +81,7 @@ def test_volatility_and_isolation_decide_which_commits_a_function_sees(
     first.execute(f"""CREATE TABLE t (a int); CREATE FUNCTION f() RETURNS int[] {volatility} LANGUAGE plpgsql AS $$
         DECLARE n int := count(*) FROM t; BEGIN PERFORM pg_try_advisory_lock(1);
         RETURN ARRAY[n, (SELECT count(*) FROM t)]; END $$""")
-    monkeypatch.setattr(SessionState, "refresh", lambda *_: not second.execute("INSERT INTO t VALUES (1)"))
+    monkeypatch.setattr(TransactionState, "refresh", lambda *_: not second.execute("INSERT INTO t VALUES (1)"))
     first.execute(f"BEGIN ISOLATION LEVEL {level}")
     assert first.execute("SELECT f()").scalar() == counts
     first.execute("ROLLBACK")

@@ -1,0 +1,58 @@
+"""The state of the functions, procedures and triggers that are running in a session. routines.py runs them."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.rows.session_fields import CallStackFields
+from phantomdb.core.errors.statements import StatementTooComplex
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.earlier_view import EarlierView, StatementStart
+    from phantomdb.core.tables.row_triggers import Changes
+
+MAX_DEPTH = 1024  # of calls and triggers inside each other
+
+
+class CallStack(CallStackFields):
+    """The routines that are running, one inside another. Its `depth` is 0 while there is none."""
+
+    __slots__ = (
+        "_locks",
+        "earlier_view",
+        "is_behind_lock",
+        "is_call_read_only",
+        "read_relations",
+        "statement_start",
+        "transition",
+        "volatile_steps",
+    )
+
+    def __init__(self) -> None:
+        self.volatile_steps = 0  # see context.Routines
+        self.is_call_read_only = False  # the transaction is read-only just for the time of a function
+        self.statement_start: StatementStart | None = None  # None: STABLE functions see all that is written
+        self.earlier_view: EarlierView | None = None  # of the running STABLE function
+        self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some
+        self.read_relations: set[int] | None = None  # if set, it collects the relations that routines name
+        self.is_behind_lock = False  # see note_lock()
+        self._locks: set[Hashable] = set()
+
+    def require_depth(self) -> None:
+        """Raises StatementTooComplex if one more call would nest routines too deeply."""
+        if self.depth >= MAX_DEPTH:
+            raise StatementTooComplex(
+                f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} deep"
+            )
+
+    def note_lock(self, key: Hashable, *, has_old_snapshot: bool) -> None:
+        """Records a lock that an enclosed routine has taken. If no earlier attempt of the statement held the lock, and
+        the snapshot may lack what its previous holder has committed, the statement `is_behind_lock` and runs again."""
+        if key not in self._locks:
+            self._locks.add(key)
+            self.is_behind_lock |= has_old_snapshot
+
+    def forget_locks(self) -> None:
+        """Forgets the locks of note_lock(), before the first attempt of a statement."""
+        self._locks.clear()

@@ -1,0 +1,206 @@
+"""The open transaction of a session: its rows, its modes and savepoints, and when its snapshot moves."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import TYPE_CHECKING, NoReturn, Protocol
+
+from msgspec import Struct
+
+from phantomdb.core._ext.rows.session_fields import TransactionFields
+from phantomdb.core.errors import RetryableConflict, TransactionClosed
+from phantomdb.core.errors.statements import (
+    InvalidSavepoint,
+    InvalidTransactionState,
+    ReadOnlyTransaction,
+    TransactionAborted,
+)
+from phantomdb.core.query.sessions.settings import Settings, SettingsMark
+from phantomdb.core.storage.transactions import KeyTransaction
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.sessions.call_stack import CallStack
+    from phantomdb.core.storage.locks.holder import LockMark
+    from phantomdb.core.tables.rows import ConstraintModes, RowTransaction, TableStore
+    from phantomdb.core.tables.temporary import TemporaryObjects
+
+
+class Cursor(Protocol):
+    """Rows of a query that a frontend returns in batches."""
+
+    position: int
+
+    def outlives(self, is_committed: bool) -> bool:
+        """Whether the cursor survives the end of the transaction."""
+
+
+class Savepoint(Struct, frozen=True):
+    """A state that a transaction can return to."""
+
+    name: str
+    depth: int  # how many named ones there are, with this one
+    mark: int  # in the transaction's writes
+    locks: LockMark
+    catalog: Catalog
+    settings: SettingsMark
+    cursors: dict[str, Cursor]
+    constraint_modes: ConstraintModes | None
+    is_read_only: bool
+
+
+class EndedTransaction:
+    """Stands in for the transactions of all sessions that have ended. Their own would keep the memory of its writes
+    until the garbage collector finds the session."""
+
+    def __init__(self, tables: TableStore) -> None:
+        self.transaction = KeyTransaction(tables.store, None, "snapshot")
+        try:
+            self.rows = tables.rows(self.transaction)
+        finally:
+            self.transaction.rollback()
+
+
+class TransactionState(TransactionFields):
+    """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
+    during a statement in autocommit, except while one of its routines runs."""
+
+    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary")
+
+    def __init__(
+        self, tables: TableStore, temporary: TemporaryObjects, settings: Settings, call_stack: CallStack
+    ) -> None:
+        self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
+
+    def current(self) -> tuple[KeyTransaction, RowTransaction]:
+        """Returns the open transaction and its rows. Raises InvalidTransactionState if none is open."""
+        transaction, rows = self.transaction, self.rows
+        if transaction is None or rows is None:
+            raise InvalidTransactionState("there is no transaction in progress")
+        return transaction, rows
+
+    @property
+    def has_begun(self) -> bool:
+        """Whether the open transaction is one of SQL's BEGIN, and the running statement is not part of another."""
+        return self.transaction is not None and self.is_owned and not self.transaction.is_programs
+
+    def is_untouched(self) -> bool:
+        """Whether the session's own transaction has neither read, written nor set a savepoint yet."""
+        core = self.current()[0].core
+        return self.is_owned and not self.savepoints and not core.write_count and core.refresh()
+
+    @property
+    def is_declared_read_only(self) -> bool:
+        """Whether the transaction, or else the next one, is READ ONLY. Unlike `is_read_only`, this is not made true by
+        a STABLE function, which may call nextval()."""
+        if self.transaction is None:
+            return self._settings.values.get("default_transaction_read_only") == "on"
+        return self.is_read_only and not self._call_stack.is_call_read_only
+
+    def require_movable(self, what: str, sequence: int, catalog: Catalog) -> None:
+        """Raises ReadOnlyTransaction if the transaction is read-only and the sequence is not temporary."""
+        if self.is_declared_read_only and all(item.id != sequence for item in self._temporary.inside(catalog)):
+            raise ReadOnlyTransaction(f"cannot execute {what} in a read-only transaction")
+
+    def find_savepoint(self, name: str) -> int:
+        """Returns the position of the newest savepoint of that name. Raises InvalidSavepoint if there is none."""
+        self.current()
+        for position in range(len(self.savepoints) - 1, -1, -1):
+            if self.savepoints[position].name == name:
+                return position
+        raise InvalidSavepoint(f'savepoint "{name}" does not exist')
+
+    # ---------------------------------------------------------------- failure
+
+    def fail(self) -> None:
+        """Fails the open transaction, if it is the session's own."""
+        self.is_failed = self.transaction is not None and self.is_owned
+
+    def refuse(self) -> NoReturn:
+        """Raises the error for a statement in a transaction that `is_failed`."""
+        self.require_open()
+        raise TransactionAborted
+
+    def require_open(self) -> None:
+        """Raises TransactionClosed if the session was made for a transaction that has ended."""
+        if self.has_ended:
+            raise TransactionClosed
+
+    def end_for_good(self, ended: EndedTransaction) -> None:
+        """Makes each further call of a frontend raise TransactionClosed. The session stays in a failed transaction, so
+        the fast paths decline without a test of their own."""
+        self.transaction, self.rows, self.is_owned = ended.transaction, ended.rows, False
+        self.is_failed = self.has_ended = True
+
+    # ---------------------------------------------------------------- the snapshot
+
+    def renew(self, rows: RowTransaction) -> None:
+        """Moves the snapshot to the newest commit before a statement: always at "read committed", and at the other
+        levels until the first query after BEGIN."""
+        transaction = rows.transaction
+        if self._call_stack.is_enclosed:
+            return
+        if transaction.is_passing:
+            transaction.end_passing()
+        if transaction.renews:
+            if transaction.is_holding and transaction.core.settle():  # what was read without a statement
+                raise RetryableConflict
+            transaction.core.renew()
+        elif rows.awaits_snapshot:
+            rows.awaits_snapshot = transaction.core.refresh()
+        if rows.keeps_snapshot:
+            transaction.holder.forget_reads()
+        if transaction.is_pessimistic:
+            rows.fenced.clear()  # each statement validates its own definitions
+        if transaction.renews or rows.awaits_snapshot:
+            rows.catalog = self.caught_up(rows, rows.catalog)
+
+    def refresh(self, rows: RowTransaction) -> bool:
+        """Moves the snapshot to now if nothing has been read yet, and returns whether it did. At "read committed" the
+        snapshot stays, and the statement is run again instead. Raises RetryableConflict if the catalog has changed
+        since the statement was bound."""
+        if rows.transaction.renews:
+            return False
+        moved = rows.transaction.refresh()
+        if moved and self.unsaved(rows, rows.catalog) is not None:
+            rows.after_lock(True)
+            raise RetryableConflict("a definition has changed; run the transaction again")
+        return moved
+
+    def note_lock(self, rows: RowTransaction, key: Hashable) -> None:
+        """Records that a statement has taken a lock for its transaction. At "read committed" an enclosed routine must
+        then see what the previous holder has committed, which its snapshot may lack."""
+        call_stack, transaction = self._call_stack, rows.transaction
+        if not (call_stack.depth and call_stack.is_enclosed):
+            return
+        if transaction.renews:
+            call_stack.note_lock(key, has_old_snapshot=transaction.snapshot_timestamp < self._tables.store.now())
+        elif self.is_autocommit and self._settings.default_isolation == "read committed":
+            transaction.core.track_reads(True)  # the statement runs again if they have changed
+
+    # ---------------------------------------------------------------- the catalog
+
+    def caught_up(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
+        """Returns this transaction's `catalog` with the changes that others have committed up to its snapshot."""
+        stored = self._tables.catalogs.at(rows.transaction)
+        if stored.version == self.stored_version == catalog.stored_version:
+            return catalog
+        self.stored_version = stored.version
+        return self._temporary.moved(catalog, stored)
+
+    def catalog_after_undo(self, rows: RowTransaction, earlier: Catalog) -> Catalog:
+        """Returns the catalog to go on with after a rollback to the catalog `earlier`. The snapshot may have moved
+        since, and then the changes of others stay."""
+        may_have_moved = rows.transaction.is_pessimistic or (self.is_owned and not rows.transaction._changes_catalog)
+        return self.caught_up(rows, earlier) if may_have_moved and not self._call_stack.is_enclosed else earlier
+
+    def unsaved(self, rows: RowTransaction, catalog: Catalog) -> Catalog | None:
+        """Returns the part of `catalog` that must be saved, or None if the store, as the transaction sees it, has it
+        all."""
+        if (stored := self._tables.catalogs.at(rows.transaction)) is catalog:
+            return None
+        permanent = self._temporary.without(catalog)
+        is_saved = permanent.version == stored.version or (
+            permanent is not catalog and not any(permanent.objects.differences(stored.objects))
+        )
+        return None if is_saved else permanent
