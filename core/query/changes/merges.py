@@ -55,7 +55,11 @@ class RowMerge:
         caller, start = context.caller() if self._has_late_calls else None, StatementStart(mark, rows.catalog)
 
         def computed(compute: Callable[..., T], *arguments: object) -> T:
-            return compute(*arguments) if caller is None else since(caller[0], start, partial(compute, *arguments))
+            return (
+                compute(*arguments)
+                if caller is None
+                else since(caller[0].call_stack, start, partial(compute, *arguments))
+            )
 
         for row in source:
             row_key, whole = row[0], (*row, *tail)
