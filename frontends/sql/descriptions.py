@@ -25,7 +25,7 @@ from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import TypedValues, parameter_types
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part, query_of
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, query_of, with_condition
 from phantomdb.frontends.sql.utility import cursors
 
 if TYPE_CHECKING:
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.plan_cache import BoundStatement
 
 Columns = tuple[tuple[str, ...], tuple[Type, ...]]  # names and types
-_WRAPPERS = ("ExplainStmt", "DeclareCursorStmt", "CreateTableAsStmt")  # their "query" is a statement
 
 
 class Description(Struct, frozen=True):
@@ -87,18 +86,18 @@ def _unlimited(type_: Type | None) -> Type:
 
 def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type]) -> dict[int, Type]:
     """The types to which the binder converts parameters, by their places in `statement.parameters`."""
-    kind, node = part(statement.node)
-    if kind in _WRAPPERS:
-        return _asked_types(sql, statement.inner(node["query"]), types)
+    kind, node = statement.kind, statement.node
+    if (outer := node.get("ExplainStmt") or node.get("DeclareCursorStmt") or node.get("CreateTableAsStmt")) is not None:
+        return _asked_types(sql, statement.inner(outer["query"]), types)
     if kind == "ExecuteStmt":
-        return _asked_types(sql, statement.inner(query_of(node.get("params", []))), types)
+        return _asked_types(sql, statement.inner(query_of(node["ExecuteStmt"].get("params", []))), types)
     queries = sql.binder(statement, parameter_types(statement.parameters, types, ()))
     try:
         with sql.binding(queries.names):
             if kind == "CallStmt":
                 from phantomdb.frontends.sql.routines.calls import bind_procedure
 
-                bind_procedure(ExpressionBinder(queries, Scope(), clauses.SELECT), node["funccall"])
+                bind_procedure(ExpressionBinder(queries, Scope(), clauses.SELECT), node["CallStmt"]["funccall"])
             elif kind == "SelectStmt" or kind in CHANGES:
                 queries.statement(_plain(statement).node)
     except QueryError as error:
@@ -110,15 +109,13 @@ def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type
 
 def _plain(statement: Statement) -> Statement:
     """A query or change without what its plan does not have: INTO, and WHERE CURRENT OF."""
-    kind, node = part(statement.node)
-    left_out = (
-        "intoClause"
-        if "intoClause" in node
-        else ("whereClause" if "CurrentOfExpr" in node.get("whereClause", ()) else None)
-    )
-    if left_out is None:
-        return statement
-    return statement.inner({kind: {name: value for name, value in node.items() if name != left_out}})
+    if statement.is_select_into:
+        query = statement.node["SelectStmt"].copy()
+        del query["intoClause"]
+        return statement.inner({"SelectStmt": query})
+    if change_at_cursor(statement.node) is not None:
+        return statement.inner(with_condition(statement.node, None))
+    return statement
 
 
 def typed(description: Description, values: Sequence[object]) -> TypedValues:
@@ -129,7 +126,7 @@ def typed(description: Description, values: Sequence[object]) -> TypedValues:
 
 def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, ...]) -> Description:
     """The statement as it would run now. Raises the errors of binding."""
-    kind, node = part(statement.node)
+    kind = statement.kind
     bare = Description(statement, parameters, None)
     if statement.is_select_into or not (kind == "SelectStmt" or kind in CHANGES):
         return Description(statement, parameters, _columns_of_utility(sql, bare))
@@ -183,25 +180,28 @@ def _columns(statement: plan.Statement) -> Columns | None:
 
 def _columns_of_utility(sql: BaseSqlSession, description: Description) -> Columns | None:
     statement = description.statement
-    kind, node = part(statement.node)
+    kind, node = statement.kind, statement.node
     if kind == "VariableShowStmt":
-        result = settings.run_show(sql.session, node)
+        result = settings.run_show(sql.session, node["VariableShowStmt"])
         return result.names, result.types
     if kind == "ExplainStmt":
-        options = {item["DefElem"]["defname"]: item["DefElem"].get("arg") for item in node.get("options", ())}
-        is_json = (form := options.get("format")) is not None and settings.text_of_constant(form).lower() == "json"
+        options = [item["DefElem"] for item in node["ExplainStmt"].get("options", ())]
+        written = {option["defname"]: option.get("arg") for option in options}.get("format")
+        is_json = written is not None and settings.text_of_constant(written).lower() == "json"
         return ("QUERY PLAN",), (JSON if is_json else TEXT,)
-    if kind == "FetchStmt" and "ismove" not in node:
-        cursor = sql.session.cursors.get(node["portalname"])
+    if kind == "FetchStmt" and "ismove" not in node["FetchStmt"]:
+        cursor = sql.session.cursors.get(node["FetchStmt"]["portalname"])
         return cursor.columns if isinstance(cursor, cursors.Cursor) else None
-    if kind == "ExecuteStmt" and (prepared := sql.prepared.get(node["name"])) is not None:
+    if kind == "ExecuteStmt" and (prepared := sql.prepared.get(node["ExecuteStmt"]["name"])) is not None:
         return describe(sql, prepared.statement, parameters_of(sql, prepared.statement, prepared.types)).columns
     if kind == "CallStmt":
         from phantomdb.frontends.sql.routines.calls import bind_procedure
 
         queries = sql.binder(statement, parameter_types(statement.parameters, typed(description, ()).types, ()))
         with sql.binding(queries.names):
-            invocation, _ = bind_procedure(ExpressionBinder(queries, Scope(), clauses.SELECT), node["funccall"])
+            invocation, _ = bind_procedure(
+                ExpressionBinder(queries, Scope(), clauses.SELECT), node["CallStmt"]["funccall"]
+            )
         row = invocation.signature.result.composite
         return None if row is None else (row.names, row.types)
     return None

@@ -334,7 +334,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 _require_parameters(row)
         statement = self._change_in(text, rows)
         tag = CHANGES[statement.kind]
-        if not rows or not any(key.startswith("returning") for key in statement.node[statement.kind]):
+        if not rows or "returningList" not in (parse.change_in(statement.node) or ()):
             return Result(tag=tag, row_count=self.execute_many(text, rows))
 
         def work() -> Result:
@@ -400,7 +400,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
                     self.session.backend.note_inner_definition(statement.text)
                 self._plans.templates.clear()  # a new partial index may fix other constants
                 return definitions.run(self, statement, parameters)
-            if kind in CHANGES and "CurrentOfExpr" in statement.node[kind].get("whereClause", ()):
+            if kind in CHANGES and parse.change_at_cursor(statement.node) is not None:
                 from phantomdb.frontends.sql.utility import cursors
 
                 return self.run(*cursors.at_current(self, statement, parameters))

@@ -10,12 +10,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextvars import ContextVar
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.syntax.extensions import placeholders
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of, split
+from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in, split
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 READERS = {"read_file": None, "read_csv": "csv", "read_json": "jsonl", "read_parquet": "parquet"}  # and their formats
 FRAME_PATH = "<frame> "
@@ -83,15 +86,6 @@ def not_sent(way: str, instead: str) -> FeatureNotSupported:
     return FeatureNotSupported(f"over a connection, {way} cannot read the program's files or frames; {instead}")
 
 
-def _first_arguments(tree: Node) -> list[Node]:
-    found, waiting = [], list[Any]([tree])
-    while waiting:
-        part = waiting.pop()
-        if isinstance(part, list):
-            waiting += part
-        elif isinstance(part, dict):
-            call = part.get("FuncCall")
-            if call is not None and "args" in call and names_of(call["funcname"])[-1] in READERS:
-                found.append(call["args"][0])
-            waiting += part.values()
-    return found
+def _first_arguments(tree: pg.Node) -> list[pg.Node]:
+    calls = [node["FuncCall"] for node in nodes_in(tree) if "FuncCall" in node]
+    return [call["args"][0] for call in reversed(calls) if "args" in call and names_of(call["funcname"])[-1] in READERS]

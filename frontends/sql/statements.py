@@ -46,7 +46,7 @@ from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.plan_cache import PlanCache
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.settings.checks import milliseconds
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part, split
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
@@ -321,7 +321,7 @@ class Statements:
             return work()
         if not (control := _control(statement)):
             return work()
-        _, node = part(statement.node)
+        node = statement.node.get("TransactionStmt", {})
         if control == "begin":
             settings.set_modes(session, node.get("options", []))
             self.is_implicit = False
@@ -370,7 +370,7 @@ class Statements:
 
     def fetches_binary(self, statement: Statement) -> bool:
         """Whether a FETCH reads a BINARY cursor."""
-        cursor = self.cursor(part(statement.node)[1].get("portalname", ""))
+        cursor = self.cursor(statement.node.get("FetchStmt", {}).get("portalname", ""))
         return cursor is not None and cursor.is_binary
 
     def copy_stream(self, statement: Statement) -> CopyStream | None:
@@ -409,7 +409,7 @@ class Statements:
 
     def beginning(self, statement: Statement) -> Callable[[], None] | None:
         """Begins a transaction with the modes of this BEGIN. None: it has none."""
-        modes = part(statement.node)[1].get("options")
+        modes = statement.node["TransactionStmt"].get("options")
         return None if modes is None else partial(settings.begin, self.session, modes)
 
     def control_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
@@ -419,7 +419,7 @@ class Statements:
             return self._savepoint_shortcut(statement, tag)
         if tag not in _PLAIN_CONTROLS.values():
             return None
-        _, node = part(statement.node)
+        node = statement.node["TransactionStmt"]
         if _PLAIN_CONTROLS.get(node["kind"]) != tag or "chain" in node:
             return None
         shortcut = self._shortcut(Control(tag, statement.text), ())
@@ -428,7 +428,7 @@ class Statements:
     def _savepoint_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
         if not self.session.engine.shortcuts.are_on:
             return None
-        name, result = part(statement.node)[1]["savepoint_name"], Result(tag=tag)
+        name, result = statement.node["TransactionStmt"]["savepoint_name"], Result(tag=tag)
         counter = RunCounter("sql", statement.text, is_sampled=False)
 
         def run(session: Session, _values: Sequence[Any]) -> Result | None:
@@ -516,8 +516,11 @@ def _control(statement: Statement) -> _Control:
     """What a statement does to its transaction. "alone": it cannot run in one."""
     if statement.word == "INSERT":  # its rows may never need parsing
         return ""
-    kind, node = part(statement.node)
-    if kind == "TransactionStmt":
-        return _CONTROLS.get(node["kind"], "")
-    is_alone = node.get("target") == "DISCARD_ALL" if kind == "DiscardStmt" else "is_vacuumcmd" in node
+    node = statement.node
+    if "TransactionStmt" in node:
+        return _CONTROLS.get(node["TransactionStmt"]["kind"], "")
+    if "DiscardStmt" in node:
+        is_alone = node["DiscardStmt"]["target"] == "DISCARD_ALL"
+    else:
+        is_alone = "is_vacuumcmd" in node.get("VacuumStmt", ())
     return "alone" if is_alone else ""

@@ -11,8 +11,9 @@ made up for in FROM, which leaves the rest of the text as it is:
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -37,7 +38,10 @@ from phantomdb.core.plans import plan
 from phantomdb.core.types import Collation, UserRange
 from phantomdb.frontends.sql.binding.datatypes import is_built_in
 from phantomdb.frontends.sql.binding.output_names import output_name
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
+from phantomdb.frontends.sql.syntax.parse import Statement, location_of, names_of, nodes_in, path_in
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _Edit = tuple[int, int, str]  # start, stop, new text
 _WITH_OWN_PRECEDENCE = ("+", "-", "*", "/", "^", "=", "<>", "<", "<=", ">", ">=")
@@ -58,18 +62,6 @@ _AFTER_TARGETS = {
 }
 
 
-def _nodes(tree: object, kind: str) -> Iterator[Node]:
-    """The parser leaves out the kind where a field can hold only one, such as `typeName`."""
-    waiting = [tree]
-    while waiting:
-        item = waiting.pop()
-        if isinstance(item, dict):
-            yield from (value for key, value in item.items() if key.lower() == kind.lower())
-            waiting += item.values()
-        elif isinstance(item, list):
-            waiting += item
-
-
 def _is_built_in(function: str) -> bool:
     """Whether the name means a built-in function even where a user's function has it."""
     owners = extensions_with_function(function)
@@ -82,6 +74,13 @@ class _Text:
     def __init__(self, catalog: Catalog, owner: SchemaObject, text: str) -> None:
         self.catalog, self.owner, self.statement = catalog, owner, Statement(text)
         self.starts = [start for _, start, _ in self.statement.tokens]
+        self.nodes = nodes = list(nodes_in(self.statement.node))
+        self.tables = [node["RangeVar"] for node in nodes if "RangeVar" in node]
+        self.columns = [node["ColumnRef"] for node in nodes if "ColumnRef" in node]
+        self.calls = [node["FuncCall"] for node in nodes if "FuncCall" in node]
+        self.casts = [node["TypeCast"] for node in nodes if "TypeCast" in node]
+        self.types = [cast["typeName"] for cast in self.casts]
+        self.types += [node["ColumnDef"]["typeName"] for node in nodes if "ColumnDef" in node]
         own = catalog.schema_by_id(owner.schema)
         self.schemas = sorted(catalog.schemas(own.database), key=lambda item: (item != own, item.name != "public"))
         self.used = (
@@ -101,27 +100,27 @@ class _Text:
         found = [item for schema in self._schemas(path) if (item := self.catalog.find([schema], path[-1]))]
         return next((item for item in found if self.used is None or item.id in self.used), next(iter(found), None))
 
-    def relations(self) -> Iterator[tuple[Node, tuple[int, int], SchemaObject]]:
-        common = {item["ctename"] for item in _nodes(self.statement.node, "CommonTableExpr")}
-        for node in _nodes(self.statement.node, "RangeVar"):
-            path = [node[key] for key in ("catalogname", "schemaname", "relname") if key in node]
+    def relations(self) -> Iterator[tuple[pg.RangeVar, tuple[int, int], SchemaObject]]:
+        common = {node["CommonTableExpr"]["ctename"] for node in self.nodes if "CommonTableExpr" in node}
+        for node in self.tables:
+            path = path_in(node)
             if (path[1:] or path[0] not in common) and (item := self._relation(path)) is not None:
                 yield node, self.span(node["location"], len(path)), item
 
     def others(self) -> Iterator[tuple[tuple[int, int], SchemaObject]]:
         """Types, collations and functions."""
-        tree, catalog = self.statement.node, self.catalog
-        for node in _nodes(tree, "TypeName"):
-            path = names_of(node["names"])
-            where = [] if is_built_in(node) else self._schemas(path)
+        catalog = self.catalog
+        for type_name in self.types:
+            path = names_of(type_name["names"])
+            where = [] if is_built_in(type_name) else self._schemas(path)
             if item := catalog.find_object(TYPE_CLASSES, where, path[-1]) or catalog.find_composite(where, path[-1]):
-                yield self.span(node["location"], len(path)), item
-        for node in _nodes(tree, "CollateClause"):
-            path = names_of(node["collname"])
+                yield self.span(type_name["location"], len(path)), item
+        for clause in (node["CollateClause"] for node in self.nodes if "CollateClause" in node):
+            path = names_of(clause["collname"])
             if collation := catalog.find_object((Collation,), self._schemas(path), path[-1]):
-                _, start, _ = self.statement.tokens[bisect_left(self.starts, node["location"]) + 1]  # after COLLATE
+                _, start, _ = self.statement.tokens[bisect_left(self.starts, clause["location"]) + 1]  # after COLLATE
                 yield self.span(start, len(path)), collation
-        for node in _nodes(tree, "FuncCall"):
+        for node in self.calls:
             path = names_of(node["funcname"])
             found = (function for schema in self._schemas(path) for function in catalog.functions(schema, path[-1]))
             called = [
@@ -136,22 +135,20 @@ class _Text:
 
     def quoted(self) -> Iterator[tuple[tuple[int, int], SchemaObject]]:
         """Relations in constants: 'item'::regclass, nextval('item_id_seq')."""
-        tree = self.statement.node
-        constants = [
-            node["arg"] for node in _nodes(tree, "TypeCast") if names_of(node["typeName"]["names"])[-1] == ("regclass")
-        ] + [
-            node["args"][0]
-            for node in _nodes(tree, "FuncCall")
-            if names_of(node["funcname"])[-1] in ("nextval", "currval") and "args" in node
+        constants = [cast["arg"] for cast in self.casts if names_of(cast["typeName"]["names"])[-1] == "regclass"]
+        constants += [
+            call["args"][0]
+            for call in self.calls
+            if names_of(call["funcname"])[-1] in ("nextval", "currval") and "args" in call
         ]
         for constant in (node.get("A_Const", {}) for node in constants):
             with suppress(QueryError):
                 if "sval" in constant and (item := self._relation(parse_ident(constant["sval"].get("sval", "")))):
                     yield self.span(constant["location"], 1), item
 
-    def qualifiers(self, relation: Node, alias: str) -> Iterator[_Edit]:
+    def qualifiers(self, relation: pg.RangeVar, alias: str) -> Iterator[_Edit]:
         """Takes the schema from columns that are written schema.table.column."""
-        for node in _nodes(self.statement.node, "ColumnRef"):
+        for node in self.columns:
             if names_of(node["fields"])[-3:-1] == [relation.get("schemaname", self.owner_schema), relation["relname"]]:
                 yield *self.span(node["location"], len(node["fields"]) - 1), quote_ident(alias)
 
@@ -161,7 +158,7 @@ class _Text:
 
 
 def _relation_edits(
-    text: _Text, node: Node, span: tuple[int, int], name: str, needs_alias: bool, columns: Sequence[str] = ()
+    text: _Text, node: pg.RangeVar, span: tuple[int, int], name: str, needs_alias: bool, columns: Sequence[str] = ()
 ) -> Iterator[_Edit]:
     """Puts `name` in the place of a relation, which the rest of the text goes on calling as before."""
     listed = f"({', '.join(map(quote_ident, columns))})" if columns else ""
@@ -203,11 +200,13 @@ def _resolved(catalog: Catalog, owner: SchemaObject, written: str) -> str:
 
 def _extension_edits(text: _Text) -> Iterator[_Edit]:
     """Gives the functions, types and operators of extensions the schemas that these are in now."""
-    tree, catalog = text.statement.node, text.catalog
+    catalog = text.catalog
     calls = [part for part in parts_of(text.owner) if isinstance(part, plan.AnyCall)]
     used = {call.name: extension for call in calls if (extension := extension_used_by(call))}
-    named = [(node, names_of(node["funcname"]), used) for node in _nodes(tree, "FuncCall")]
-    named += [(node, names_of(node["names"]), EXTENSION_OF_TYPE) for node in _nodes(tree, "TypeName")]
+    named: list[tuple[pg.FuncCall | pg.TypeName, list[str], Mapping[str, str]]] = [
+        *[(call, names_of(call["funcname"]), used) for call in text.calls],
+        *[(type_name, names_of(type_name["names"]), EXTENSION_OF_TYPE) for type_name in text.types],
+    ]
     for node, path, extensions in named:
         is_own = bool(extensions_with_function(path[-1])) or extensions is not used
         if path[-1] in extensions and is_own:
@@ -219,34 +218,34 @@ def _extension_edits(text: _Text) -> Iterator[_Edit]:
             yield *text.span(node["location"], len(path)), quote_ident(path[-1])  # the arguments choose the overload
     # OPERATOR() has its own precedence, so it is only written where it cannot change the meaning of the text.
     built_in = {call.name for call in calls if not extension_used_by(call)}
-    for node in _nodes(tree, "A_Expr"):
-        *schema, operator = names_of(node["name"])
-        if node["kind"] != "AEXPR_OP" or operator not in used or operator in (*built_in, *_WITH_OWN_PRECEDENCE):
+    for operation in (node["A_Expr"] for node in text.nodes if "A_Expr" in node):
+        *schema, operator = names_of(operation["name"])
+        if operation["kind"] != "AEXPR_OP" or operator not in used or operator in (*built_in, *_WITH_OWN_PRECEDENCE):
             continue
-        start, prefix = node["location"], schema_prefix(catalog, used[operator])
+        start, prefix = operation["location"], schema_prefix(catalog, used[operator])
         last = bisect_left(text.starts, start) + (5 if schema else 0)  # the tokens of OPERATOR(schema.%)
         stop = text.statement.tokens[last][2]
         if prefix or schema:
             yield start, stop, f" OPERATOR({prefix}{operator}) " if prefix else operator
 
 
-def _with_old_columns(text: _Text, node: Node, span: tuple[int, int], item: SchemaObject) -> Iterator[_Edit]:
-    name, tree = name_of(text.catalog, item), text.statement.node
+def _with_old_columns(text: _Text, node: pg.RangeVar, span: tuple[int, int], item: SchemaObject) -> Iterator[_Edit]:
+    name = name_of(text.catalog, item)
     scans = (part for part in parts_of(text.owner) if isinstance(part, plan.Scan) and part.table == item.id)
     if not isinstance(item, Table) or item.is_flexible or (scan := next(scans, None)) is None:
         yield from _relation_edits(text, node, span, name, False)
         return
     old = {part.source: part.column.name for part in scan.columns}
     added = [column for column in item.columns if column.id not in old]
-    stars = [ref for ref in _nodes(tree, "ColumnRef") if "A_Star" in ref["fields"][-1]]
+    stars = [ref for ref in text.columns if "A_Star" in ref["fields"][-1]]
     kept = [column for column in item.columns if column.id in old]
-    if added and stars and len(list(_nodes(tree, "RangeVar"))) == 1 == len(list(_nodes(tree, "SelectStmt"))):
+    if added and stars and len(text.tables) == 1 == sum("SelectStmt" in node for node in text.nodes):
         for star in stars:
             yield (
                 *text.span(star["location"], len(star["fields"])),
                 ", ".join(quote_ident(old[each.id]) for each in kept),
             )
-    elif added and (stars or any("isNatural" in join for join in _nodes(tree, "JoinExpr"))):
+    elif added and (stars or any("isNatural" in node.get("JoinExpr", ()) for node in text.nodes)):
         listed = ", ".join(f"{quote_ident(column.name)} AS {quote_ident(old[column.id])}" for column in kept)
         yield from _relation_edits(text, node, span, f"(SELECT {listed} FROM {name})", True)
         return
@@ -293,7 +292,7 @@ def _output_names(written: str) -> tuple[str, ...]:
         return ()
 
 
-def _place_of_name(statement: Statement, target: Node) -> tuple[int, int]:
+def _place_of_name(statement: Statement, target: pg.ResTarget) -> tuple[int, int]:
     """Where the name of an item of a SELECT list stands, or would stand."""
     tokens, depth = statement.tokens, 0
     last = bisect_left([start for _, start, _ in tokens], location_of(target) or 0)
@@ -338,7 +337,7 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
         if isinstance(owner, Table) and all(node["relname"] != old or "alias" in node for node, _, _ in relations):
             edits += [
                 (*text.span(node["location"], len(node["fields"]) - 1), quote_ident(owner.name))
-                for node in _nodes(text.statement.node, "ColumnRef")
+                for node in text.columns
                 if names_of(node["fields"])[-2:-1] == [old]
             ]
         return text.statement.with_replaced(set(edits))

@@ -19,7 +19,7 @@ from phantomdb.core.storage.transactions import Tries
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings import set_modes
-from phantomdb.frontends.sql.syntax.parse import Statement, part
+from phantomdb.frontends.sql.syntax.parse import Statement
 
 _BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
 _ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")
@@ -45,9 +45,9 @@ def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
             continue
         result, index = run_together(sql, statements[index:end], is_kept=is_kept, is_undone=is_undone), end
         if is_kept:
-            _, node = part(statements[index].node)
+            modes = statements[index].node["TransactionStmt"].get("options", [])
             try:
-                set_modes(sql.session, node.get("options", []))
+                set_modes(sql.session, modes)
             except BaseException:
                 sql.session.rollback()
                 raise
@@ -58,17 +58,15 @@ def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
 def _kind_of(statement: Statement) -> str:
     if statement.word == "INSERT":  # its rows may never need parsing
         return ""
-    kind, node = part(statement.node)
-    return str(node["kind"]) if kind == "TransactionStmt" else ""
+    return statement.node["TransactionStmt"]["kind"] if statement.kind == "TransactionStmt" else ""
 
 
 def _stands_alone(statement: Statement) -> bool:
     if statement.word == "INSERT":
         return False
-    kind, node = part(statement.node)
     return (
-        kind == "DiscardStmt"
-        or (kind == "VacuumStmt" and "is_vacuumcmd" in node)
+        statement.kind == "DiscardStmt"
+        or "is_vacuumcmd" in statement.node.get("VacuumStmt", ())
         or (_kind_of(statement) in _BEGINNINGS + _ENDINGS)
     )
 

@@ -6,10 +6,14 @@ JDBC's CallableStatement sends one for each value that it expects back: SELECT *
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from copy import deepcopy
+from typing import TYPE_CHECKING
 
 from phantomdb.core.values import VOID, Type
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
+from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
 def without_voids(statement: Statement, declared: Sequence[Type | None]) -> tuple[Statement, list[Type | None]]:
@@ -18,7 +22,7 @@ def without_voids(statement: Statement, declared: Sequence[Type | None]) -> tupl
     if VOID not in types and "void" not in statement.text.lower():
         return statement, types
 
-    def is_void(argument: Node) -> bool:
+    def is_void(argument: pg.Node) -> bool:
         cast = argument.get("TypeCast")
         number = (argument if cast is None else cast["arg"]).get("ParamRef", {}).get("number")
         if number is None or not isinstance(key := statement.parameters[number - 1], int):
@@ -28,14 +32,8 @@ def without_voids(statement: Statement, declared: Sequence[Type | None]) -> tupl
             types[key] = VOID
         return types[key] == VOID
 
-    def cleared(part: Any, name: str = "") -> Any:
-        if isinstance(part, list):
-            return [cleared(item) for item in part]
-        if not isinstance(part, dict):
-            return part
-        if name == "FuncCall" and "args" in part:
-            part = {**part, "args": [argument for argument in part["args"] if not is_void(argument)]}
-        return {key: cleared(value, key) for key, value in part.items() if value != []}
-
-    node = cleared(statement.node)
+    node = deepcopy(statement.node)
+    for call in (item["FuncCall"] for item in nodes_in(node) if "FuncCall" in item):
+        if kept := [argument for argument in call.pop("args", ()) if not is_void(argument)]:
+            call["args"] = kept
     return (statement.inner(node) if VOID in types else statement), types

@@ -15,19 +15,19 @@ GRANT_OPTION = re.compile(r"\s+WITH\s+GRANT\s+OPTION(?=\s*;?\s*$)", re.IGNORECAS
 def grantees_of(text: str) -> list[str]:
     """The roles to which a statement gives objects, privileges or a policy, or from which it takes them. The owner
     "postgres" is left out, since it stands for the admin. SyntaxFailure."""
-    from phantomdb.frontends.sql.syntax.parse import Statement, part
+    from phantomdb.frontends.sql.syntax.parse import Statement
 
-    kind, node = part(Statement(text).node)
-    owners = [
-        one["newowner"]
-        for one in (node, *(item["AlterTableCmd"] for item in node.get("cmds", ())))
-        if "newowner" in one
-    ]
-    for option in node.get("options", ()) if kind == "AlterDefaultPrivilegesStmt" else ():
+    node = Statement(text).node
+    owners = [node["AlterOwnerStmt"]["newowner"]] if "AlterOwnerStmt" in node else []
+    for item in node.get("AlterTableStmt", {}).get("cmds", ()):
+        if "newowner" in item["AlterTableCmd"]:
+            owners.append(item["AlterTableCmd"]["newowner"])
+    defaults = node.get("AlterDefaultPrivilegesStmt", {})
+    for option in defaults.get("options", ()):
         if option["DefElem"]["defname"] == "roles":
             owners += [item["RoleSpec"] for item in option["DefElem"]["arg"]["List"]["items"]]
-    node = node.get("action", node) if kind == "AlterDefaultPrivilegesStmt" else node
-    roles = node.get("roles", ()) if kind == "CreatePolicyStmt" else node.get("grantees", ())
+    grant = node.get("GrantStmt") or defaults.get("action")
+    roles = grant["grantees"] if grant else node.get("CreatePolicyStmt", {}).get("roles", [])
     named = [owner["rolename"] for owner in owners if owner.get("rolename", "postgres") != "postgres"]
     return named + [role["RoleSpec"]["rolename"] for role in roles if "rolename" in role["RoleSpec"]]
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import partial
+from typing import TYPE_CHECKING
 
 from phantomdb.core.access.grants import with_default_grants, with_grants
 from phantomdb.core.access.privileges import PRIVILEGES, class_of
@@ -19,7 +20,15 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import OWNER, Role
-from phantomdb.frontends.sql.access.roles import add, current_role, grantees, name_of, owner_named, require_grantor
+from phantomdb.frontends.sql.access.roles import (
+    add,
+    current_role,
+    grantees,
+    name_of,
+    owner_named,
+    require_grantor,
+    specifications_in,
+)
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.definitions.alterations import find
 from phantomdb.frontends.sql.definitions.databases import database_named
@@ -27,7 +36,10 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, options
 from phantomdb.frontends.sql.definitions.objects import find_object
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
-from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
+from phantomdb.frontends.sql.syntax.parse import names_of, text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _CLASSES = {
     "OBJECT_TABLE": "table",
@@ -40,14 +52,14 @@ _FOR_DEFINITIONS = ("OBJECT_TYPE", "OBJECT_DOMAIN", "OBJECT_LANGUAGE")
 _KNOWN = {privilege for privileges in PRIVILEGES.values() for privilege in privileges}
 
 
-def bind_grant(work: Work, node: Node) -> None:
+def bind_grant(work: Work, node: pg.GrantStmt) -> None:
     """GrantStmt."""
     is_grant = "is_grant" in node
     work.definition.tag = "GRANT" if is_grant else "REVOKE"
     require_grantor(work, node)
     if node["objtype"] in _FOR_DEFINITIONS:
-        for item in node["objects"] if node["objtype"] != "OBJECT_LANGUAGE" else ():
-            find_object(work, node["objtype"], item)
+        for name in node["objects"] if node["objtype"] != "OBJECT_LANGUAGE" else ():
+            find_object(work, node["objtype"], name)
     roles = _roles(work, node)
     for item in _objects(work, node) if node["objtype"] not in _FOR_DEFINITIONS else ():
         privileges = list(_privileges(work, node, class_of(item), item))
@@ -79,16 +91,17 @@ def _may_grant(work: Work, item: Securable, is_grant: bool) -> bool:
     return False
 
 
-def _creators(work: Work, chosen: dict[str, Node]) -> list[str]:
+def _creators(work: Work, chosen: dict[str, pg.DefElem]) -> list[str]:
     """FOR ROLE; the admin is an empty name."""
-    named = list(map(name_of, chosen["roles"]["arg"]["List"]["items"])) if "roles" in chosen else [current_role()]
+    written = specifications_in(chosen["roles"]["arg"]["List"]["items"]) if "roles" in chosen else []
+    named = list(map(name_of, written)) or [current_role()]
     owners = [owner_named(work, name, "FOR ROLE") or OWNER for name in named]
     for owner in owners:
         work.require_member(owner, f'must be member of role "{owner}"')
     return ["" if owner == OWNER else owner for owner in owners]
 
 
-def bind_default_privileges(work: Work, node: Node) -> None:
+def bind_default_privileges(work: Work, node: pg.AlterDefaultPrivilegesStmt) -> None:
     """AlterDefaultPrivilegesStmt."""
     work.definition.tag = "ALTER DEFAULT PRIVILEGES"
     action, chosen = node["action"], options(node.get("options", ()))
@@ -120,7 +133,7 @@ def bind_default_privileges(work: Work, node: Node) -> None:
     )
 
 
-def _roles(work: Work, node: Node) -> list[str]:
+def _roles(work: Work, node: pg.GrantStmt) -> list[str]:
     """The roles whose grants change."""
     kind, roles = node["objtype"], grantees(work, node["grantees"])
     if kind in _FOR_DEFINITIONS:
@@ -134,7 +147,7 @@ def _roles(work: Work, node: Node) -> list[str]:
     return [] if "grant_option" in node else [role for role in roles if role not in ADMINS]
 
 
-def _objects(work: Work, node: Node) -> Iterator[Securable]:
+def _objects(work: Work, node: pg.GrantStmt) -> Iterator[Securable]:
     kind, names, catalog = node["objtype"], work.names, work.names.catalog
     for item in node["objects"]:
         if (name := _system_name(work, node, item)) is not None:
@@ -167,7 +180,7 @@ def _objects(work: Work, node: Node) -> Iterator[Securable]:
             yield relation
 
 
-def _system_name(work: Work, node: Node, item: Node) -> str | None:
+def _system_name(work: Work, node: pg.GrantStmt, item: pg.Node) -> str | None:
     """The name of the system's schema or table that is meant; None: it is something else."""
     if node["targtype"] == "ACL_TARGET_ALL_IN_SCHEMA" or node["objtype"] == "OBJECT_SCHEMA":
         return text_of(item) if text_of(item) in SYSTEM_SCHEMAS else None
@@ -178,7 +191,7 @@ def _system_name(work: Work, node: Node, item: Node) -> str | None:
     return name.name if is_system else None
 
 
-def _require_open(work: Work, node: Node, name: str) -> None:
+def _require_open(work: Work, node: pg.GrantStmt, name: str) -> None:
     """Every role reads the system's tables, so a grant of that is done already, and nothing else is possible."""
     named = {entry["AccessPriv"].get("priv_name") for entry in node.get("privileges", ())}
     if "is_grant" not in node or not named or not named <= {"select", "usage"}:
@@ -186,7 +199,7 @@ def _require_open(work: Work, node: Node, name: str) -> None:
     work.notice(f'every role may read "{name}" already')
 
 
-def _privileges(work: Work, node: Node, kind: str, item: Securable | None) -> Iterator[tuple[str, int]]:
+def _privileges(work: Work, node: pg.GrantStmt, kind: str, item: Securable | None) -> Iterator[tuple[str, int]]:
     """(privilege, column or 0) of each that the statement names."""
     for named in [entry["AccessPriv"] for entry in node.get("privileges", ())] or [{}]:
         privilege = named.get("priv_name", "")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
+from typing import TYPE_CHECKING
 
 from phantomdb.core.access.owners import leader_of, owned_by, with_owner
 from phantomdb.core.access.roles import ADMINS, drop_owned, require_role
@@ -16,15 +17,17 @@ from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.work import Change, RebindView
 from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
 from phantomdb.core.roles import OWNER
-from phantomdb.frontends.sql.access.roles import add, name_of, owner_named, role_in
+from phantomdb.frontends.sql.access.roles import add, name_of, owner_named, role_in, specifications_in
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.routines.replacing import with_replaced
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_owner_to(work: Work, item: Owned, role: Node) -> None:
-    """OWNER TO of any object. `role`: a RoleSpec."""
+def bind_owner_to(work: Work, item: Owned, role: pg.RoleSpec) -> None:
+    """Binds OWNER TO of any object."""
     work.require_owner(item)
     if (owner := owner_named(work, name_of(role), "OWNER TO")) is None:
         return
@@ -73,16 +76,16 @@ def _with_views_bound(work: Work, catalog: Catalog, relation: Table | View) -> C
     return catalog
 
 
-def _roles(work: Work, node: Node, verb: str) -> list[str]:
+def _roles(work: Work, node: pg.ReassignOwnedStmt | pg.DropOwnedStmt, verb: str) -> list[str]:
     """The roles after BY."""
-    names = [role_in(work, role) for role in node["roles"]]
+    names = [role_in(work, role) for role in specifications_in(node["roles"])]
     for name in names:
         require_role(work.names.catalog, name)
         work.require_member(name, f"permission denied to {verb} objects")
     return names
 
 
-def bind_reassign_owned(work: Work, node: Node) -> None:
+def bind_reassign_owned(work: Work, node: pg.ReassignOwnedStmt) -> None:
     """ReassignOwnedStmt."""
     roles, new = _roles(work, node, "reassign"), role_in(work, node["newrole"])
     require_role(work.names.catalog, new)
@@ -94,7 +97,7 @@ def bind_reassign_owned(work: Work, node: Node) -> None:
         work.add(partial(_given, work, ids=ids, owner=owner))
 
 
-def bind_drop_owned(work: Work, node: Node) -> None:
+def bind_drop_owned(work: Work, node: pg.DropOwnedStmt) -> None:
     """DropOwnedStmt. As in PostgreSQL, it drops no database. Only the admin takes a role out of the grants and policies
     of others."""
     roles, catalog, cascade = _roles(work, node, "drop"), work.names.catalog, node["behavior"] == "DROP_CASCADE"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -26,13 +26,16 @@ from phantomdb.frontends.sql.definitions.alterations import find
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.inlining import inlined
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _POLICY = Clause("policy expressions")
 _OF_SUBQUERIES = 1 << 24  # added to the numbers of their columns, so that none is the id of a stored one
 
 
-def bind_create_policy(work: Work, node: Node) -> None:
+def bind_create_policy(work: Work, node: pg.CreatePolicyStmt) -> None:
     table = _table(work, QualifiedName.of(work.names, node["table"]))
     name = _free_name(table, node["policy_name"])
     policy = _with_clauses(
@@ -41,19 +44,19 @@ def bind_create_policy(work: Work, node: Node) -> None:
     add(work, lambda catalog: catalog.with_object(replace(table, policies=(*table.policies, policy))))
 
 
-def bind_alter_policy(work: Work, node: Node) -> None:
+def bind_alter_policy(work: Work, node: pg.AlterPolicyStmt) -> None:
     table = _table(work, QualifiedName.of(work.names, node["table"]))
     policy = _policy(table, node["policy_name"])
     _replace(work, table, policy, _with_clauses(work, table, policy, node))
 
 
-def bind_rename_policy(work: Work, node: Node) -> None:
+def bind_rename_policy(work: Work, node: pg.RenameStmt) -> None:
     table = _table(work, QualifiedName.of(work.names, node["relation"]))
     policy = _policy(table, node["subname"])
     _replace(work, table, policy, replace(policy, name=_free_name(table, node["newname"])))
 
 
-def bind_drop_policy(work: Work, node: Node) -> None:
+def bind_drop_policy(work: Work, node: pg.DropStmt) -> None:
     *path, name = names_of(node["objects"][0]["List"]["items"])
     table = find(work, QualifiedName.joined(work.names, path), "missing_ok" in node)
     if table is None:
@@ -96,7 +99,7 @@ def _replace(work: Work, table: Table, old: Policy, new: Policy) -> None:
     add(work, change)
 
 
-def _with_clauses(work: Work, table: Table, policy: Policy, node: Node) -> Policy:
+def _with_clauses(work: Work, table: Table, policy: Policy, node: pg.CreatePolicyStmt | pg.AlterPolicyStmt) -> Policy:
     """TO, USING and WITH CHECK."""
     if "with_check" in node and policy.command in ("select", "delete"):
         raise SyntaxFailure("WITH CHECK cannot be applied to SELECT or DELETE")
@@ -124,7 +127,7 @@ def _with_clauses(work: Work, table: Table, policy: Policy, node: Node) -> Polic
     )
 
 
-def _condition(work: Work, table: Table, node: Node, word: str) -> StoredExpression:
+def _condition(work: Work, table: Table, node: pg.Node, word: str) -> StoredExpression:
     """The fields of collections have no known types here: a policy holds for documents of any shape."""
     names = Names(work.names.catalog, work.names.database.name, work.names.search_path)
     names.keeps_views, names.used = True, work.names.used

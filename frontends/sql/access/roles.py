@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -30,7 +30,9 @@ from phantomdb.core.values import TEXT, TIMESTAMPTZ
 from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _ATTRIBUTES = {
     "inherit": "inherits",
@@ -52,19 +54,22 @@ def current_role() -> str:
     return role if isinstance(role, str) else OWNER
 
 
-def name_of(specification: Node) -> str:
-    """The role that a RoleSpec names."""
-    body = specification.get("RoleSpec", specification)
-    if body["roletype"] == "ROLESPEC_SESSION_USER":
+def specifications_in(roles: list[pg.Node]) -> list[pg.RoleSpec]:
+    return [role["RoleSpec"] for role in roles]
+
+
+def name_of(specification: pg.RoleSpec) -> str:
+    """Returns the name of a role, which may be written as CURRENT_USER or the like."""
+    if specification["roletype"] == "ROLESPEC_SESSION_USER":
         now = context.current()
         if now.session_user != now.user:
             catalog: Any = now.catalog
             return str(now.session_user) if catalog.role(now.session_user) is not None else OWNER
-    names: dict[str, str] = {"ROLESPEC_CSTRING": body.get("rolename", ""), "ROLESPEC_PUBLIC": PUBLIC}
-    return names.get(body["roletype"]) or current_role()
+    names: dict[str, str] = {"ROLESPEC_CSTRING": specification.get("rolename", ""), "ROLESPEC_PUBLIC": PUBLIC}
+    return names.get(specification["roletype"]) or current_role()
 
 
-def role_in(work: Work, specification: Node) -> str:
+def role_in(work: Work, specification: pg.RoleSpec) -> str:
     """The same, where "postgres" is the admin unless a role has that name."""
     name = name_of(specification)
     return OWNER if name == "postgres" and work.names.catalog.role(name) is None else name
@@ -89,23 +94,23 @@ def owner_named(work: Work, name: str, clause: str) -> str | None:
     return None
 
 
-def grantees(work: Work, specifications: list[Node]) -> list[str]:
+def grantees(work: Work, roles: list[pg.Node]) -> list[str]:
     """Roles that exist, or PUBLIC. UndefinedObject."""
-    names = list(dict.fromkeys(map(partial(role_in, work), specifications)))
+    names = list(dict.fromkeys(map(partial(role_in, work), specifications_in(roles))))
     for name in names:
         if name != PUBLIC:
             require_role(work.names.catalog, name)
     return names
 
 
-def require_grantor(work: Work, node: Node) -> None:
+def require_grantor(work: Work, node: pg.GrantStmt | pg.GrantRoleStmt) -> None:
     """GRANTED BY: every grant is the owner's."""
     if "grantor" in node:
         require_role(work.names.catalog, role_in(work, node["grantor"]))
         work.notice("GRANTED BY has no effect here: every grant is the owner's")
 
 
-def bind_create_role(work: Work, node: Node) -> None:
+def bind_create_role(work: Work, node: pg.CreateRoleStmt) -> None:
     work.definition.tag = "CREATE ROLE"
     add(work, partial(create_role, name=node["role"]))
     chosen = options(node.get("options", ()))
@@ -114,7 +119,7 @@ def bind_create_role(work: Work, node: Node) -> None:
     _bind_options(work, node["role"], chosen, adds=True)
 
 
-def bind_alter_role(work: Work, node: Node) -> None:
+def bind_alter_role(work: Work, node: pg.AlterRoleStmt) -> None:
     work.definition.tag = "ALTER ROLE"
     name = role_in(work, node["role"])
     require_role(work.names.catalog, name)
@@ -122,7 +127,7 @@ def bind_alter_role(work: Work, node: Node) -> None:
     _bind_options(work, name, options(node.get("options", ())), adds=node.get("action") != -1)
 
 
-def _bind_options(work: Work, name: str, chosen: dict[str, Node], *, adds: bool) -> None:
+def _bind_options(work: Work, name: str, chosen: dict[str, pg.DefElem], *, adds: bool) -> None:
     attributes: dict[str, Any] = {
         _ATTRIBUTES[option]: option_flag(value) for option, value in chosen.items() if option in _ATTRIBUTES
     }
@@ -152,7 +157,7 @@ def _bind_options(work: Work, name: str, chosen: dict[str, Node], *, adds: bool)
         if option == "adminmembers":
             raise _admin_option(position)
         for named in value["arg"]["List"]["items"] if option in ("addroleto", "rolemembers") else ():
-            other = role_in(work, named)
+            other = role_in(work, named["RoleSpec"])
             role, member = (other, name) if option == "addroleto" else (name, other)
             add(work, partial(add_member if adds else remove_member, role=role, member=member))
 
@@ -167,13 +172,13 @@ def _admin_option(position: int | None) -> FeatureNotSupported:
     return FeatureNotSupported("ADMIN OPTION is not supported: only the role admin grants roles", position=position)
 
 
-def bind_grant_role(work: Work, node: Node) -> None:
+def bind_grant_role(work: Work, node: pg.GrantRoleStmt) -> None:
     is_grant = "is_grant" in node
     work.definition.tag = "GRANT ROLE" if is_grant else "REVOKE ROLE"
     require_grantor(work, node)
     if work.rights is not None:
-        granted = node["granted_roles"][0]["AccessPriv"]["priv_name"]
-        raise InsufficientPrivilege(f'must have admin option on role "{granted}"')
+        first = node["granted_roles"][0]["AccessPriv"]["priv_name"]
+        raise InsufficientPrivilege(f'must have admin option on role "{first}"')
     for option, value in options(node.get("opt", ())).items():
         if option == "admin" and not is_grant:  # REVOKE ADMIN OPTION FOR: nobody has it
             return
@@ -185,7 +190,7 @@ def bind_grant_role(work: Work, node: Node) -> None:
                 position=value.get("location"),
             )
     for granted in node["granted_roles"]:
-        for member in map(partial(role_in, work), node["grantee_roles"]):
+        for member in map(partial(role_in, work), specifications_in(node["grantee_roles"])):
             add(
                 work,
                 partial(
@@ -194,9 +199,9 @@ def bind_grant_role(work: Work, node: Node) -> None:
             )
 
 
-def bind_drop_role(work: Work, node: Node) -> None:
+def bind_drop_role(work: Work, node: pg.DropRoleStmt) -> None:
     work.definition.tag = "DROP ROLE"
-    for name in dict.fromkeys(map(name_of, node["roles"])):
+    for name in dict.fromkeys(map(name_of, specifications_in(node["roles"]))):
         if role_exists(work.names.catalog, name):
             add(work, partial(drop_role, name=name))
         elif "missing_ok" in node:
@@ -205,7 +210,7 @@ def bind_drop_role(work: Work, node: Node) -> None:
             raise UndefinedObject(f'role "{name}" does not exist')
 
 
-def bind_rename_role(work: Work, node: Node) -> None:
+def bind_rename_role(work: Work, node: pg.RenameStmt) -> None:
     work.definition.tag = "ALTER ROLE"
     add(work, partial(rename_role, name=node["subname"], new_name=node["newname"]))
 

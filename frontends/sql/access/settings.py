@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from msgspec.structs import replace
 
 from phantomdb.core.access.roles import definition_of as role_definition
@@ -13,10 +15,12 @@ from phantomdb.frontends.sql.access.roles import add, require_own, role_in
 from phantomdb.frontends.sql.definitions.databases import database_named
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.settings import stored_setting
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_role_setting(work: Work, node: Node) -> None:
+def bind_role_setting(work: Work, node: pg.AlterRoleSetStmt) -> None:
     """AlterRoleSetStmt."""
     work.definition.tag = "ALTER ROLE"
     if "role" not in node:
@@ -42,7 +46,7 @@ def bind_role_setting(work: Work, node: Node) -> None:
     add(work, change)
 
 
-def bind_database_setting(work: Work, node: Node) -> None:
+def bind_database_setting(work: Work, node: pg.AlterDatabaseSetStmt) -> None:
     """AlterDatabaseSetStmt."""
     database, body = database_named(work, node["dbname"]), node["setstmt"]
     work.require_owner(database)

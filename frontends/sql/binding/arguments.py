@@ -6,12 +6,16 @@ make_interval(days => 3)        jsonb_path_query(doc, '$.a', silent => true)
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedFunction
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Value
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.syntax.parse import Node, location_of
+from phantomdb.frontends.sql.syntax.parse import location_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _Defaults = dict[str, Value]  # by name, in order; None: the argument is needed
 _SET: _Defaults = {"jsonb_in": None, "path": None, "replacement": None}
@@ -27,7 +31,7 @@ _PARAMETERS: dict[str, _Defaults] = {
 }
 
 
-def in_order(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node]) -> list[plan.Expression]:
+def in_order(binder: BaseExpressionBinder, name: str, arguments: Sequence[pg.Node]) -> list[plan.Expression]:
     """Binds the arguments. If one has a name, those that are left out get their defaults."""
     if not any("NamedArgExpr" in argument for argument in arguments):
         return binder.bind_all(arguments)

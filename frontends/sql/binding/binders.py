@@ -20,12 +20,13 @@ from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import BOOL, Type
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 if TYPE_CHECKING:
     from phantomdb.core.context import Configuration
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.binding.names import Names
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 CommonTable = tuple[int, tuple[str, ...], tuple[Type, ...]]  # number, names and types of the columns
 
@@ -42,7 +43,7 @@ class BaseQueryBinder(ABC):
     names."""
 
     def __init__(
-        self, builder: Builder, names: Names, as_of: dict[int, Node] | None = None, *, may_have_effects: bool = False
+        self, builder: Builder, names: Names, as_of: dict[int, pg.Node] | None = None, *, may_have_effects: bool = False
     ) -> None:
         self.builder, self.names = builder, names
         builder.extensions = frozenset(names.extensions)
@@ -61,15 +62,15 @@ class BaseQueryBinder(ABC):
         self._last_table = 0
 
     @abstractmethod
-    def bind(self, node: Node, outer: Scope | None = None) -> plan.Query:
+    def bind(self, node: pg.Node, outer: Scope | None = None) -> plan.Query:
         """A SelectStmt: SELECT, VALUES, UNION, TABLE."""
 
     @abstractmethod
-    def change(self, node: Node) -> plan.Change:
+    def change(self, node: pg.Node) -> plan.Change:
         """An INSERT, UPDATE, DELETE or MERGE inside a query."""
 
     @abstractmethod
-    def common_tables(self, clause: Node | None, outer: Scope | None) -> tuple[list[plan.CommonTable], int]:
+    def common_tables(self, clause: pg.WithClause | None, outer: Scope | None) -> tuple[list[plan.CommonTable], int]:
         """(queries of WITH, number of queries around it). Their names are known until the caller cuts `common` back to
         that number."""
 
@@ -83,11 +84,11 @@ class BaseQueryBinder(ABC):
         self._last_table += 1
         return self._last_table
 
-    def statement(self, node: Node) -> plan.Query | plan.Change:
+    def statement(self, node: pg.Node) -> plan.Query | plan.Change:
         """A whole query, or a change of rows."""
         return self.resolve_types(self.bind(node)) if "SelectStmt" in node else self.change(node)
 
-    def subquery(self, node: Node, binder: BaseExpressionBinder) -> plan.Query:
+    def subquery(self, node: pg.Node, binder: BaseExpressionBinder) -> plan.Query:
         """A query inside an expression; it may name columns of the scope that the expression stands in."""
         scope = binder.scope
         before, scope.clause = scope.clause, binder.clause
@@ -132,33 +133,33 @@ class BaseExpressionBinder(ABC):
     """The scope and the clause in which expressions are bound. `windows`: WINDOW name AS (...)."""
 
     def __init__(
-        self, queries: BaseQueryBinder, scope: Scope, clause: Clause, windows: dict[str, Node] | None = None
+        self, queries: BaseQueryBinder, scope: Scope, clause: Clause, windows: dict[str, pg.WindowDef] | None = None
     ) -> None:
         self.queries, self.scope, self.clause = queries, scope, clause
         self.builder: Builder = queries.builder
         self.windows = windows or {}
 
     @abstractmethod
-    def bind(self, node: Node) -> plan.Expression:
+    def bind(self, node: pg.Node) -> plan.Expression:
         """The expression; its literal may still be untyped."""
 
     def within(self, clause: Clause) -> Self:
         return self.__class__(self.queries, self.scope, clause, self.windows)
 
-    def bind_typed(self, node: Node) -> plan.Expression:
+    def bind_typed(self, node: pg.Node) -> plan.Expression:
         return self.builder.resolve_type(self.bind(node))
 
-    def condition(self, node: Node, where: str = "") -> plan.Expression:
+    def condition(self, node: pg.Node, where: str = "") -> plan.Expression:
         """`where`: the word that takes it, if not the clause."""
         value = self.bind(node)
         if value.type is BOOL:  # a location takes a walk over the whole node
             return value
         return self.builder.condition(value, where or self.clause.name, location_of(node))
 
-    def bind_all(self, nodes: Sequence[Node]) -> list[plan.Expression]:
+    def bind_all(self, nodes: Sequence[pg.Node]) -> list[plan.Expression]:
         return [self.bind(node) for node in nodes]
 
-    def sort_key(self, node: Node, expression: plan.Expression | None = None) -> plan.SortKey:
+    def sort_key(self, node: pg.Node, expression: plan.Expression | None = None) -> plan.SortKey:
         """An item of ORDER BY; `expression`: its value, if that is bound already."""
         body = node["SortBy"]
         if expression is None:

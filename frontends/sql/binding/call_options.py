@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from phantomdb.core.errors.statements import WrongObjectType
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 OF_AGGREGATES = ("agg_star", "agg_distinct", "agg_order", "agg_filter", "agg_within_group", "over")
 
 
-def require_plain(call: Node) -> None:
+def require_plain(call: pg.FuncCall) -> None:
     """WrongObjectType: it has a clause of aggregates or window functions."""
     name, position = names_of(call["funcname"])[-1], call.get("location")
     if "over" in call:

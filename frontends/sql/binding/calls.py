@@ -6,7 +6,7 @@ extract(year FROM d)    count(DISTINCT a) FILTER (WHERE b)    sum(x) OVER (PARTI
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
@@ -42,14 +42,15 @@ from phantomdb.frontends.sql.binding.subscripts import rectangular
 from phantomdb.frontends.sql.binding.windows import bind_over
 from phantomdb.frontends.sql.routines.calls import arguments_of, bind_function, function_of, python_function
 from phantomdb.frontends.sql.routines.overloads import Invocation
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 OfGroups = TypeVar("OfGroups", plan.AggregateCall, plan.Call)  # an aggregate, or grouping()
 
 if TYPE_CHECKING:
     from phantomdb.core.python_functions.registered import PythonFunction
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
-_Argument = Node | plan.Expression  # of an aggregate: as it is written, or bound already
+_Argument: TypeAlias = "pg.Node | plan.Expression"  # of an aggregate: as it is written, or bound already
 # Functions that take a row as well.
 _OF_ROWS = {"row_to_json", "to_json", "to_jsonb"}
 # The value of these aggregates shows the order of the rows: DISTINCT sorts them.
@@ -64,11 +65,11 @@ _JSON_KINDS = {
 }
 
 
-def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expression:
     """A FuncCall."""
     path = names_of(body["funcname"])
     name = path[-1]
-    arguments: list[Node] = body.get("args", [])
+    arguments = body.get("args", [])
     position = body.get("location")
     if body.get("funcformat") == "COERCE_SQL_SYNTAX":
         return _spelled(binder, name, arguments, position)
@@ -150,7 +151,7 @@ def _distinct_as_json(binder: BaseExpressionBinder, name: str, items: plan.Expre
     )
 
 
-def _python(binder: BaseExpressionBinder, function: PythonFunction, body: Node) -> plan.Expression:
+def _python(binder: BaseExpressionBinder, function: PythonFunction, body: pg.FuncCall) -> plan.Expression:
     """A call of a function that the program has registered."""
     from phantomdb.frontends.sql.routines import python_calls
 
@@ -165,7 +166,7 @@ def _python(binder: BaseExpressionBinder, function: PythonFunction, body: Node) 
     return _of_its_level(binder, _aggregate(binder, declaration.call_name, values, body, c.ARGUMENT), position)
 
 
-def _of_user(binder: BaseExpressionBinder, invocation: Invocation, body: Node) -> plan.Expression:
+def _of_user(binder: BaseExpressionBinder, invocation: Invocation, body: pg.FuncCall) -> plan.Expression:
     """A call of an aggregate of CREATE AGGREGATE."""
     values = arguments_of(invocation)
     if "over" in body:
@@ -173,7 +174,9 @@ def _of_user(binder: BaseExpressionBinder, invocation: Invocation, body: Node) -
     return _of_its_level(binder, _aggregate(binder, "call aggregate", values, body, c.ARGUMENT), body.get("location"))
 
 
-def _spelled(binder: BaseExpressionBinder, name: str, arguments: list[Node], position: int | None) -> plan.Expression:
+def _spelled(
+    binder: BaseExpressionBinder, name: str, arguments: list[pg.Node], position: int | None
+) -> plan.Expression:
     """Syntax with keywords, which the parser turns into a call whose arguments may have another order."""
     builder = binder.builder
     if name == "extract":
@@ -187,14 +190,14 @@ def _spelled(binder: BaseExpressionBinder, name: str, arguments: list[Node], pos
     return builder.call("strpos" if name == "position" else name, binder.bind_all(arguments), position)
 
 
-def _written_items(node: Node) -> list[Node]:
+def _written_items(node: pg.Node) -> list[pg.Node]:
     """The items of ARRAY[a, b] of one dimension; none for any other expression."""
-    items: list[Node] = node.get("A_ArrayExpr", {}).get("elements", [])
+    items = node.get("A_ArrayExpr", {}).get("elements", [])
     return [] if any("A_ArrayExpr" in item for item in items) else items
 
 
 def _with_variadic(
-    binder: BaseExpressionBinder, name: str, arguments: list[Node], position: int | None
+    binder: BaseExpressionBinder, name: str, arguments: list[pg.Node], position: int | None
 ) -> plan.Expression:
     """concat_ws(',', VARIADIC tags): the elements of the last argument are arguments."""
     builder = binder.builder
@@ -217,7 +220,7 @@ def _with_variadic(
     return catalog_types.of_call(builder, name, values, call)
 
 
-def _filled(binder: BaseExpressionBinder, item: Node, sizes: list[Node], position: int | None) -> plan.Expression:
+def _filled(binder: BaseExpressionBinder, item: pg.Node, sizes: list[pg.Node], position: int | None) -> plan.Expression:
     """array_fill(0, ARRAY[2, 3]), whose type has as many dimensions as there are sizes."""
     builder = binder.builder
     value = binder.bind(item)
@@ -230,7 +233,7 @@ def _filled(binder: BaseExpressionBinder, item: Node, sizes: list[Node], positio
 
 
 def _aggregate(
-    binder: BaseExpressionBinder, name: str, arguments: Sequence[_Argument], body: Node, clause: c.Clause
+    binder: BaseExpressionBinder, name: str, arguments: Sequence[_Argument], body: pg.FuncCall, clause: c.Clause
 ) -> plan.AggregateCall:
     """count(*), sum(DISTINCT x), array_agg(x ORDER BY y), percentile_cont(p) WITHIN GROUP (ORDER BY x)."""
     inner = binder.within(clause)
@@ -293,7 +296,9 @@ def _of_its_level(binder: BaseExpressionBinder, call: OfGroups, position: int | 
     return call
 
 
-def _over(binder: BaseExpressionBinder, name: str, arguments: Sequence[_Argument], body: Node) -> plan.Expression:
+def _over(
+    binder: BaseExpressionBinder, name: str, arguments: Sequence[_Argument], body: pg.FuncCall
+) -> plan.Expression:
     position = body.get("location")
     if not binder.clause.windows:
         raise WindowingError(f"window functions are not allowed in {binder.clause.name}", position=position)
@@ -305,17 +310,17 @@ def _over(binder: BaseExpressionBinder, name: str, arguments: Sequence[_Argument
 # -------------------------------------------------------------------- nodes of their own
 
 
-def bind_coalesce(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+def bind_coalesce(binder: BaseExpressionBinder, body: pg.CoalesceExpr) -> plan.Expression:
     return binder.builder.call("coalesce", binder.bind_all(body["args"]), body.get("location"))
 
 
-def bind_greatest(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+def bind_greatest(binder: BaseExpressionBinder, body: pg.MinMaxExpr) -> plan.Expression:
     return binder.builder.call(
         body["op"].removeprefix("IS_").lower(), binder.bind_all(body["args"]), body.get("location")
     )
 
 
-def bind_value_function(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+def bind_value_function(binder: BaseExpressionBinder, body: pg.SQLValueFunction) -> plan.Expression:
     """current_date and the like, which need no parentheses; current_time(3) has seconds with three digits."""
     name = body["op"].removeprefix("SVFOP_").lower()
     arguments = [binder.builder.literal(body.get("typmod", 0))] if name.endswith("_n") else []
@@ -324,18 +329,18 @@ def bind_value_function(binder: BaseExpressionBinder, body: Node) -> plan.Expres
     return binder.builder.call(name, arguments, body.get("location"))
 
 
-def bind_grouping(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+def bind_grouping(binder: BaseExpressionBinder, body: pg.GroupingFunc) -> plan.Expression:
     call = plan.Call(INT, "grouping", tuple(binder.within(c.ARGUMENT).bind_all(body["args"])))
     return _of_its_level(binder, call, body.get("location"))
 
 
-def bind_is_json(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
+def bind_is_json(binder: BaseExpressionBinder, body: pg.JsonIsPredicate) -> plan.Expression:
     if body.get("unique_keys"):
         raise FeatureNotSupported("IS JSON WITH UNIQUE KEYS", position=body.get("location"))
     return binder.builder.call(_JSON_KINDS[body["item_type"]], [binder.bind(body["expr"])], body.get("location"))
 
 
-CALLS: dict[str, Callable[[BaseExpressionBinder, Node], plan.Expression]] = {
+CALLS: dict[str, Callable[[BaseExpressionBinder, Any], plan.Expression]] = {
     "FuncCall": bind_call,
     "CoalesceExpr": bind_coalesce,
     "MinMaxExpr": bind_greatest,

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -41,7 +42,10 @@ from phantomdb.frontends.sql.binding.updatable_views import UpdatableView, requi
 from phantomdb.frontends.sql.definitions.expressions import INDEX, Columns
 from phantomdb.frontends.sql.routines.inlining import inlined, versioned
 from phantomdb.frontends.sql.syntax.hints import meant
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, part
+from phantomdb.frontends.sql.syntax.parse import CHANGES, change_in, kind_of, location_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
 _VALUES_ONLY = {"valuesLists", "limitOption", "op"}  # of a SelectStmt that is nothing but rows
@@ -61,18 +65,13 @@ class ChangeBinder:
         self._triggered: View | None = None  # the view that it names, if a trigger makes the change instead
         self._old: tuple[plan.Column, ...] = ()  # the columns of that view in the source
 
-    def bind(self, node: Node) -> plan.Change:
-        kind, body = part(node)
-        methods: dict[str, Callable[[Node], plan.Change]] = {
-            "InsertStmt": self._insert,
-            "UpdateStmt": self._update,
-            "DeleteStmt": self._delete,
-            "MergeStmt": self._merge,
-        }
-        self._event = kind.removesuffix("Stmt").upper()
+    def bind(self, node: pg.Node) -> plan.Change:
+        body = change_in(node)
+        assert body is not None
+        self._event = CHANGES[kind_of(node)]
         tables, depth = self.queries.common_tables(body.get("withClause"), None)
         try:
-            change = methods[kind](body)
+            change = self._change(node)
         finally:
             del self.queries.common[depth:]
         if self._triggered is not None:  # no table gives the columns a default that the view lacks
@@ -88,6 +87,15 @@ class ChangeBinder:
         if tables:
             change = replace(change, source=plan.With(tuple(tables), change.source))
         return change
+
+    def _change(self, node: pg.Node) -> plan.Change:
+        if "InsertStmt" in node:
+            return self._insert(node["InsertStmt"])
+        if "UpdateStmt" in node:
+            return self._update(node["UpdateStmt"])
+        if "DeleteStmt" in node:
+            return self._delete(node["DeleteStmt"])
+        return self._merge(node["MergeStmt"])
 
     @property
     def _is_guarded(self) -> bool:
@@ -110,7 +118,7 @@ class ChangeBinder:
             return found
         return replace(found, columns=guard_for_views(names.catalog, self._user).part_of(view, found.columns))
 
-    def _target(self, body: Node) -> tuple[Table, str]:
+    def _target(self, body: pg.RangeVar) -> tuple[Table, str]:
         """The table that is changed, and its name in the statement."""
         name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
         self.queries.names.require_schema_of(body)
@@ -163,7 +171,7 @@ class ChangeBinder:
         item = FromBinder(self.queries, None).stored(table, alias)
         return item if self._view is None else self._view.shown(item)
 
-    def _column(self, table: Table, target: Node) -> Column:
+    def _column(self, table: Table, target: pg.ResTarget | pg.IndexElem) -> Column:
         """The column that a ResTarget names."""
         name = target["name"]
         if self._view is not None:
@@ -189,7 +197,7 @@ class ChangeBinder:
 
     # ---------------------------------------------------------------- INSERT
 
-    def _insert(self, body: Node) -> plan.Insert:
+    def _insert(self, body: pg.InsertStmt) -> plan.Insert:
         relation, self._overriding = body["relation"], body["override"]
         position = relation.get("location")
         table, alias = self._target(relation)
@@ -239,7 +247,7 @@ class ChangeBinder:
             self._view_checks(),
         )
 
-    def _named_columns(self, table: Table, targets: Sequence[Node]) -> list[Column]:
+    def _named_columns(self, table: Table, targets: Sequence[pg.Node]) -> list[Column]:
         bodies = [target["ResTarget"] for target in targets]
         columns = [self._column(table, body) for body in bodies]
         steps = [() if table.is_flexible else body.get("indirection", ()) for body in bodies]
@@ -256,7 +264,7 @@ class ChangeBinder:
         ]
 
     def _with_parts(
-        self, table: Table, targets: Sequence[Node], assignments: list[plan.Assignment], binder: ExpressionBinder
+        self, table: Table, targets: Sequence[pg.Node], assignments: list[plan.Assignment], binder: ExpressionBinder
     ) -> list[plan.Assignment]:
         """INSERT INTO t (tags[1], tags[2]): one assignment for each column, whose other parts are NULL."""
         left = list(assignments)
@@ -290,7 +298,7 @@ class ChangeBinder:
         )
 
     def _insert_source(
-        self, body: Node, table: Table, columns: list[Column], named: bool
+        self, body: pg.InsertStmt, table: Table, columns: list[Column], named: bool
     ) -> tuple[plan.Node, Sequence[plan.Expression]]:
         """(plan, one expression for each column that gets a value)."""
         if "selectStmt" not in body:  # DEFAULT VALUES
@@ -309,7 +317,7 @@ class ChangeBinder:
         return bound.plan, bound.columns
 
     def _insert_values(
-        self, lists: list[list[Node]], table: Table, columns: list[Column], named: bool
+        self, lists: list[list[pg.Node]], table: Table, columns: list[Column], named: bool
     ) -> tuple[plan.Node, Sequence[plan.Expression]]:
         binder = ExpressionBinder(self.queries, Scope(), c.VALUES if len(lists) > 1 else c.INSERTED_ROW)
         lists = [binder.rows.spread(items) for items in lists]
@@ -338,7 +346,7 @@ class ChangeBinder:
         outputs = tuple(value for value in values if isinstance(value, plan.Column))
         return plan.Values(outputs, tuple(tuple(row[index] for index in kept) for row in rows)), values
 
-    def _inserted(self, table: Table, column: Column, item: Node, binder: ExpressionBinder) -> plan.Expression:
+    def _inserted(self, table: Table, column: Column, item: pg.Node, binder: ExpressionBinder) -> plan.Expression:
         if "SetToDefault" in item:
             return self._default(column)
         value = binder.bind(item)
@@ -356,7 +364,7 @@ class ChangeBinder:
 
     # ---------------------------------------------------------------- ON CONFLICT
 
-    def _on_conflict(self, body: Node, table: Table, alias: str) -> plan.OnConflict:
+    def _on_conflict(self, body: pg.OnConflictClause, table: Table, alias: str) -> plan.OnConflict:
         index = self._arbiter(body["infer"], table) if "infer" in body else None
         if body["action"] == "ONCONFLICT_NOTHING":
             return plan.OnConflict(index)
@@ -381,7 +389,7 @@ class ChangeBinder:
         assert isinstance(existing.plan, plan.Scan) and isinstance(proposed.plan, plan.Scan)
         return plan.OnConflict(index, assignments, existing.plan.columns, proposed.plan.columns, condition)
 
-    def _arbiter(self, body: Node, table: Table) -> int:
+    def _arbiter(self, body: pg.InferClause, table: Table) -> int:
         """Id of the unique index that ON CONFLICT names by its constraint, or by its columns and expressions."""
         position = body.get("location")
         if "conname" in body:
@@ -413,11 +421,11 @@ class ChangeBinder:
             "there is no unique or exclusion constraint matching the ON CONFLICT specification", position=position
         )
 
-    def _indexed(self, table: Table, body: Node) -> int | plan.Expression:
+    def _indexed(self, table: Table, body: pg.IndexElem) -> int | plan.Expression:
         """A column, or an expression as indexes keep it. All operator classes have one equality."""
         if "name" in body and "collation" not in body:
             return self._column(table, body).id
-        node = body.get("expr") or {"ColumnRef": {"fields": [{"String": {"sval": body["name"]}}]}}
+        node: pg.Node = body.get("expr") or {"ColumnRef": {"fields": [{"String": {"sval": body["name"]}}]}}
         if "collation" in body:
             node = {"CollateClause": {"arg": node, "collname": body["collation"]}}
         bound = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX).bind_typed(node)
@@ -426,7 +434,9 @@ class ChangeBinder:
 
     # ---------------------------------------------------------------- UPDATE, DELETE
 
-    def _source(self, table: Table, alias: str, others: Sequence[Node], body: Node) -> tuple[FromItem, plan.Column]:
+    def _source(
+        self, table: Table, alias: str, others: Sequence[pg.Node], body: pg.UpdateStmt | pg.DeleteStmt
+    ) -> tuple[FromItem, plan.Column]:
         """The target with its ROW_KEY, beside the items of FROM or USING."""
         item = self._stored(table, alias)
         assert isinstance(item.plan, plan.Scan)
@@ -453,7 +463,7 @@ class ChangeBinder:
             item.plan = plan.Filter(item.plan, condition)
         return item, key
 
-    def _update(self, body: Node) -> plan.Update:
+    def _update(self, body: pg.UpdateStmt) -> plan.Update:
         table, alias = self._target(body["relation"])
         item, key = self._source(table, alias, body.get("fromClause", ()), body)
         assignments = self._assignments(body["targetList"], table, ExpressionBinder(self.queries, item.scope, c.SET))
@@ -467,19 +477,19 @@ class ChangeBinder:
             old=self._old,
         )
 
-    def _delete(self, body: Node) -> plan.Delete:
+    def _delete(self, body: pg.DeleteStmt) -> plan.Delete:
         table, alias = self._target(body["relation"])
         item, key = self._source(table, alias, body.get("usingClause", ()), body)
         return plan.Delete(table.id, item.plan, key, self._returning(body, table, alias, item.scope), old=self._old)
 
     def _assignments(
-        self, targets: Sequence[Node], table: Table, binder: ExpressionBinder
+        self, targets: Sequence[pg.Node], table: Table, binder: ExpressionBinder
     ) -> tuple[plan.Assignment, ...]:
         expressions: dict[int, plan.Expression] = {}
-        row: list[Node | plan.Expression] = []  # of (a, b) = ..., which the parser repeats for each column
+        row: list[pg.Node | plan.Expression] = []  # of (a, b) = ..., which the parser repeats for each column
         for target in targets:
             body = target["ResTarget"]
-            value: Node | plan.Expression = body["val"]
+            value: pg.Node | plan.Expression = body["val"]
             position, column = body.get("location"), self._column(table, body)
             if isinstance(value, dict) and "MultiAssignRef" in value:
                 reference = value["MultiAssignRef"]
@@ -509,10 +519,10 @@ class ChangeBinder:
         return self.fields.folded(table, assignments, document)
 
     @staticmethod
-    def _row(reference: Node, binder: ExpressionBinder) -> list[Node | plan.Expression]:
+    def _row(reference: pg.MultiAssignRef, binder: ExpressionBinder) -> list[pg.Node | plan.Expression]:
         """The value of each column in (a, b) = (1, 2) or (a, b) = (SELECT ...)."""
         source, count = reference["source"], reference["ncolumns"]
-        values: list[Node | plan.Expression]
+        values: list[pg.Node | plan.Expression]
         if (query := subquery_of(source)) is not None:
             values = [*binder.rows.of_subquery(query, count)]
         elif (parts := parts_of(source)) is not None:
@@ -525,7 +535,7 @@ class ChangeBinder:
             raise SyntaxFailure("number of columns does not match number of values", position=location_of(source))
         return values
 
-    def _returning(self, body: Node, table: Table, alias: str, scope: Scope) -> plan.Returning | None:
+    def _returning(self, body: pg.ChangeStmt, table: Table, alias: str, scope: Scope) -> plan.Returning | None:
         if "returningList" not in body:
             return None
         stored = self._stored(table, alias)
@@ -546,7 +556,7 @@ class ChangeBinder:
 
     # ---------------------------------------------------------------- MERGE
 
-    def _merge(self, body: Node) -> plan.Merge:
+    def _merge(self, body: pg.MergeStmt) -> plan.Merge:
         table, alias = self._target(body["relation"])
         binder = FromBinder(self.queries, None, body)
         source = binder.item(body["sourceRelation"], Scope())
@@ -564,7 +574,7 @@ class ChangeBinder:
             raise FeatureNotSupported("RETURNING in MERGE", position=location_of(body["returningList"]))
         return plan.Merge(table.id, joined, key, tuple(clauses))
 
-    def _when(self, body: Node, table: Table, both: Scope, source: Scope) -> plan.MergeClause:
+    def _when(self, body: pg.MergeWhenClause, table: Table, both: Scope, source: Scope) -> plan.MergeClause:
         if body["matchKind"] == "MERGE_WHEN_NOT_MATCHED_BY_SOURCE":
             raise FeatureNotSupported("WHEN NOT MATCHED BY SOURCE", position=location_of(body))
         is_matched = body["matchKind"] == "MERGE_WHEN_MATCHED"
@@ -581,7 +591,9 @@ class ChangeBinder:
             assignments = self._merge_insert(body, table, binder)
         return plan.MergeClause(is_matched, condition, action, assignments)
 
-    def _merge_insert(self, body: Node, table: Table, binder: ExpressionBinder) -> tuple[plan.Assignment, ...]:
+    def _merge_insert(
+        self, body: pg.MergeWhenClause, table: Table, binder: ExpressionBinder
+    ) -> tuple[plan.Assignment, ...]:
         self._overriding, values = body["override"], body.get("values", [])
         columns = self._named_columns(table, body["targetList"]) if "targetList" in body else list(table.columns)
         if values:

@@ -12,6 +12,7 @@ is bound again with a type that accepts it (Builder.field_type).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
 from phantomdb.core.errors.statements import DuplicateColumn, QueryError
@@ -20,7 +21,10 @@ from phantomdb.core.plans.builder import Builder, is_untyped
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN, KnownFields, column_type
 from phantomdb.core.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type, array
-from phantomdb.frontends.sql.syntax.parse import Node, text_of
+from phantomdb.frontends.sql.syntax.parse import text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 Path = tuple[str, ...]
 
@@ -162,7 +166,7 @@ def _has_numerics(value: plan.Expression) -> bool:
     )
 
 
-def path_of(target: Node, alias: str) -> Path:
+def path_of(target: pg.ResTarget | pg.IndexElem, alias: str) -> Path:
     """The path of a field that SET or INSERT names; the name of the collection may come first."""
     names = (target["name"], *(text_of(step) for step in target.get("indirection", ())))
     return names[1:] if len(names) > 1 and names[0] == alias else names

@@ -20,11 +20,12 @@ from phantomdb.core.types.registry import names as data_type_names
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.json.calls import keeps_text
 from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
     from phantomdb.core.plans import plan
     from phantomdb.frontends.sql.binding.names import Names
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 # Other words for types: PostgreSQL's serials, then names from other databases. Their modifiers have no effect.
 _SPELLINGS: dict[str, Type] = {
@@ -52,7 +53,7 @@ _KNOWN_TO_POSTGRESQL = frozenset(
 )
 
 
-def name_of_type(type_name: Node) -> str:
+def name_of_type(type_name: pg.TypeName) -> str:
     """The name without pg_catalog, which may qualify PostgreSQL's own types."""
     return ".".join(names_of(type_name["names"])).removeprefix("pg_catalog.")
 
@@ -69,16 +70,16 @@ def _usable(type_: Type) -> Type:
     return v.JSON_AS_JSONB if type_.name == "json" and not keeps_text() else type_
 
 
-def is_built_in(type_name: Node) -> bool:
+def is_built_in(type_name: pg.TypeName) -> bool:
     name = name_of_type(type_name)
     return name in RESERVED_TYPES or name in _SPELLINGS
 
 
-def is_serial(type_name: Node) -> bool:
+def is_serial(type_name: pg.TypeName) -> bool:
     return name_of_type(type_name) in _SERIALS
 
 
-def type_of(type_name: Node, names: Names | None = None, *, tests_elements: bool = False) -> Type:
+def type_of(type_name: pg.TypeName, names: Names | None = None, *, tests_elements: bool = False) -> Type:
     """The type that a TypeName means; `names`: where enumerations are looked up. `tests_elements`: the caller sees to
     element_domain_of(). UndefinedObject: no type has the name."""
     if type_name.get("setof"):
@@ -94,13 +95,13 @@ def type_of(type_name: Node, names: Names | None = None, *, tests_elements: bool
     return type_
 
 
-def _names_array(type_name: Node) -> bool:
+def _names_array(type_name: pg.TypeName) -> bool:
     """Whether it is the catalog's name of an array type, as drivers write it: pg_catalog._int4."""
     *schema, name = names_of(type_name["names"])
     return schema == ["pg_catalog"] and name[:1] == "_" and type_named(name[1:]) is not None
 
 
-def _element(type_name: Node, names: Names | None) -> Type:
+def _element(type_name: pg.TypeName, names: Names | None) -> Type:
     name, position = name_of_type(type_name), type_name.get("location")
     if name[:1] == "_" and _names_array(type_name):
         return v.array(type_named(name[1:]) or v.TEXT)
@@ -147,7 +148,7 @@ def _declared(definition: type[DataType], modifiers: list[int], position: int | 
         raise
 
 
-def stored_type(type_name: Node, names: Names, *, tests_elements: bool = False) -> Type:
+def stored_type(type_name: pg.TypeName, names: Names, *, tests_elements: bool = False) -> Type:
     """type_of() for the columns of tables. FeatureNotSupported: a composite type that they cannot have."""
     type_ = inner = type_of(type_name, names, tests_elements=tests_elements)
     while inner.element is not None:
@@ -166,13 +167,13 @@ def stored_type(type_name: Node, names: Names, *, tests_elements: bool = False) 
     return type_
 
 
-def variable_type(type_name: Node, names: Names) -> tuple[Type, int | None]:
+def variable_type(type_name: pg.TypeName, names: Names) -> tuple[Type, int | None]:
     """The type of a routine's parameter or variable, and its domain."""
     domain = domain_of(type_name, names)
     return type_of(type_name, names), None if domain is None else domain.id
 
 
-def within_domains_of(type_name: Node, names: Names, value: plan.Expression) -> plan.Expression:
+def within_domains_of(type_name: pg.TypeName, names: Names, value: plan.Expression) -> plan.Expression:
     """A value of the type, tested against the domains of its elements and fields."""
     domain = element_domain_of(type_name, names)
     if domain is None and value.type.innermost.composite is None:
@@ -194,30 +195,29 @@ def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
     return row.types[position], owner.columns[position].domain if isinstance(owner, Table) else None
 
 
-def domain_of(type_name: Node, names: Names) -> Domain | None:
+def domain_of(type_name: pg.TypeName, names: Names) -> Domain | None:
     """The domain that a TypeName means; None: another type, or an array."""
     return None if "arrayBounds" in type_name else _domain_named(type_name, names)
 
 
-def element_domain_of(type_name: Node, names: Names) -> Domain | None:
+def element_domain_of(type_name: pg.TypeName, names: Names) -> Domain | None:
     """The domain of which a TypeName means an array."""
     return _domain_named(type_name, names) if "arrayBounds" in type_name else None
 
 
-def _domain_named(type_name: Node, names: Names) -> Domain | None:
+def _domain_named(type_name: pg.TypeName, names: Names) -> Domain | None:
     if is_built_in(type_name) or _names_array(type_name):
         return None
     return names.domain(names_of(type_name["names"]), type_name.get("location"))
 
 
-def modifiers_of(type_name: Node) -> list[int]:
+def modifiers_of(type_name: pg.TypeName) -> list[int]:
     """The numbers in parentheses after a type; for an interval, the sum of its fields comes first."""
     return [_whole_number(item, type_name.get("location")) for item in type_name.get("typmods", ())]
 
 
-def _whole_number(node: Node, position: int | None) -> int:
+def _whole_number(node: pg.Node, position: int | None) -> int:
     constant = node.get("A_Const", {})
     if "ival" not in constant:
         raise InvalidParameterValue("a type takes whole numbers", position=position)
-    number: int = constant["ival"].get("ival", 0)
-    return number
+    return constant["ival"].get("ival", 0)

@@ -7,6 +7,7 @@ columns. `Clause` says whether they are allowed. calls.py binds calls.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.objects import VALUE_ID, Domain
 from phantomdb.core.errors.statements import (
@@ -31,19 +32,20 @@ from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.binding.subscripts import rectangular
-from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part, text_of
+from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, part, text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _PREFIXES = {"-": "negate"}
 _MATCHES = {"AEXPR_LIKE": "like", "AEXPR_ILIKE": "ilike", "AEXPR_SIMILAR": "similar to"}
-_ESCAPED = {
-    sign + operator: (kind, function)
-    for sign in ("", "!")
-    for operator, kind, function in (
-        ("~~", "AEXPR_LIKE", "like_escape"),
-        ("~~*", "AEXPR_ILIKE", "like_escape"),
-        ("~", "AEXPR_SIMILAR", "similar_to_escape"),
-    )
+# The kind of match that an operator stands for, and the function that ESCAPE puts around its pattern.
+_ESCAPED: dict[str, tuple[pg.A_Expr_Kind, str]] = {
+    "~~": ("AEXPR_LIKE", "like_escape"),
+    "~~*": ("AEXPR_ILIKE", "like_escape"),
+    "~": ("AEXPR_SIMILAR", "similar_to_escape"),
 }
+_ESCAPED |= {f"!{operator}": match for operator, match in _ESCAPED.items()}
 _EXACT = (Kind.INT, Kind.DECIMAL)
 
 
@@ -54,7 +56,7 @@ class ExpressionBinder(BaseExpressionBinder):
     def rows(self) -> RowBinder:
         return RowBinder(self)
 
-    def bind(self, node: Node) -> plan.Expression:
+    def bind(self, node: pg.Node) -> plan.Expression:
         kind, body = part(node)
         method = _METHODS.get(kind)
         try:
@@ -72,7 +74,7 @@ class ExpressionBinder(BaseExpressionBinder):
 
     # ---------------------------------------------------------------- leaves
 
-    def _constant(self, body: Node) -> plan.Expression:
+    def _constant(self, body: pg.A_Const) -> plan.Expression:
         if "ival" in body:
             return self.builder.literal(body["ival"].get("ival", 0))
         if "sval" in body:
@@ -95,12 +97,12 @@ class ExpressionBinder(BaseExpressionBinder):
             return self.builder.literal(int(text, 0))
         return self.builder.literal(read_numeric(text))
 
-    def _parameter(self, body: Node) -> plan.Expression:
+    def _parameter(self, body: pg.ParamRef) -> plan.Expression:
         if self.queries.variables is not None:
             return self.queries.variables.numbered(body["number"])
         return self.builder.parameter(body["number"] - 1, body.get("location"))
 
-    def _column(self, body: Node) -> plan.Expression:
+    def _column(self, body: pg.ColumnRef) -> plan.Expression:
         names, position, variables = names_of(body["fields"]), body.get("location"), self.queries.variables
         if len(names) == 4 and self.scope.relation(names[2], names[1], position):  # else it may be a path of fields
             names = [self.queries.names.schema_in(names[:3], position), *names[2:]]
@@ -111,15 +113,15 @@ class ExpressionBinder(BaseExpressionBinder):
         value = self.scope.resolve(names, position)
         return self.rows.of_relation(value) if isinstance(value, Relation) else value
 
-    def _row(self, body: Node) -> plan.Expression:
+    def _row(self, body: pg.RowExpr) -> plan.Expression:
         return self.rows.constructed(body.get("args", []))
 
-    def _default(self, _body: Node) -> plan.Expression:
+    def _default(self, _body: pg.SetToDefault) -> plan.Expression:
         raise SyntaxFailure("DEFAULT is not allowed in this context")
 
     # ---------------------------------------------------------------- operators
 
-    def _operation(self, body: Node) -> plan.Expression:
+    def _operation(self, body: pg.A_Expr) -> plan.Expression:
         operation = _OPERATIONS[body["kind"]](self, body)
         if self.queries.asks_system_columns:
             from phantomdb.frontends.sql.binding.row_addresses import refusing_addresses
@@ -127,7 +129,7 @@ class ExpressionBinder(BaseExpressionBinder):
             return refusing_addresses(operation)
         return operation
 
-    def _operator(self, body: Node) -> plan.Expression:
+    def _operator(self, body: pg.A_Expr) -> plan.Expression:
         """a + b + c + ... without a call for each: a sum may have hundreds of parts."""
         chain = [body]
         while "lexpr" in body and kind_of(body["lexpr"]) == "A_Expr":
@@ -140,7 +142,7 @@ class ExpressionBinder(BaseExpressionBinder):
             value = self._applied(outer, value)
         return value
 
-    def _applied(self, body: Node, left: plan.Expression | None) -> plan.Expression:
+    def _applied(self, body: pg.A_Expr, left: plan.Expression | None) -> plan.Expression:
         """One operator; `left`: its first operand, if that is bound already."""
         operator, right, position = names_of(body["name"])[-1], body["rexpr"], body.get("location")
         if "lexpr" not in body:
@@ -167,7 +169,7 @@ class ExpressionBinder(BaseExpressionBinder):
         operands = json_calls.joined(self.builder, [left, other]) if operator == "||" else [left, other]
         return json_calls.labelled(operator, operands, self.builder.call(operator, operands, position))
 
-    def _any(self, body: Node) -> plan.Expression:
+    def _any(self, body: pg.A_Expr) -> plan.Expression:
         """a = ANY (array); with a subquery it is a SubLink."""
         operator = names_of(body["name"])[-1]
         word = "any" if body["kind"] == "AEXPR_OP_ANY" else "all"
@@ -204,24 +206,24 @@ class ExpressionBinder(BaseExpressionBinder):
         arguments = [value, builder.cast(items, array(item.type)), builder.literal(operator), builder.literal(is_any)]
         return builder.call("under quantifier", arguments)
 
-    def _logic(self, body: Node) -> plan.Expression:
+    def _logic(self, body: pg.BoolExpr) -> plan.Expression:
         """a AND b AND c as one call: a condition of a thousand parts must not be a thousand levels deep."""
         word = body["boolop"].removesuffix("_EXPR")
         parts = [self.condition(item, word) for item in body["args"]]
         return self.builder.negate(parts[0]) if word == "NOT" else plan.Call(BOOL, word.lower(), tuple(parts))
 
-    def _null_test(self, body: Node) -> plan.Expression:
+    def _null_test(self, body: pg.NullTest) -> plan.Expression:
         is_negated = body["nulltesttype"] == "IS_NOT_NULL"
         value = self.bind_typed(body["arg"])
         if value.type.composite is not None:
             return self.rows.test(self.builder.parts(value).fields, is_negated)
         return plan.Call(BOOL, "is not null" if is_negated else "is null", (value,))
 
-    def _boolean_test(self, body: Node) -> plan.Expression:
+    def _boolean_test(self, body: pg.BooleanTest) -> plan.Expression:
         name = body["booltesttype"].lower().replace("_", " ")
         return plan.Call(BOOL, name, (self.builder.condition(self.bind(body["arg"]), "IS", body.get("location")),))
 
-    def _distinct(self, body: Node) -> plan.Expression:
+    def _distinct(self, body: pg.A_Expr) -> plan.Expression:
         is_negated = body["kind"] == "AEXPR_NOT_DISTINCT"
         left, right = self.bind(body["lexpr"]), self.bind(body["rexpr"])
         if left.type.composite is not None and right.type.composite is not None:
@@ -231,10 +233,10 @@ class ExpressionBinder(BaseExpressionBinder):
             "is not distinct from" if is_negated else "is distinct from", [left, right], body.get("location")
         )
 
-    def _nullif(self, body: Node) -> plan.Expression:
+    def _nullif(self, body: pg.A_Expr) -> plan.Expression:
         return self.builder.call("nullif", [self.bind(body["lexpr"]), self.bind(body["rexpr"])], body.get("location"))
 
-    def _match(self, body: Node) -> plan.Expression:
+    def _match(self, body: pg.A_Expr) -> plan.Expression:
         """LIKE, ILIKE and SIMILAR TO; ESCAPE makes a call of the pattern."""
         pattern = body["rexpr"]
         patterns = [pattern]
@@ -248,7 +250,7 @@ class ExpressionBinder(BaseExpressionBinder):
         )
         return self.builder.negate(call) if names_of(body["name"])[-1].startswith("!") else call
 
-    def _between(self, body: Node) -> plan.Expression:
+    def _between(self, body: pg.A_Expr) -> plan.Expression:
         kind, operand, position = body["kind"], body["lexpr"], body.get("location")
         low, high = body["rexpr"]["List"]["items"]
         inside: plan.Expression
@@ -272,10 +274,10 @@ class ExpressionBinder(BaseExpressionBinder):
             (self.builder.compare(">=", value, low, position), self.builder.compare("<=", value, high, position)),
         )
 
-    def _both_rows(self, row: Node, low: Node, high: Node) -> plan.Expression:
+    def _both_rows(self, row: pg.Node, low: pg.Node, high: pg.Node) -> plan.Expression:
         return plan.Call(BOOL, "and", (self.rows.comparison(">=", row, low), self.rows.comparison("<=", row, high)))
 
-    def _in(self, body: Node) -> plan.Expression:
+    def _in(self, body: pg.A_Expr) -> plan.Expression:
         items, operand, position = body["rexpr"]["List"]["items"], body["lexpr"], body.get("location")
         inside: plan.Expression
         if parts_of(operand) is not None:
@@ -317,7 +319,7 @@ class ExpressionBinder(BaseExpressionBinder):
             values = self.builder.cast(items, array(without_parameters(value.type)), position=position)
         return self.builder.call("= any", [value, values], position)
 
-    def _collate(self, body: Node) -> plan.Expression:
+    def _collate(self, body: pg.CollateClause) -> plan.Expression:
         position = body.get("location")
         return self.builder.collate(
             self.bind(body["arg"]), self.queries.names.collation(body["collname"], position), position
@@ -325,7 +327,7 @@ class ExpressionBinder(BaseExpressionBinder):
 
     # ---------------------------------------------------------------- conversions, CASE, arrays
 
-    def _cast(self, body: Node) -> plan.Expression:
+    def _cast(self, body: pg.TypeCast) -> plan.Expression:
         type_name, argument = body["typeName"], body["arg"]
         position = location_of(argument) if "A_Const" in argument else location_of(body)
         target = type_of(type_name, self.queries.names, tests_elements=True)
@@ -350,7 +352,7 @@ class ExpressionBinder(BaseExpressionBinder):
             return self._as_domain(value, domain)
         return value
 
-    def _has_only_untyped_parameters(self, array_node: Node) -> bool:
+    def _has_only_untyped_parameters(self, array_node: pg.Node) -> bool:
         """Those of ARRAY[$1, $2]::vector[] take their type from the cast."""
         nodes = array_node["A_ArrayExpr"].get("elements", ())
         return bool(nodes) and all("ParamRef" in node and self.bind(node).type.kind is Kind.NULL for node in nodes)
@@ -376,10 +378,10 @@ class ExpressionBinder(BaseExpressionBinder):
             value = self.builder.call("under condition", [value, condition, self.builder.literal(message)])
         return value
 
-    def _array(self, body: Node) -> plan.Expression:
+    def _array(self, body: pg.A_ArrayExpr) -> plan.Expression:
         return self._items(body, has_type=False)
 
-    def _items(self, body: Node, *, has_type: bool) -> plan.Expression:
+    def _items(self, body: pg.A_ArrayExpr, *, has_type: bool) -> plan.Expression:
         """ARRAY[...]; an empty one needs a cast."""
         nodes = body.get("elements", ())
         if not nodes and not has_type:
@@ -390,7 +392,7 @@ class ExpressionBinder(BaseExpressionBinder):
         ]
         return self.builder.array(items, body.get("location"))
 
-    def _case(self, body: Node) -> plan.Expression:
+    def _case(self, body: pg.CaseExpr) -> plan.Expression:
         subject = self.bind(body["arg"]) if "arg" in body else None
         branches: list[tuple[plan.Expression, plan.Expression]] = []
         compared = []
@@ -416,7 +418,7 @@ class ExpressionBinder(BaseExpressionBinder):
         place = self.builder.call("first equal", [subject, *compared], body.get("location"))
         return plan.Call(case.type, "choice", (place, *(value for _, value in case.branches), case.default))
 
-    def _indirection(self, body: Node) -> plan.Expression:
+    def _indirection(self, body: pg.A_Indirection) -> plan.Expression:
         """a[1], a[1:2], (a).b"""
         first = body["indirection"][0]
         relation = self.rows.whole(body["arg"]) if "String" in first else None
@@ -426,7 +428,7 @@ class ExpressionBinder(BaseExpressionBinder):
             return self.subscripted(value, body["indirection"][1:])
         return self.subscripted(self.bind(body["arg"]), body["indirection"])
 
-    def subscripted(self, value: plan.Expression, steps: Sequence[Node]) -> plan.Expression:
+    def subscripted(self, value: plan.Expression, steps: Sequence[pg.Node]) -> plan.Expression:
         if (
             len(steps) > 1
             and value.type.kind is Kind.ARRAY
@@ -434,9 +436,9 @@ class ExpressionBinder(BaseExpressionBinder):
         ):
             return self._slices(value, steps)
         for step in steps:
-            kind, body = part(step)
+            kind = kind_of(step)
             if kind == "A_Indices":
-                value = self._subscript(value, body)
+                value = self._subscript(value, step["A_Indices"])
             elif kind == "String" and isinstance(value, plan.Field):
                 value = plan.Field(ANY, value.document, (*value.path, text_of(step)))
             elif kind == "String" and value.type.kind is Kind.ANY:
@@ -447,20 +449,20 @@ class ExpressionBinder(BaseExpressionBinder):
                 raise WrongObjectType(f"column notation applied to type {value.type}, which is not a composite type")
         return value
 
-    def _slices(self, value: plan.Expression, steps: Sequence[Node]) -> plan.Expression:
+    def _slices(self, value: plan.Expression, steps: Sequence[pg.Node]) -> plan.Expression:
         """Of several dimensions; a single number n stands for 1:n."""
         bounds = []
         for step in steps:
             if "A_Indices" not in step:
                 raise FeatureNotSupported("fields of composite values are not supported")
-            for name, open_bound in (("lidx", 1), ("uidx", (1 << 31) - 1)):
-                bound = step["A_Indices"].get(name)
+            indices = step["A_Indices"]
+            for bound, open_bound in ((indices.get("lidx"), 1), (indices.get("uidx"), (1 << 31) - 1)):
                 bounds.append(
                     self.builder.literal(open_bound) if bound is None else self.builder.cast(self.bind(bound), INT)
                 )
         return self.builder.call("slices", [value, self.builder.array(bounds)])
 
-    def _subscript(self, value: plan.Expression, body: Node) -> plan.Expression:
+    def _subscript(self, value: plan.Expression, body: pg.A_Indices) -> plan.Expression:
         if value.type.kind is Kind.ANY or value.type.is_json:
             value = self.builder.cast(value, JSON)
             if body.get("is_slice"):
@@ -485,7 +487,7 @@ class ExpressionBinder(BaseExpressionBinder):
 
     # ---------------------------------------------------------------- subqueries
 
-    def _subquery(self, body: Node) -> plan.Expression:
+    def _subquery(self, body: pg.SubLink) -> plan.Expression:
         kind, query = body["subLinkType"], body["subselect"]
         if kind in ("ANY_SUBLINK", "ALL_SUBLINK"):
             operator = names_of(body["operName"])[-1] if "operName" in body else "="
@@ -504,7 +506,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return plan.Subquery(bound.columns[0].type, plan.SubqueryKind.SCALAR, bound.plan, bound.columns)
 
 
-def _converts_each(array_node: Node, element: Type) -> bool:
+def _converts_each(array_node: pg.Node, element: Type) -> bool:
     """Whether a cast of ARRAY[...] converts each item, since the items may have no common type: rows, and quoted
     literals beside other constants, as in ARRAY[1, 'NaN']::float8[]."""
     constants = [node["A_Const"] for node in array_node["A_ArrayExpr"].get("elements", ()) if "A_Const" in node]
@@ -513,8 +515,7 @@ def _converts_each(array_node: Node, element: Type) -> bool:
 
 
 _LIKES = {"~~": "like", "~~*": "ilike", "!~~": "not like", "!~~*": "not ilike"}
-_Method = Callable[[ExpressionBinder, Node], plan.Expression]
-_OPERATIONS: dict[str, _Method] = {
+_OPERATIONS: dict[pg.A_Expr_Kind, Callable[[ExpressionBinder, pg.A_Expr], plan.Expression]] = {
     "AEXPR_OP": ExpressionBinder._operator,
     "AEXPR_OP_ANY": ExpressionBinder._any,
     "AEXPR_OP_ALL": ExpressionBinder._any,
@@ -530,7 +531,7 @@ _OPERATIONS: dict[str, _Method] = {
     "AEXPR_BETWEEN_SYM": ExpressionBinder._between,
     "AEXPR_NOT_BETWEEN_SYM": ExpressionBinder._between,
 }
-_METHODS: dict[str, _Method] = {
+_METHODS: dict[str, Callable[[ExpressionBinder, Any], plan.Expression]] = {
     "A_Const": ExpressionBinder._constant,
     "ParamRef": ExpressionBinder._parameter,
     "ColumnRef": ExpressionBinder._column,

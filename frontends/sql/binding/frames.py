@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, UndefinedFunction
@@ -22,7 +22,10 @@ from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder, BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.given_files import FRAME_PATH, READERS, client_files, is_frame
-from phantomdb.frontends.sql.syntax.parse import Node, location_of
+from phantomdb.frontends.sql.syntax.parse import location_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 Rows = tuple[plan.FrameScan, NamedColumns]
 
@@ -32,7 +35,7 @@ def named_frame(queries: BaseQueryBinder, name: str, data: object, position: int
     return _scan(queries, name, frame_of(data))
 
 
-def read_file(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node], position: int | None) -> Rows:
+def read_file(binder: BaseExpressionBinder, name: str, arguments: Sequence[pg.Node], position: int | None) -> Rows:
     """read_file(path, option => value, ...), or another of READERS. InsufficientPrivilege: the path is one of the
     server, and the role is not the admin. Raises the errors of an import."""
     running = _running(binder.queries, f"{name}()", position)
@@ -82,7 +85,7 @@ def _running(queries: BaseQueryBinder, what: str, position: int | None) -> Runni
     return queries.running
 
 
-def _constant(binder: BaseExpressionBinder, running: Running, node: Node) -> Any:
+def _constant(binder: BaseExpressionBinder, running: Running, node: pg.Node) -> Any:
     value = binder.bind_typed(node)
     has_parameters = any(isinstance(part, plan.Parameter) for part in walk(value))
     if facts(value).columns or facts(value).traits & (SUBQUERY | ROUTINE) or (has_parameters and not running.values):

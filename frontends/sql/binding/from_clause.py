@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -32,7 +33,10 @@ from phantomdb.frontends.sql.binding.from_functions import bind_functions, table
 from phantomdb.frontends.sql.binding.missing_rows import optional
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of, part, text_of
+from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _JOINS = {
     "JOIN_INNER": plan.JoinKind.INNER,
@@ -53,18 +57,20 @@ class FromItem(Struct):
 class FromBinder:
     """Binds the FROM of one SELECT. `outer`: the scope around the SELECT. `statement`: all that may name its items."""
 
-    def __init__(self, queries: BaseQueryBinder, outer: Scope | None, statement: Node | None = None) -> None:
+    def __init__(
+        self, queries: BaseQueryBinder, outer: Scope | None, statement: pg.SelectStmt | pg.ChangeStmt | None = None
+    ) -> None:
         self.queries, self.outer, self._statement = queries, outer, statement
         self.builder = queries.builder
         self.leaves: list[Leaf] = []
 
-    def bind(self, nodes: Sequence[Node]) -> FromItem:
+    def bind(self, nodes: Sequence[pg.Node]) -> FromItem:
         """The items of FROM; without any, one row without columns."""
         if not nodes:
             return FromItem(plan.Values((), ((),)), Scope(outer=self.outer))
         return self.beside(self.item(nodes[0], Scope(outer=self.outer)), nodes[1:])
 
-    def beside(self, left: FromItem, nodes: Sequence[Node]) -> FromItem:
+    def beside(self, left: FromItem, nodes: Sequence[pg.Node]) -> FromItem:
         """Further items, after commas. A join inside an item does not see the items before it."""
         for node in nodes:
             left = self._join(left, self.item(node, left.scope), plan.JoinKind.CROSS, None, node)
@@ -72,7 +78,7 @@ class FromBinder:
 
     # ---------------------------------------------------------------- joins
 
-    def _joined(self, body: Node, before: Scope) -> FromItem:
+    def _joined(self, body: pg.JoinExpr, before: Scope) -> FromItem:
         left = self.item(body["larg"], before)
         # LATERAL on the right may name what comes before the join, and its left side
         seen = Scope([*before.relations, *left.scope.relations], self.outer, before.columns + left.scope.columns)
@@ -102,8 +108,8 @@ class FromBinder:
         left: FromItem,
         right: FromItem,
         kind: plan.JoinKind,
-        condition: Node | None,
-        node: Node,
+        condition: pg.Node | None,
+        node: pg.Node,
         names: list[str] | None = None,
     ) -> FromItem:
         """`node`: the item on the right."""
@@ -141,7 +147,7 @@ class FromBinder:
         return FromItem(plan.Join(kind, first, second, bound, is_lateral), scope)
 
     def _using(
-        self, left: FromItem, right: FromItem, kind: plan.JoinKind, names: list[str], node: Node
+        self, left: FromItem, right: FromItem, kind: plan.JoinKind, names: list[str], node: pg.Node
     ) -> tuple[plan.Expression | None, NamedColumns]:
         """The condition of USING (names), and the column of the join that each of them becomes."""
         position = location_of(node)
@@ -168,21 +174,19 @@ class FromBinder:
 
     # ---------------------------------------------------------------- items
 
-    def item(self, node: Node, before: Scope) -> FromItem:
+    def item(self, node: pg.Node, before: Scope) -> FromItem:
         """One item of FROM. `before`: the items before it, for LATERAL and functions."""
-        kind, body = part(node)
-        if kind == "JoinExpr":
-            return self._joined(body, before)
+        if "JoinExpr" in node:
+            return self._joined(node["JoinExpr"], before)
         item = self._leaf(node, before)
         self.leaves.append((item.scope.relations[0].alias, item.plan))
         return item
 
-    def _leaf(self, node: Node, before: Scope) -> FromItem:
-        kind, body = part(node)
-        if kind == "RangeVar":
-            return self._table(body)
-        if kind == "RangeSubselect":
-            outer = self.outer
+    def _leaf(self, node: pg.Node, before: Scope) -> FromItem:
+        if "RangeVar" in node:
+            return self._table(node["RangeVar"])
+        if "RangeSubselect" in node:
+            body, outer = node["RangeSubselect"], self.outer
             if body.get("lateral"):
                 outer = Scope(before.relations, self.outer, before.columns)
                 outer.clause = c.FROM
@@ -192,13 +196,13 @@ class FromBinder:
                 query.plan, Scope([Relation("", list(zip(query.names, query.columns, strict=True)))], self.outer)
             )
             return self._rename(item, body.get("alias"))
-        if kind == "RangeFunction":
-            return self._function(body, before)
-        if kind == "RangeTableSample":
-            return self._sample(body, before)
-        raise FeatureNotSupported(f"{kind} in FROM", position=location_of(node))
+        if "RangeFunction" in node:
+            return self._function(node["RangeFunction"], before)
+        if "RangeTableSample" in node:
+            return self._sample(node["RangeTableSample"], before)
+        raise FeatureNotSupported(f"{kind_of(node)} in FROM", position=location_of(node))
 
-    def _table(self, body: Node) -> FromItem:
+    def _table(self, body: pg.RangeVar) -> FromItem:
         """A relation by its name; with AS OF SYSTEM TIME, as defined at that moment."""
         queries, now = self.queries, self.queries.names
         then = queries.names = queries.past.get(body.get("location", -1), now)
@@ -213,7 +217,7 @@ class FromBinder:
                 raise InsufficientPrivilege(f'permission denied: the policies of "{table.name}" hid rows from {role}')
         return item
 
-    def _relation(self, body: Node) -> FromItem:
+    def _relation(self, body: pg.RangeVar) -> FromItem:
         name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
         alias = body.get("alias", {}).get("aliasname", "")
         self.queries.names.require_schema_of(body)
@@ -371,7 +375,7 @@ class FromBinder:
         node, relation = plan.VirtualTable(table.name, tuple(scanned)), Relation(name, columns, schema, system=system)
         return FromItem(node, Scope([relation], self.outer))
 
-    def _sample(self, body: Node, before: Scope) -> FromItem:
+    def _sample(self, body: pg.RangeTableSample, before: Scope) -> FromItem:
         """TABLESAMPLE: each row has the same chance, whatever the method."""
         if (method := names_of(body["method"])[-1]) not in ("system", "bernoulli") or len(body["args"]) != 1:
             raise FeatureNotSupported(f"TABLESAMPLE {method} with these arguments", position=body.get("location"))
@@ -382,13 +386,13 @@ class FromBinder:
         chance = builder.call("*", [builder.call("random", []), plan.Literal(DOUBLE, 100.0)])
         return FromItem(plan.Filter(item.plan, builder.compare("<", chance, percent)), item.scope)
 
-    def _function(self, body: Node, before: Scope) -> FromItem:
+    def _function(self, body: pg.RangeFunction, before: Scope) -> FromItem:
         binder = ExpressionBinder(self.queries, Scope(before.relations, self.outer, before.columns), c.FROM)
         tree, relation = bind_functions(binder, body)
         return self._rename(FromItem(tree, Scope([relation], self.outer)), body.get("alias"))
 
     @staticmethod
-    def _rename(item: FromItem, alias: Node | None) -> FromItem:
+    def _rename(item: FromItem, alias: pg.Alias | None) -> FromItem:
         """AS alias (a, b, c)"""
         if alias is None:
             return item
@@ -410,13 +414,12 @@ def bind_moment(queries: BaseQueryBinder, location: int | None) -> plan.Expressi
     return None if node is None else ExpressionBinder(queries, Scope(), c.AS_OF).bind(node)
 
 
-def _may_look_left(node: Node) -> bool:
+def _may_look_left(node: pg.Node) -> bool:
     """Whether an item may use the ones before it: LATERAL, or a function, which needs no keyword; inside a join,
     too."""
-    kind, body = part(node)
-    if kind == "JoinExpr":
-        return _may_look_left(body["larg"]) or _may_look_left(body["rarg"])
-    return kind == "RangeFunction" or bool(kind == "RangeSubselect" and body.get("lateral"))
+    if (join := node.get("JoinExpr")) is not None:
+        return _may_look_left(join["larg"]) or _may_look_left(join["rarg"])
+    return "RangeFunction" in node or "lateral" in node.get("RangeSubselect", ())
 
 
 def read_through(view: View, query: plan.Query) -> plan.Query:

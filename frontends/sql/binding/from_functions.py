@@ -5,6 +5,8 @@ generate_series(1, 3) AS g (n)      unnest(a, b) WITH ORDINALITY      ROWS FROM 
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.extensions import extensions_with_function
@@ -25,7 +27,10 @@ from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation
 from phantomdb.frontends.sql.routines.calls import bind_rows, python_function
 from phantomdb.frontends.sql.routines.overloads import functions_named
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 # Functions whose column has a name of its own.
 _WITH_VALUE = {"jsonb_array_elements", "jsonb_array_elements_text", "json_array_elements", "json_array_elements_text"}
@@ -34,7 +39,7 @@ _ONE_ROW = plan.Values((), ((),))
 Rows = plan.TableFunction | plan.Project  # a function's rows; columns computed of them, or of a single row
 
 
-def bind_functions(binder: BaseExpressionBinder, body: Node) -> tuple[plan.Node, Relation]:
+def bind_functions(binder: BaseExpressionBinder, body: pg.RangeFunction) -> tuple[plan.Node, Relation]:
     """A RangeFunction, before its columns get their aliases."""
     calls = [function["List"]["items"] for function in body["functions"]]
     alias = body.get("alias", {}).get("aliasname", "") or _name(calls[0][0])
@@ -69,23 +74,22 @@ def bind_functions(binder: BaseExpressionBinder, body: Node) -> tuple[plan.Node,
     return _numbered(rows, number), Relation(alias, [*named, ("ordinality", number)])
 
 
-def _reads_file(binder: BaseExpressionBinder, call: Node) -> bool:
+def _reads_file(binder: BaseExpressionBinder, call: pg.FuncCall) -> bool:
     """Whether it is read_file() or its like, and no function of a user has that name."""
     path = names_of(call["funcname"])
     is_reader = len(path) == 1 and path[0] in _FILE_READERS
     return is_reader and not functions_named(binder.queries.names, path) and python_function(binder, call) is None
 
 
-def _name(call: Node) -> str:
+def _name(call: pg.Node) -> str:
     return names_of(call["FuncCall"]["funcname"])[-1] if "FuncCall" in call else output_name(call)
 
 
-def _definitions(node: Node) -> list[Node]:
-    items: list[Node] = node["List"]["items"] if node else []
-    return items
+def _definitions(node: pg.Node) -> list[pg.Node]:
+    return node["List"]["items"] if node else []
 
 
-def _columns(binder: BaseExpressionBinder, definitions: list[Node]) -> list[tuple[str, Type]]:
+def _columns(binder: BaseExpressionBinder, definitions: list[pg.Node]) -> list[tuple[str, Type]]:
     names, columns = binder.queries.names, [definition["ColumnDef"] for definition in definitions]
     return [(column["colname"], names.collated(type_of(column["typeName"], names), column)) for column in columns]
 
@@ -99,12 +103,12 @@ def _numbered(rows: Rows, number: plan.Column) -> Rows:
 
 
 def _rows(
-    binder: BaseExpressionBinder, node: Node, definitions: list[Node], alias: str
+    binder: BaseExpressionBinder, node: pg.Node, definitions: list[pg.Node], alias: str
 ) -> tuple[Rows, NamedColumns, bool]:
     """(plan, columns, whether the alias means the one column as well) of one function."""
     builder, name, position = binder.builder, _name(node), location_of(node)
     call = node.get("FuncCall")
-    arguments: list[Node] = [] if call is None else call.get("args", [])
+    arguments = [] if call is None else call.get("args", [])
     if call is not None:
         is_populating = name in record_sets.POPULATING and len(arguments) == 2
         listed = (

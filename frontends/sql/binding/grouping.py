@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import product
-from typing import Any, TypeGuard
+from typing import TYPE_CHECKING, Any, TypeGuard
 
 from msgspec.structs import replace
 
@@ -31,7 +31,10 @@ from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Scope
 from phantomdb.frontends.sql.binding.select_list import referenced_item
 from phantomdb.frontends.sql.binding.set_returning import SetCalls
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, part, text_of
+from phantomdb.frontends.sql.syntax.parse import location_of, text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 MAX_GROUPING_SETS = 4096
 MAX_CUBE = 12
@@ -44,7 +47,7 @@ class Grouping:
         self,
         queries: BaseQueryBinder,
         source: FromItem,
-        clause: list[Node],
+        clause: list[pg.Node],
         is_distinct: bool,
         items: list[tuple[str, plan.Expression]],
         having: plan.Expression | None,
@@ -118,7 +121,7 @@ class Grouping:
         sets = [tuple(dict.fromkeys(key for part in parts for key in part)) for parts in product(*factors)]
         self.sets = list({frozenset(keys): keys for keys in sets}.values()) if self.is_distinct else sets
 
-    def _sets(self, body: Node) -> list[tuple[int, ...]]:
+    def _sets(self, body: pg.GroupingSet) -> list[tuple[int, ...]]:
         """GROUPING SETS, ROLLUP, CUBE or () as sets of keys."""
         kind = body["kind"]
         if kind == "GROUPING_SET_EMPTY":
@@ -138,14 +141,14 @@ class Grouping:
             for mask in range((1 << len(members)) - 1, -1, -1)
         ]
 
-    def _members(self, node: Node) -> tuple[int, ...]:
+    def _members(self, node: pg.Node) -> tuple[int, ...]:
         """(a, b) are two keys; ROW(a, b) would be one."""
         row = node.get("RowExpr")
         if row is not None and row["row_format"] == "COERCE_IMPLICIT_CAST":
             return tuple(self._key(item) for item in row["args"])
         return (self._key(node),)
 
-    def _key(self, node: Node) -> int:
+    def _key(self, node: pg.Node) -> int:
         """The index of a key, which is added if it is new."""
         expression = self.builder.resolve_type(self._meaning(node))
         for index, item in enumerate(self.keys):
@@ -158,7 +161,7 @@ class Grouping:
         self.keys.append(plan.Item(self.builder.column(expression.type, getattr(expression, "name", "")), expression))
         return len(self.keys) - 1
 
-    def _meaning(self, node: Node) -> plan.Expression:
+    def _meaning(self, node: pg.Node) -> plan.Expression:
         """An input column, or else the number or name of an output, or else an expression."""
         if (position := _named_item(node, self.source.scope, self.items)) is not None:
             return self.items[position][1]
@@ -290,7 +293,7 @@ class Grouping:
                 )
 
 
-def told_apart(queries: BaseQueryBinder, scope: Scope, items: NamedColumns, clause: list[Node]) -> NamedColumns:
+def told_apart(queries: BaseQueryBinder, scope: Scope, items: NamedColumns, clause: list[pg.Node]) -> NamedColumns:
     """The SELECT list, in which equal items that grouping sets name separately are no longer equal, since each is a key
     of its own: SELECT x AS a, x AS b ... GROUP BY a, ROLLUP (b)."""
     if not scope.has_grouping_sets:
@@ -312,7 +315,7 @@ def told_apart(queries: BaseQueryBinder, scope: Scope, items: NamedColumns, clau
     return [(name, value) for (name, _), value in zip(items, values, strict=True)]
 
 
-def _key_nodes(nodes: list[Node]) -> Iterator[Node]:
+def _key_nodes(nodes: list[pg.Node]) -> Iterator[pg.Node]:
     for node in nodes:
         if "GroupingSet" in node:
             yield from _key_nodes(node["GroupingSet"].get("content", []))
@@ -322,13 +325,13 @@ def _key_nodes(nodes: list[Node]) -> Iterator[Node]:
             yield node
 
 
-def _named_item(node: Node, scope: Scope, items: NamedColumns) -> int | None:
+def _named_item(node: pg.Node, scope: Scope, items: NamedColumns) -> int | None:
     """The position of the output that a key names, by its number or by a name that no input column has."""
-    kind, body = part(node)
-    if kind == "A_Const" and "ival" in body and referenced_item(node, items, "GROUP BY") is not None:
-        return int(body["ival"]["ival"]) - 1
-    if kind == "ColumnRef" and len(body["fields"]) == 1 and "String" in body["fields"][0]:
-        name = text_of(body["fields"][0])
+    if "ival" in node.get("A_Const", ()) and referenced_item(node, items, "GROUP BY") is not None:
+        return node["A_Const"]["ival"]["ival"] - 1
+    fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else []
+    if len(fields) == 1 and "String" in fields[0]:
+        name = text_of(fields[0])
         if not scope.named(name):
             return next((position for position, (known, _) in enumerate(items) if known == name), None)
     return None

@@ -6,17 +6,24 @@ dense_rank   1 + the different rows before it    cume_dist      the share of all
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from phantomdb.core.errors.statements import UndefinedFunction
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
+from phantomdb.frontends.sql.syntax.parse import Statement, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 HYPOTHETICAL = {"rank", "dense_rank", "percent_rank", "cume_dist"}
-_ONE = {"A_Const": {"ival": {"ival": 1}}}
+_ONE: pg.Node = {"A_Const": {"ival": {"ival": 1}}}
 
 
-def bind_hypothetical(binder: BaseExpressionBinder, name: str, arguments: list[Node], body: Node) -> plan.Expression:
+def bind_hypothetical(
+    binder: BaseExpressionBinder, name: str, arguments: list[pg.Node], body: pg.FuncCall
+) -> plan.Expression:
     """Binds the nodes that the parser would make of an expression with these counts."""
     keys = [item["SortBy"] for item in body["agg_order"]]
     if len(keys) != len(arguments):
@@ -25,17 +32,14 @@ def bind_hypothetical(binder: BaseExpressionBinder, name: str, arguments: list[N
         )
     pairs = list(zip(keys, arguments, strict=True))
     condition = [body["agg_filter"]] if "agg_filter" in body else []
-    before = _call("count", agg_star=True, agg_filter=_all(*condition, _before(pairs)))
-    total = _call("count", agg_star=True, **({"agg_filter": condition[0]} if condition else {}))
+    before = _call("count", {"agg_star": True}, *condition, _before(pairs))
+    total = _call("count", {"agg_star": True}, *condition)
     if name == "rank":
         return binder.bind(_operator("+", before, _ONE))
     if name == "dense_rank":
-        row = {"RowExpr": {"args": [key["node"] for key in keys], "row_format": "COERCE_EXPLICIT_CALL"}}
-        return binder.bind(
-            _operator(
-                "+", _call("count", args=[row], agg_distinct=True, agg_filter=_all(*condition, _before(pairs))), _ONE
-            )
-        )
+        row: pg.Node = {"RowExpr": {"args": [key["node"] for key in keys], "row_format": "COERCE_EXPLICIT_CALL"}}
+        different = _call("count", {"args": [row], "agg_distinct": True}, *condition, _before(pairs))
+        return binder.bind(_operator("+", different, _ONE))
     if name == "percent_rank":
         part = _operator(
             "/",
@@ -51,11 +55,11 @@ def bind_hypothetical(binder: BaseExpressionBinder, name: str, arguments: list[N
         )
         return binder.bind({"CoalesceExpr": {"args": [part, {"A_Const": {"ival": {}}}]}})
     same = _all(*(_comparison("AEXPR_NOT_DISTINCT", "=", key["node"], value) for key, value in pairs))
-    not_after = _call("count", agg_star=True, agg_filter=_all(*condition, _any(_before(pairs), same)))
+    not_after = _call("count", {"agg_star": True}, *condition, _any(_before(pairs), same))
     return binder.bind(_operator("/", _as_float(_operator("+", not_after, _ONE)), _operator("+", total, _ONE)))
 
 
-def over_collected_rows(binder: BaseExpressionBinder, body: Node) -> Node | None:
+def over_collected_rows(binder: BaseExpressionBinder, body: pg.FuncCall) -> pg.Node | None:
     """A call with WITHIN GROUP as a subquery over the arrays of a group's values, if its direct arguments read keys of
     grouping sets; else None. Such a key is NULL in the sets that leave it out, so its value in the rows does not do."""
     scope = binder.scope
@@ -66,19 +70,20 @@ def over_collected_rows(binder: BaseExpressionBinder, body: Node) -> Node | None
     keys = [item["SortBy"] for item in body["agg_order"]]
     names = [f'"sorted {number}"' for number in range(len(keys))]
     query = Statement(f"SELECT {', '.join(names)} FROM unnest() AS collected ({', '.join(names)})").node["SelectStmt"]
-    condition = {"agg_filter": body["agg_filter"]} if "agg_filter" in body else {}
-    arrays = [_call("array_agg", args=[key["node"]], **condition) for key in keys]
-    query["fromClause"][0]["RangeFunction"]["functions"][0]["List"]["items"][0] = _call("unnest", args=arrays)
-    order = [
+    condition = [body["agg_filter"]] if "agg_filter" in body else []
+    arrays = [_call("array_agg", {"args": [key["node"]]}, *condition) for key in keys]
+    query["fromClause"][0]["RangeFunction"]["functions"][0]["List"]["items"][0] = _call("unnest", {"args": arrays})
+    call = body.copy()
+    call.pop("agg_filter", None)
+    call["agg_order"] = [
         {"SortBy": key | {"node": target["ResTarget"]["val"]}}
         for key, target in zip(keys, query["targetList"], strict=True)
     ]
-    call = {name: value for name, value in body.items() if name != "agg_filter"} | {"agg_order": order}
     query["targetList"] = [{"ResTarget": {"val": {"FuncCall": call}}}]
     return {"SubLink": {"subLinkType": "EXPR_SUBLINK", "subselect": {"SelectStmt": query}}}
 
 
-def _before(pairs: list[tuple[Node, Node]]) -> Node:
+def _before(pairs: list[tuple[pg.SortBy, pg.Node]]) -> pg.Node:
     """Whether a row stands before the values."""
     (key, value), *rest = pairs
     is_descending = key["sortby_dir"] == "SORTBY_DESC" or names_of(key.get("useOp", []))[-1:] == [">"]
@@ -100,29 +105,33 @@ def _before(pairs: list[tuple[Node, Node]]) -> Node:
 # -------------------------------------------------------------------- nodes as the parser makes them
 
 
-def _call(name: str, **options: object) -> Node:
-    return {"FuncCall": {"funcname": [{"String": {"sval": name}}], "funcformat": "COERCE_EXPLICIT_CALL", **options}}
+def _call(name: str, fields: pg.FuncCall, *conditions: pg.Node) -> pg.Node:
+    """Returns a call with these further fields, whose FILTER asks for all the conditions."""
+    call: pg.FuncCall = {"funcname": [{"String": {"sval": name}}], "funcformat": "COERCE_EXPLICIT_CALL", **fields}
+    if conditions:
+        call["agg_filter"] = _all(*conditions)
+    return {"FuncCall": call}
 
 
-def _comparison(kind: str, name: str, left: Node, right: Node) -> Node:
+def _comparison(kind: pg.A_Expr_Kind, name: str, left: pg.Node, right: pg.Node) -> pg.Node:
     return {"A_Expr": {"kind": kind, "name": [{"String": {"sval": name}}], "lexpr": left, "rexpr": right}}
 
 
-def _operator(name: str, left: Node, right: Node) -> Node:
+def _operator(name: str, left: pg.Node, right: pg.Node) -> pg.Node:
     return _comparison("AEXPR_OP", name, left, right)
 
 
-def _all(*conditions: Node) -> Node:
+def _all(*conditions: pg.Node) -> pg.Node:
     return conditions[0] if len(conditions) == 1 else {"BoolExpr": {"boolop": "AND_EXPR", "args": list(conditions)}}
 
 
-def _any(*conditions: Node) -> Node:
+def _any(*conditions: pg.Node) -> pg.Node:
     return {"BoolExpr": {"boolop": "OR_EXPR", "args": list(conditions)}}
 
 
-def _null_test(kind: str, value: Node) -> Node:
+def _null_test(kind: pg.NullTestType, value: pg.Node) -> pg.Node:
     return {"NullTest": {"arg": value, "nulltesttype": kind}}
 
 
-def _as_float(value: Node) -> Node:
+def _as_float(value: pg.Node) -> pg.Node:
     return {"TypeCast": {"arg": value, "typeName": {"names": [{"String": {"sval": "float8"}}], "typemod": -1}}}

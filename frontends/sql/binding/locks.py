@@ -11,12 +11,13 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.locks import carrying, with_keys
 from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import BYTES
-from phantomdb.frontends.sql.syntax.parse import Node, location_of
+from phantomdb.frontends.sql.syntax.parse import location_of
 
 if TYPE_CHECKING:
     from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
     from phantomdb.frontends.sql.binding.from_clause import FromItem, Leaf
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 # Of several clauses for one table, the last in each of these orders counts.
 _STRENGTHS = ("LCS_FORKEYSHARE", "LCS_FORSHARE", "LCS_FORNOKEYUPDATE", "LCS_FORUPDATE")
@@ -27,7 +28,9 @@ _WAITS = {
 }
 
 
-def bind_locks(queries: BaseQueryBinder, select: Node, source: FromItem, leaves: Sequence[Leaf]) -> list[plan.RowLock]:
+def bind_locks(
+    queries: BaseQueryBinder, select: pg.SelectStmt, source: FromItem, leaves: Sequence[Leaf]
+) -> list[plan.RowLock]:
     """The locks that the clauses of a SELECT ask for. The plan of `source` gets their keys as further outputs."""
     clauses = [clause["LockingClause"] for clause in select["lockingClause"]]
     if not queries.may_have_effects:
@@ -52,7 +55,7 @@ def bind_locks(queries: BaseQueryBinder, select: Node, source: FromItem, leaves:
     return locks
 
 
-def _require_lockable(table: Node, leaves: Sequence[Leaf]) -> None:
+def _require_lockable(table: pg.RangeVar, leaves: Sequence[Leaf]) -> None:
     name, position = table["relname"], table.get("location")
     if "schemaname" in table:
         raise SyntaxFailure("FOR UPDATE must specify unqualified relation names", position=position)
@@ -64,11 +67,11 @@ def _require_lockable(table: Node, leaves: Sequence[Leaf]) -> None:
         raise FeatureNotSupported(f"FOR UPDATE cannot be applied to a {what}", position=position)
 
 
-def _concerns(clause: Node, alias: str) -> bool:
+def _concerns(clause: pg.LockingClause, alias: str) -> bool:
     return "lockedRels" not in clause or any(table["RangeVar"]["relname"] == alias for table in clause["lockedRels"])
 
 
-def _new_lock(builder: Builder, clauses: Sequence[Node], table: int) -> plan.RowLock:
+def _new_lock(builder: Builder, clauses: Sequence[pg.LockingClause], table: int) -> plan.RowLock:
     strength = max((clause["strength"] for clause in clauses), key=_STRENGTHS.index)
     wait = max((clause["waitPolicy"] for clause in clauses), key=list(_WAITS).index)
     return plan.RowLock(

@@ -9,21 +9,23 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.text import parse_trees
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import outputs
 from phantomdb.core.values import BOOL
-from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.frontends.sql.syntax.parse import column_references, names_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
     from phantomdb.frontends.sql.binding.scope import Relation
-    from phantomdb.frontends.sql.syntax.parse import Node
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
 def optional(
-    queries: BaseQueryBinder, side: plan.Node, relations: Sequence[Relation], statement: Node | None
+    queries: BaseQueryBinder,
+    side: plan.Node,
+    relations: Sequence[Relation],
+    statement: pg.SelectStmt | pg.ChangeStmt | None,
 ) -> plan.Node:
     """Sets `presence` for the relations on a side that an outer join may lack, and returns the plan of that side."""
     if queries.asks_system_columns:
@@ -46,12 +48,13 @@ def optional(
 
 
 def _with_system_columns(
-    queries: BaseQueryBinder, side: plan.Node, relations: Sequence[Relation], statement: Node | None
+    queries: BaseQueryBinder,
+    side: plan.Node,
+    relations: Sequence[Relation],
+    statement: pg.SelectStmt | pg.ChangeStmt | None,
 ) -> plan.Node:
     """Computes xmax and tableoid below the join, if the statement names them, so that a missing row has NULL."""
-    named = {
-        tuple(names_of(fields)[-2:]) for fields, _ in parse_trees.column_references(statement) if "String" in fields[-1]
-    }
+    named = {tuple(names_of(fields)[-2:]) for fields, _ in column_references(statement) if "String" in fields[-1]}
     items = []
     for relation in relations:
         for at, (name, value) in enumerate(relation.system):
@@ -63,15 +66,16 @@ def _with_system_columns(
     return plan.Project(side, (*[plan.Item(column, column) for column in outputs(side)], *items))
 
 
-def _is_grouped(relation: Relation, statement: Node | None) -> bool:
+def _is_grouped(relation: Relation, statement: pg.SelectStmt | pg.ChangeStmt | None) -> bool:
     """Whether GROUP BY names all its columns. The whole row may then be selected, so it must consist of these alone."""
-    keys = [key["ColumnRef"]["fields"][-1] for key in (statement or {}).get("groupClause", ()) if "ColumnRef" in key]
+    clause = () if statement is None else statement.get("groupClause", ())
+    keys = [key["ColumnRef"]["fields"][-1] for key in clause if "ColumnRef" in key]
     return all({"String": {"sval": name}} in keys for name, _ in relation.columns) and bool(keys)
 
 
-def _whole_rows(statement: Node | None) -> Iterator[str]:
+def _whole_rows(statement: pg.SelectStmt | pg.ChangeStmt | None) -> Iterator[str]:
     """The names that stand alone or before .*, other than in SELECT t.*, which means the columns."""
-    for fields, is_output in parse_trees.column_references(statement):
+    for fields, is_output in column_references(statement):
         if len(fields) > 1 and "A_Star" in fields[-1] and not is_output:
             yield fields[-2]["String"]["sval"]
         elif len(fields) == 1 and "String" in fields[0]:

@@ -36,12 +36,12 @@ from phantomdb.core.types import Collation, UserRange
 from phantomdb.core.values import Composite, Enumeration, Type, composed
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of, path_in
 
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.roles import AnyRole
-    from phantomdb.frontends.sql.syntax.parse import Node
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 T = TypeVar("T", bound=SchemaObject)
 Relation = Table | View | SequenceObject
@@ -84,11 +84,10 @@ class Names:
             )
         return path[-2] if len(path) > 1 else ""
 
-    def require_schema_of(self, relation: Node) -> None:
+    def require_schema_of(self, relation: pg.RangeVar) -> None:
         """For a RangeVar in a query or a change of rows. As in PostgreSQL, a missing schema is UndefinedTable there:
         programs ask so whether they are installed. FeatureNotSupported: it names another database."""
-        position = relation.get("location")
-        path = [relation[key] for key in ("catalogname", "schemaname", "relname") if key in relation]
+        position, path = relation.get("location"), path_in(relation)
         schema = self.schema_in(path, position)
         if schema and schema not in SYSTEM_SCHEMAS and not self.has_schema(path):
             raise UndefinedTable(f'relation "{schema}.{path[-1]}" does not exist', position=position, table=path[-1])
@@ -190,7 +189,7 @@ class Names:
             raise WrongObjectType(f'"{name}" is not a table', position=position, table=name)
         return relation
 
-    def collation(self, name: list[Node], position: int | None = None) -> Collation:
+    def collation(self, name: list[pg.Node], position: int | None = None) -> Collation:
         """The collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
         from phantomdb.core.catalog.collations import built_in_collation  # few statements need it
 
@@ -206,7 +205,7 @@ class Names:
             )
         return found
 
-    def collated(self, type_: Type, node: Node) -> Type:
+    def collated(self, type_: Type, node: pg.ColumnDef | pg.CreateDomainStmt) -> Type:
         """The type of a definition that may have COLLATE. Raises UndefinedObject or DatatypeMismatch."""
         if (clause := node.get("collClause")) is None:
             return type_
@@ -305,7 +304,7 @@ def require_populated(catalog: Catalog, relations: Iterable[int]) -> None:
             )
 
 
-def table_of(names: Names, relation: Node) -> Table:
+def table_of(names: Names, relation: pg.RangeVar) -> Table:
     """The table that a RangeVar names; for a partition, the one that holds its rows. UndefinedTable,
     WrongObjectType."""
     name = relation["relname"], relation.get("schemaname", ""), relation.get("location")

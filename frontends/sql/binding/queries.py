@@ -10,6 +10,7 @@ are known, `Grouping` puts columns of the Aggregate where the aggregates and the
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -38,7 +39,10 @@ from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.binding.select_list import referenced_item, select_item
 from phantomdb.frontends.sql.binding.set_returning import has_set_call, with_set_calls
 from phantomdb.frontends.sql.binding.windows import extract_windows, named_windows
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of, part
+from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _SET_KINDS = {
     "SETOP_UNION": plan.SetKind.UNION,
@@ -55,13 +59,12 @@ class QueryBinder(BaseQueryBinder):
     _nesting = 0  # of the query or change that is being bound; 1: the statement itself
     _outermost: list[plan.CommonTable]  # the tables of the statement's own WITH
 
-    def bind(self, node: Node, outer: Scope | None = None) -> plan.Query:
-        kind, body = part(node)
-        if kind != "SelectStmt":
+    def bind(self, node: pg.Node, outer: Scope | None = None) -> plan.Query:
+        if "SelectStmt" not in node:
             raise FeatureNotSupported("INSERT, UPDATE, DELETE and MERGE as a query", position=location_of(node))
-        return self._query(body, outer)
+        return self._query(node["SelectStmt"], outer)
 
-    def change(self, node: Node) -> plan.Change:
+    def change(self, node: pg.Node) -> plan.Change:
         from phantomdb.frontends.sql.binding.changes import ChangeBinder
 
         self._nesting += 1
@@ -70,7 +73,7 @@ class QueryBinder(BaseQueryBinder):
         finally:
             self._nesting -= 1
 
-    def _query(self, body: Node, outer: Scope | None) -> plan.Query:
+    def _query(self, body: pg.SelectStmt, outer: Scope | None) -> plan.Query:
         depth = len(self.common)
         self._nesting += 1
         try:
@@ -90,7 +93,7 @@ class QueryBinder(BaseQueryBinder):
 
     # ---------------------------------------------------------------- WITH
 
-    def common_tables(self, clause: Node | None, outer: Scope | None) -> tuple[list[plan.CommonTable], int]:
+    def common_tables(self, clause: pg.WithClause | None, outer: Scope | None) -> tuple[list[plan.CommonTable], int]:
         depth = len(self.common)
         tables: list[plan.CommonTable] = []
         if self._nesting == 1:
@@ -136,7 +139,7 @@ class QueryBinder(BaseQueryBinder):
             )
         self._outermost.append(table)
 
-    def _modify(self, number: int, node: Node, position: int | None) -> plan.Query:
+    def _modify(self, number: int, node: pg.Node, position: int | None) -> plan.Query:
         """A change in WITH, as the query of what it returns."""
         if not self.may_have_effects:
             raise FeatureNotSupported(
@@ -154,7 +157,13 @@ class QueryBinder(BaseQueryBinder):
         return tuple(names) + tuple(own[len(names) :])
 
     def _recursive_table(
-        self, number: int, name: str, names: list[str], body: Node, outer: Scope | None, item: Node
+        self,
+        number: int,
+        name: str,
+        names: list[str],
+        body: pg.SelectStmt,
+        outer: Scope | None,
+        item: pg.CommonTableExpr,
     ) -> tuple[plan.CommonTable, tuple[str, ...]]:
         position = item.get("location")
         if any(name in body for name in _MODIFIERS):
@@ -202,7 +211,7 @@ class QueryBinder(BaseQueryBinder):
 
     # ---------------------------------------------------------------- set operations, VALUES
 
-    def _set_operation(self, body: Node, outer: Scope | None) -> plan.Query:
+    def _set_operation(self, body: pg.SelectStmt, outer: Scope | None) -> plan.Query:
         kind = _SET_KINDS[body["op"]]
         # a UNION of a thousand parts leans to the left: no recursion on that side
         arms = [body]
@@ -222,7 +231,7 @@ class QueryBinder(BaseQueryBinder):
             left = self._combined(kind, arm, left, right)
         return left
 
-    def _combined(self, kind: plan.SetKind, body: Node, left: plan.Query, right: plan.Query) -> plan.Query:
+    def _combined(self, kind: plan.SetKind, body: pg.SelectStmt, left: plan.Query, right: plan.Query) -> plan.Query:
         word = kind.value.upper()
         if len(left.columns) != len(right.columns):
             raise SyntaxFailure(
@@ -246,7 +255,7 @@ class QueryBinder(BaseQueryBinder):
         )
         return plan.Query(operation, left.names, columns)
 
-    def _values(self, body: Node, outer: Scope | None) -> plan.Query:
+    def _values(self, body: pg.SelectStmt, outer: Scope | None) -> plan.Query:
         binder = ExpressionBinder(self, Scope(outer=outer), c.VALUES)
         rows = [binder.bind_all(binder.rows.spread(row["List"]["items"])) for row in body["valuesLists"]]
         return self.values(rows, location_of(body["valuesLists"][0]))
@@ -272,7 +281,7 @@ class QueryBinder(BaseQueryBinder):
 
     # ---------------------------------------------------------------- SELECT
 
-    def _select(self, body: Node, outer: Scope | None) -> plan.Query:
+    def _select(self, body: pg.SelectStmt, outer: Scope | None) -> plan.Query:
         if "intoClause" in body:
             raise FeatureNotSupported("SELECT ... INTO is not supported here", position=location_of(body["intoClause"]))
         from_binder = FromBinder(self, outer, body)
@@ -329,7 +338,7 @@ class QueryBinder(BaseQueryBinder):
         query = self._limited(plan.Query(tree, names, columns), body, source.scope)
         return replace(query, plan=locked(query.plan, locks)) if locks else query
 
-    def _order(self, nodes: Sequence[Node], binder: ExpressionBinder, items: NamedColumns) -> list[plan.SortKey]:
+    def _order(self, nodes: Sequence[pg.Node], binder: ExpressionBinder, items: NamedColumns) -> list[plan.SortKey]:
         keys = []
         for node in nodes:
             value = referenced_item(node["SortBy"]["node"], items, "ORDER BY")
@@ -388,7 +397,7 @@ class QueryBinder(BaseQueryBinder):
 
     # ---------------------------------------------------------------- ORDER BY and LIMIT around a query
 
-    def _modified(self, query: plan.Query, body: Node, outer: Scope | None) -> plan.Query:
+    def _modified(self, query: plan.Query, body: pg.SelectStmt, outer: Scope | None) -> plan.Query:
         """ORDER BY, LIMIT and OFFSET of a set operation or of VALUES."""
         if "lockingClause" in body:
             raise FeatureNotSupported("FOR UPDATE and FOR SHARE of a set operation or VALUES")
@@ -399,8 +408,8 @@ class QueryBinder(BaseQueryBinder):
             query = replace(query, plan=plan.Sort(query.plan, self.builder.ordered(keys)))
         return self._limited(query, body, Scope(outer=outer))
 
-    def _limited(self, query: plan.Query, body: Node, scope: Scope) -> plan.Query:
-        count, skipped = (self._row_count(body.get(name), scope) for name in ("limitCount", "limitOffset"))
+    def _limited(self, query: plan.Query, body: pg.SelectStmt, scope: Scope) -> plan.Query:
+        count, skipped = self._row_count(body.get("limitCount"), scope), self._row_count(body.get("limitOffset"), scope)
         for word, bound in (("LIMIT", count), ("OFFSET", skipped)):
             if bound is not None and facts(bound).columns and facts(bound).columns & facts(query.plan).created:
                 raise InvalidColumnReference(f"argument of {word} must not contain variables")
@@ -413,7 +422,7 @@ class QueryBinder(BaseQueryBinder):
             )
         return replace(query, plan=plan.Limit(query.plan, count, skipped, with_ties))
 
-    def _row_count(self, node: Node | None, scope: Scope) -> plan.Expression | None:
+    def _row_count(self, node: pg.Node | None, scope: Scope) -> plan.Expression | None:
         """None: LIMIT ALL, or nothing is said."""
         if node is None or "isnull" in node.get("A_Const", ()):
             return None
@@ -435,7 +444,7 @@ def _has_digits(type_: Type) -> bool:
     return type_.kind is Kind.DECIMAL and type_.precision is not None
 
 
-def _is_recursive(query: Node, name: str) -> bool:
+def _is_recursive(query: pg.Node, name: str) -> bool:
     """Whether a UNION reads its own rows."""
     body = query.get("SelectStmt", {})
     return body.get("op") == "SETOP_UNION" and name in relation_names(body["rarg"])

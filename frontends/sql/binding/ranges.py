@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 from phantomdb.core.errors.statements import UndefinedFunction
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
-from phantomdb.frontends.sql.syntax.parse import Node
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
 def bind_constructor(
-    binder: BaseExpressionBinder, type_: Type, arguments: list[Node], position: int | None
+    binder: BaseExpressionBinder, type_: Type, arguments: list[pg.Node], position: int | None
 ) -> plan.Expression:
     values = binder.bind_all(arguments)
     if len(values) == 1 and (values[0].type.is_text or values[0].type == type_):  # a cast, written like a call

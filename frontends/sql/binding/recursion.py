@@ -6,10 +6,14 @@ aggregate of all rows is refused, which always does. Other forms, such as GROUP 
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from phantomdb.core.errors.statements import InvalidRecursion
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
 def require_ending(step: plan.Node, table: int, position: int | None) -> None:
@@ -24,14 +28,14 @@ def require_ending(step: plan.Node, table: int, position: int | None) -> None:
         )
 
 
-def in_order(clause: Node) -> list[Node]:
+def in_order(clause: pg.WithClause) -> list[pg.Node]:
     """The queries of a WITH clause, each after those that it reads: with RECURSIVE it may name later ones, too. Queries
     that read each other stay as they are written."""
-    waiting: list[Node] = list(clause["ctes"])
+    waiting = list(clause["ctes"])
     if not clause.get("recursive"):
         return waiting
 
-    def is_ready(item: Node) -> bool:
+    def is_ready(item: pg.Node) -> bool:
         read = relation_names(item["CommonTableExpr"]["ctequery"])
         return not any(other is not item and other["CommonTableExpr"]["ctename"] in read for other in waiting)
 
@@ -41,7 +45,7 @@ def in_order(clause: Node) -> list[Node]:
     return ordered
 
 
-def relation_names(query: Node) -> set[str]:
+def relation_names(query: pg.Node | pg.SelectStmt) -> set[str]:
     """The relations that a syntax tree names without a schema."""
     names, waiting = set[str](), list[object]([query])
     while waiting:

@@ -7,6 +7,7 @@ Two rows that are written out are compared part by part. Any other row is one va
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import (
     CannotCoerce,
@@ -22,7 +23,10 @@ from phantomdb.core.values.coercion import category
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import Relation
-from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, text_of
+from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 MANY_ROWS = 50  # of a list: fewer are compared one by one
 _UNEQUAL = "unequal number of entries in row expressions"
@@ -34,7 +38,7 @@ class RowBinder:
     def __init__(self, binder: BaseExpressionBinder) -> None:
         self.binder, self.builder = binder, binder.builder
 
-    def subquery_comparison(self, operator: str, quantifier: str, left: Node, query: Node) -> plan.Expression:
+    def subquery_comparison(self, operator: str, quantifier: str, left: pg.Node, query: pg.Node) -> plan.Expression:
         """`query`: the subselect of a SubLink."""
         row = self.values(left)
         values = row if row is not None else [self.binder.bind(left)]
@@ -68,7 +72,7 @@ class RowBinder:
         kind = plan.SubqueryKind.ANY if quantifier == "any" else plan.SubqueryKind.ALL
         return plan.Subquery(BOOL, kind, node, tuple(outputs), operator, tuple(lefts))
 
-    def among(self, row: Node, items: Sequence[Node]) -> plan.Expression:
+    def among(self, row: pg.Node, items: Sequence[pg.Node]) -> plan.Expression:
         """Whether a row is one of a list: (a, b) IN ((1, 2), (3, 4))."""
         left, parts = self.values(row) or [], [parts_of(item) for item in items]
         if len(items) == 1 or any(
@@ -110,7 +114,7 @@ class RowBinder:
         # Redundant, but a key or an index can serve it.
         return plan.Call(BOOL, "and", (plan.Call(BOOL, "in", tuple(unified[0])), test))
 
-    def whole(self, node: Node) -> Relation | None:
+    def whole(self, node: pg.Node) -> Relation | None:
         """The relation of FROM that is named in place of a value."""
         fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else []
         if len(fields) == 2 and "A_Star" in fields[1]:  # t.*
@@ -122,14 +126,14 @@ class RowBinder:
             self.binder.queries.names.fields.are_decisive = True
         return relation
 
-    def values(self, node: Node) -> list[plan.Expression] | None:
+    def values(self, node: pg.Node) -> list[plan.Expression] | None:
         """The parts of a row: (a, b), ROW(a, b), or all columns of a relation by its name."""
         if (parts := parts_of(node)) is not None:
             return self._parts(parts)
         relation = self.whole(node)
         return None if relation is None else [column for _, column in relation.columns]
 
-    def _parts(self, nodes: Sequence[Node]) -> list[plan.Expression]:
+    def _parts(self, nodes: Sequence[pg.Node]) -> list[plan.Expression]:
         """The parts of ROW(a, t.*)."""
         values: list[plan.Expression] = []
         for node in nodes:
@@ -137,7 +141,7 @@ class RowBinder:
             values += self.builder.parts(value).fields if _has_star(node) else [value]
         return values
 
-    def starred(self, node: Node) -> plan.Expression | None:
+    def starred(self, node: pg.Node) -> plan.Expression | None:
         """The row of (expression).* or of a routine's variable.*; None: it is something else."""
         if not _has_star(node):
             return None
@@ -149,9 +153,9 @@ class RowBinder:
             raise WrongObjectType(f'"{".".join(names)}" is not a row', position=location_of(node))
         return row
 
-    def spread(self, nodes: list[Node]) -> list[Node]:
+    def spread(self, nodes: list[pg.Node]) -> list[pg.Node]:
         """VALUES (NEW.*): a node for each field in the place of such a row."""
-        spread: list[Node] = []
+        spread: list[pg.Node] = []
         for node in nodes:
             if not _has_star(node) or (composite := self.binder.bind(node).type.composite) is None:
                 spread.append(node)
@@ -187,7 +191,7 @@ class RowBinder:
     def _is_missing(self, relation: Relation) -> plan.Expression:
         return self.test(relation.presence, False) if relation.presence else plan.FALSE
 
-    def constructed(self, nodes: Sequence[Node]) -> plan.Expression:
+    def constructed(self, nodes: Sequence[pg.Node]) -> plan.Expression:
         """ROW(a, b), whose fields are f1, f2, ..."""
         values = self._parts(nodes)
         return self.builder.row(
@@ -213,7 +217,7 @@ class RowBinder:
             [self.builder.cast(field, target, position=position) for field, target in zip(fields, types, strict=True)],
         )
 
-    def of_subquery(self, query: Node, count: int) -> list[plan.Expression]:
+    def of_subquery(self, query: pg.Node, count: int) -> list[plan.Expression]:
         """(SELECT a, b, ...) as one scalar subquery for each column; it is bound anew for each, so that each has
         numbers of its own."""
         scalars: list[plan.Expression] = []
@@ -228,7 +232,7 @@ class RowBinder:
             scalars.append(plan.Subquery(column.type, plan.SubqueryKind.SCALAR, bound.plan, (column,)))
         return scalars
 
-    def comparison(self, operator: str, left: Node, right: Node) -> plan.Expression:
+    def comparison(self, operator: str, left: pg.Node, right: pg.Node) -> plan.Expression:
         """(a, b) < (c, d): by the first parts that differ."""
         lefts, rights = self.values(left), self.values(right)
         if lefts is not None and rights is None and (query := subquery_of(right)) is not None:
@@ -310,7 +314,7 @@ class RowBinder:
         nulls = [] if one.is_null == other.is_null else [(one.is_null, other.is_null)]
         return self._any_differs([*zip(one.fields, other.fields, strict=True), *nulls])
 
-    def as_json(self, node: Node, function: str) -> plan.Expression | None:
+    def as_json(self, node: pg.Node, function: str) -> plan.Expression | None:
         """A row that is named or written out, as an object of the type that `function` gives. None: it is no row."""
         row = self.binder.bind(node) if kind_of(node) in ("RowExpr", "ColumnRef") else None
         if row is None or row.type.composite is None:
@@ -324,7 +328,7 @@ class RowBinder:
             else self.builder.case([(is_null, plan.Literal(document.type, None))], document)
         )
 
-    def aggregated(self, name: str, node: Node, is_distinct: bool) -> plan.Expression:
+    def aggregated(self, name: str, node: pg.Node, is_distinct: bool) -> plan.Expression:
         """The argument of an aggregate. count(t) skips the rows that an outer join lacks."""
         if name == "count":
             if (parts := parts_of(node)) is not None:  # a row is never NULL, and equal if its parts are
@@ -338,25 +342,24 @@ class RowBinder:
         return self.binder.bind(node)
 
 
-def parts_of(node: Node) -> list[Node] | None:
+def parts_of(node: pg.Node) -> list[pg.Node] | None:
     """The parts of (a, b) or ROW(a, b)."""
     return node["RowExpr"].get("args", []) if "RowExpr" in node else None
 
 
-def subquery_of(node: Node) -> Node | None:
+def subquery_of(node: pg.Node) -> pg.Node | None:
     """The query of (SELECT ...) as a value."""
     if kind_of(node) != "SubLink" or node["SubLink"]["subLinkType"] != "EXPR_SUBLINK":
         return None
-    query: Node = node["SubLink"]["subselect"]
-    return query
+    return node["SubLink"]["subselect"]
 
 
-def _has_star(node: Node) -> bool:
+def _has_star(node: pg.Node) -> bool:
     """t.* or (expression).*"""
     steps = node["ColumnRef"]["fields"] if "ColumnRef" in node else node.get("A_Indirection", {}).get("indirection")
     return steps is not None and "A_Star" in steps[-1]
 
 
-def _is_constant(node: Node) -> bool:
+def _is_constant(node: pg.Node) -> bool:
     """A constant or a parameter, with or without a cast."""
     return "A_Const" in node or "ParamRef" in node or ("TypeCast" in node and _is_constant(node["TypeCast"]["arg"]))

@@ -10,37 +10,40 @@ a path are JSON arrays, where PostgreSQL has records: both sort in the same orde
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.frontends.sql.binding.output_names import output_name
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
+from phantomdb.frontends.sql.syntax.parse import Statement, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _OLD = "before "  # prefix of the columns of the previous row on the path
 
 
-def with_search_columns(item: Node) -> Node:
+def with_search_columns(item: pg.CommonTableExpr) -> pg.CommonTableExpr:
     """A CommonTableExpr without the clauses, whose query computes their columns. May raise SyntaxFailure or
     FeatureNotSupported."""
     body = item["ctequery"]["SelectStmt"]
     names = _column_names(item, body["larg"])
     first, following, ends = dict[str, str](), dict[str, str](), ""
     if "search_clause" in item:
-        clause = item["search_clause"]
-        by, sequence = _named(clause, "search_col_list", names), clause["search_seq_column"]
+        search = item["search_clause"]
+        by, sequence = _named(search["search_col_list"], names, search.get("location")), search["search_seq_column"]
         old = quote_ident(_OLD + sequence)
-        if clause.get("search_breadth_first"):
+        if search.get("search_breadth_first"):
             first[sequence] = f"jsonb_build_array(0, {', '.join(by)})"
             following[sequence] = f"jsonb_build_array(({old} ->> 0)::int + 1, {', '.join(by)})"
         else:
             first[sequence], following[sequence] = f"ARRAY[{_item(by)}]", f"{old} || {_item(by)}"
     if "cycle_clause" in item:
-        clause = item["cycle_clause"]
-        by, mark = _named(clause, "cycle_col_list", names), clause["cycle_mark_column"]
-        path = clause["cycle_path_column"]
+        cycle = item["cycle_clause"]
+        by, mark = _named(cycle["cycle_col_list"], names, cycle.get("location")), cycle["cycle_mark_column"]
+        path = cycle["cycle_path_column"]
         old = quote_ident(_OLD + path)
-        yes, no = _constant(clause["cycle_mark_value"]), _constant(clause["cycle_mark_default"])
+        yes, no = _constant(cycle["cycle_mark_value"]), _constant(cycle["cycle_mark_default"])
         first |= {mark: no, path: f"ARRAY[{_item(by)}]"}
         following |= {
             mark: f"CASE WHEN {_item(by)} = ANY ({old}) THEN {yes} ELSE {no} END",
@@ -59,13 +62,16 @@ def with_search_columns(item: Node) -> Node:
     right["fromClause"][0]["RangeSubselect"]["subquery"] = {
         "SelectStmt": _with_columns_before(body["rarg"], item["ctename"], list(first), ends, item.get("location"))
     }
-    table = {name: value for name, value in item.items() if name not in ("search_clause", "cycle_clause")}
+    table = item.copy()
+    table.pop("search_clause", None)
+    table.pop("cycle_clause", None)
     if "aliascolnames" in item:
-        table["aliascolnames"] = [*item["aliascolnames"], *({"String": {"sval": name}} for name in first)]
+        added: list[pg.Node] = [{"String": {"sval": name}} for name in first]
+        table["aliascolnames"] = item["aliascolnames"] + added
     return {**table, "ctequery": {"SelectStmt": {**body, "larg": left, "rarg": right}}}
 
 
-def _column_names(item: Node, query: Node) -> list[str]:
+def _column_names(item: pg.CommonTableExpr, query: pg.SelectStmt) -> list[str]:
     while "larg" in query:
         query = query["larg"]
     names = []
@@ -80,11 +86,11 @@ def _column_names(item: Node, query: Node) -> list[str]:
     return [*aliases, *names[len(aliases) :]]
 
 
-def _named(clause: Node, key: str, names: Sequence[str]) -> list[str]:
-    columns = names_of(clause[key])
+def _named(listed: list[pg.Node], names: Sequence[str], position: int | None) -> list[str]:
+    columns = names_of(listed)
     for name in columns:
         if name not in names:
-            raise SyntaxFailure(f'column "{name}" not in WITH query column list', position=clause.get("location"))
+            raise SyntaxFailure(f'column "{name}" not in WITH query column list', position=position)
     return [quote_ident(name) for name in columns]
 
 
@@ -92,13 +98,13 @@ def _item(columns: list[str]) -> str:
     return columns[0] if len(columns) == 1 else f"jsonb_build_array({', '.join(columns)})"
 
 
-def _constant(node: Node) -> str:
+def _constant(node: pg.Node) -> str:
     """The text of a constant; PostgreSQL takes nothing else."""
     value = node.get("TypeCast", {}).get("arg", node).get("A_Const", {})
     if "boolval" in value:
         return str(value["boolval"].get("boolval", False))
     if "sval" in value:
-        text: str = value["sval"].get("sval", "")
+        text = value["sval"].get("sval", "")
         return "'" + text.replace("'", "''") + "'"
     if "ival" in value:
         return str(value["ival"].get("ival", 0))
@@ -109,12 +115,13 @@ def _targets(columns: dict[str, str]) -> str:
     return ", ".join(f"{value} AS {quote_ident(name)}" for name, value in columns.items())
 
 
-def _parsed(text: str) -> Node:
-    query: Node = Statement(text).node["SelectStmt"]
-    return query
+def _parsed(text: str) -> pg.SelectStmt:
+    return Statement(text).node["SelectStmt"]
 
 
-def _with_columns_before(query: Node, name: str, columns: list[str], ends: str, position: int | None) -> Node:
+def _with_columns_before(
+    query: pg.SelectStmt, name: str, columns: list[str], ends: str, position: int | None
+) -> pg.SelectStmt:
     """The recursive part, with the added columns of the previous row."""
     alias = _alias_of(query.get("fromClause", []), name)
     if alias is None or "groupClause" in query or "distinctClause" in query:
@@ -122,19 +129,18 @@ def _with_columns_before(query: Node, name: str, columns: list[str], ends: str, 
     added = ", ".join(f"{quote_ident(alias)}.{quote_ident(column)}" for column in columns)
     condition = f" WHERE {ends.format(r=quote_ident(alias))}" if ends else ""
     more = _parsed(f"SELECT {added}{condition}")
-    extended = {**query, "targetList": [*query["targetList"], *more["targetList"]]}
+    extended: pg.SelectStmt = {**query, "targetList": [*query["targetList"], *more["targetList"]]}
     if ends:
         parts = [part for part in (query.get("whereClause"), more["whereClause"]) if part is not None]
         extended["whereClause"] = parts[0] if len(parts) == 1 else {"BoolExpr": {"boolop": "AND_EXPR", "args": parts}}
     return extended
 
 
-def _alias_of(node: Any, name: str) -> str | None:
+def _alias_of(items: list[pg.Node], name: str) -> str | None:
     """The alias of the recursive query in its own FROM."""
-    for item in node:
+    for item in items:
         if "RangeVar" in item and item["RangeVar"]["relname"] == name and "schemaname" not in item["RangeVar"]:
-            reference: str = item["RangeVar"].get("alias", {}).get("aliasname", name)
-            return reference
+            return item["RangeVar"].get("alias", {}).get("aliasname", name)
         if "JoinExpr" in item and (alias := _alias_of([item["JoinExpr"]["larg"], item["JoinExpr"]["rarg"]], name)):
             return alias
     return None

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from phantomdb.core.errors.statements import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
 from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.rows import RowBinder
 from phantomdb.frontends.sql.binding.scope import NamedColumns
-from phantomdb.frontends.sql.syntax.parse import Node, names_of, part, text_of
+from phantomdb.frontends.sql.syntax.parse import names_of, text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def select_item(target: Node, binder: BaseExpressionBinder) -> NamedColumns:
+def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:
     """An item of a SELECT list; several for `*`."""
     body = target["ResTarget"]
     node = body["val"]
@@ -37,22 +42,20 @@ def select_item(target: Node, binder: BaseExpressionBinder) -> NamedColumns:
     return list(relation.columns)
 
 
-def referenced_item(node: Node, items: NamedColumns, clause: str) -> plan.Expression | None:
+def referenced_item(node: pg.Node, items: NamedColumns, clause: str) -> plan.Expression | None:
     """What ORDER BY 2 or ORDER BY alias means; None: an expression over the input."""
-    kind, body = part(node)
-    if kind == "A_Const":
-        number: int | None = body["ival"].get("ival", 0) if "ival" in body else None
-        if number is None:
-            raise SyntaxFailure(f"non-integer constant in {clause}", position=body.get("location"))
+    if (constant := node.get("A_Const")) is not None:
+        position = constant.get("location")
+        if "ival" not in constant:
+            raise SyntaxFailure(f"non-integer constant in {clause}", position=position)
+        number = constant["ival"].get("ival", 0)
         if not 1 <= number <= len(items):
-            raise InvalidColumnReference(
-                f"{clause} position {number} is not in select list", position=body.get("location")
-            )
+            raise InvalidColumnReference(f"{clause} position {number} is not in select list", position=position)
         return items[number - 1][1]
-    if kind == "ColumnRef" and len(body["fields"]) == 1:
-        name = text_of(body["fields"][0]) if "String" in body["fields"][0] else "*"
+    if (column := node.get("ColumnRef")) is not None and len(column["fields"]) == 1:
+        name = text_of(column["fields"][0]) if "String" in column["fields"][0] else "*"
         values = [value for alias, value in items if alias == name]
         if values and any(value != values[0] for value in values[1:]):
-            raise AmbiguousColumn(f'{clause} "{name}" is ambiguous', position=body.get("location"))
+            raise AmbiguousColumn(f'{clause} "{name}" is ambiguous', position=column.get("location"))
         return values[0] if values else None
     return None

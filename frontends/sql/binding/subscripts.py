@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import INT, JSON, TEXT, Type
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.syntax.parse import Node, text_of
+from phantomdb.frontends.sql.syntax.parse import text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def type_of_part(whole: Type, steps: Sequence[Node]) -> Type:
+def type_of_part(whole: Type, steps: Sequence[pg.Node]) -> Type:
     """The type of the value that is assigned to these subscripts and fields."""
     if not steps:
         return whole
@@ -24,7 +28,7 @@ def type_of_part(whole: Type, steps: Sequence[Node]) -> Type:
     return whole if is_slice or whole.element is None else whole.element
 
 
-def _leads_into_element(whole: Type, steps: Sequence[Node]) -> bool:
+def _leads_into_element(whole: Type, steps: Sequence[pg.Node]) -> bool:
     """Whether the first step picks an element of an array, and the others a field or an element of it."""
     if whole.element is None or len(steps) < 2 or "A_Indices" not in steps[0] or steps[0]["A_Indices"].get("is_slice"):
         return False
@@ -33,7 +37,7 @@ def _leads_into_element(whole: Type, steps: Sequence[Node]) -> bool:
 
 
 def with_subscripts(
-    binder: BaseExpressionBinder, before: plan.Expression, steps: Sequence[Node], value: plan.Expression, name: str
+    binder: BaseExpressionBinder, before: plan.Expression, steps: Sequence[pg.Node], value: plan.Expression, name: str
 ) -> plan.Expression:
     """`before` with `value` at the subscripts and fields `steps` of column `name`. FeatureNotSupported,
     UndefinedColumn: it has no such part."""

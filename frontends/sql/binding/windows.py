@@ -4,7 +4,7 @@ fits together."""
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -23,7 +23,9 @@ from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns
 from phantomdb.frontends.sql.binding.set_returning import SetCalls
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _SPANNED = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
 _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
@@ -45,16 +47,16 @@ _STOPS = {
 _EXCLUDED = {0x8000: "current row", 0x10000: "group", 0x20000: "ties"}
 
 
-def named_windows(clause: list[Node]) -> dict[str, Node]:
+def named_windows(clause: list[pg.Node]) -> dict[str, pg.WindowDef]:
     """WINDOW name AS (...). WindowingError: a name occurs twice."""
-    windows: dict[str, Node] = {}
+    windows: dict[str, pg.WindowDef] = {}
     for window in (item["WindowDef"] for item in clause):
         if windows.setdefault(window["name"], window) is not window:
             raise WindowingError(f'window "{window["name"]}" is already defined', position=window.get("location"))
     return windows
 
 
-def bind_over(binder: BaseExpressionBinder, call: plan.AggregateCall, window: Node) -> plan.WindowCall:
+def bind_over(binder: BaseExpressionBinder, call: plan.AggregateCall, window: pg.WindowDef) -> plan.WindowCall:
     """The window that an OVER names or spells out."""
     if "name" in window:
         window = _window(binder, window["name"], window)
@@ -67,13 +69,13 @@ def bind_over(binder: BaseExpressionBinder, call: plan.AggregateCall, window: No
     return plan.WindowCall(call.type, call, partition_by, keys, frame)
 
 
-def _window(binder: BaseExpressionBinder, name: str, user: Node) -> Node:
+def _window(binder: BaseExpressionBinder, name: str, user: pg.WindowDef) -> pg.WindowDef:
     if name not in binder.windows:
         raise UndefinedObject(f'window "{name}" does not exist', position=user.get("location"))
     return binder.windows[name]
 
 
-def _partition_and_order(binder: BaseExpressionBinder, window: Node) -> tuple[list[Node], list[Node]]:
+def _partition_and_order(binder: BaseExpressionBinder, window: pg.WindowDef) -> tuple[list[pg.Node], list[pg.Node]]:
     """PARTITION BY and ORDER BY of a window; one that begins with the name of another inherits them."""
     partition, order = window.get("partitionClause", []), window.get("orderClause", [])
     name, position = window.get("refname"), window.get("location")
@@ -90,7 +92,7 @@ def _partition_and_order(binder: BaseExpressionBinder, window: Node) -> tuple[li
     return partition, order or inherited
 
 
-def _frame(binder: BaseExpressionBinder, window: Node, keys: Sequence[plan.SortKey]) -> plan.Frame:
+def _frame(binder: BaseExpressionBinder, window: pg.WindowDef, keys: Sequence[plan.SortKey]) -> plan.Frame:
     """`keys`: of the window's ORDER BY. WindowingError, InvalidPrecedingOrFollowingSize, FeatureNotSupported."""
     builder, bits, position = binder.builder, window["frameOptions"], window.get("location")
     unit = next(value for bit, value in _UNITS.items() if bits & bit)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from functools import partial
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -69,14 +70,16 @@ from phantomdb.frontends.sql.definitions.views import (
     without_views_grouped_by_key,
 )
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _DROP, _TYPE, _ADD_COLUMN, _COLUMN, _KEY, _CONSTRAINT, _OTHER = range(7)
 _Apply = Callable[[Catalog], Change]
 _Ranked = tuple[int, _Apply]
 
 
-def bind_alter_table(work: Work, node: Node) -> None:
+def bind_alter_table(work: Work, node: pg.AlterTableStmt) -> None:
     """AlterTableStmt: of a table, collection or index."""
     only(work, node, "relation", "cmds", "objtype", "missing_ok")
     if node["objtype"] == "OBJECT_TYPE":
@@ -105,7 +108,7 @@ def _if_there(work: Work, name: QualifiedName) -> Relation | None:
     return work.names.find(name.name, name.schema) if has_schema else None
 
 
-def _bind_commands(work: Work, node: Node, name: QualifiedName, commands: list[Node]) -> None:
+def _bind_commands(work: Work, node: pg.AlterTableStmt, name: QualifiedName, commands: list[pg.AlterTableCmd]) -> None:
     if_exists = "missing_ok" in node
     if (named := _if_there(work, name)) is not None:
         work.require_owner(named)
@@ -159,7 +162,7 @@ def _wrong_type(name: QualifiedName, kind: str) -> WrongObjectType:
 # -------------------------------------------------------------------- actions of ALTER TABLE
 
 
-def _action(work: Work, table: int, command: Node) -> list[_Ranked]:
+def _action(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
     only(work, command, "subtype", "name", "def", "behavior", "missing_ok")
     if (hashed := sharding_action(command)) is not None:
         return [(_OTHER if hashed else _DROP, partial(set_shard_columns, table=table, columns=hashed))]
@@ -169,24 +172,21 @@ def _action(work: Work, table: int, command: Node) -> list[_Ranked]:
     return bind(work, table, command)
 
 
-def _words(command: Node) -> str:
+def _words(command: pg.AlterTableCmd) -> str:
     """AT_SetStatistics is SET STATISTICS."""
     words = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", command["subtype"].removeprefix("AT_")).upper()
     return "OWNER TO" if words == "CHANGE OWNER" else words.replace("TRIG", "TRIGGER")
 
 
-def _unsupported(command: Node, kind: str) -> FeatureNotSupported:
+def _unsupported(command: pg.AlterTableCmd, kind: str) -> FeatureNotSupported:
     return FeatureNotSupported(f"ALTER {kind.removeprefix('OBJECT_')} ... {_words(command)} is not supported")
 
 
-def _add_constraint(work: Work, table: int, node: Node) -> _Ranked:
+def _add_constraint(work: Work, table: int, node: pg.Constraint) -> _Ranked:
     if "indexname" in node:
-        return _KEY, lambda catalog: add_key_by_index(
-            catalog,
-            table,
-            node["indexname"],
-            bind_key(work, {name: value for name, value in node.items() if name != "indexname"}),
-        )
+        key = node.copy()
+        index = key.pop("indexname")
+        return _KEY, lambda catalog: add_key_by_index(catalog, table, index, bind_key(work, key))
     is_for_new_rows = node.get("skip_validation", False)  # NOT VALID: VALIDATE checks the existing ones
 
     def apply(catalog: Catalog) -> Change:
@@ -198,7 +198,7 @@ def _add_constraint(work: Work, table: int, node: Node) -> _Ranked:
     return _KEY if node["contype"] in ("CONSTR_PRIMARY", "CONSTR_UNIQUE") else _CONSTRAINT, apply
 
 
-def _add_column(work: Work, table: int, command: Node) -> list[_Ranked]:
+def _add_column(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
     """The column, then each of its constraints."""
     node, was_there = command["def"]["ColumnDef"], False
     name = node["colname"]
@@ -224,7 +224,7 @@ def _add_column(work: Work, table: int, command: Node) -> list[_Ranked]:
     ]
 
 
-def _drop(work: Work, table: int, command: Node) -> list[_Ranked]:
+def _drop(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
     """A column or a constraint."""
     name, kind = command["name"], command["subtype"].removeprefix("AT_Drop").lower()
 
@@ -246,7 +246,7 @@ def _drop(work: Work, table: int, command: Node) -> list[_Ranked]:
     return [(_DROP, apply)]
 
 
-def _default(work: Work, table: int, command: Node) -> list[_Ranked]:
+def _default(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
     name = command["name"]
 
     def drop(catalog: Catalog) -> Change:
@@ -266,7 +266,7 @@ def _default(work: Work, table: int, command: Node) -> list[_Ranked]:
     return [(_CONSTRAINT, apply)]
 
 
-def _validate(_work: Work, table: int, command: Node) -> list[_Ranked]:
+def _validate(_work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
     """VALIDATE CONSTRAINT checks all rows, even if they were checked before."""
     name = command["name"]
 
@@ -285,7 +285,7 @@ def _validate(_work: Work, table: int, command: Node) -> list[_Ranked]:
     return [(_OTHER, apply)]
 
 
-def _alter_constraint(_work: Work, table: int, command: Node) -> list[_Ranked]:
+def _alter_constraint(_work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
     """ALTER CONSTRAINT: when a foreign key is checked."""
     node = command["def"]["Constraint"]
     is_deferred = node.get("initdeferred", False)
@@ -314,7 +314,7 @@ def _alter_constraint(_work: Work, table: int, command: Node) -> list[_Ranked]:
     return [(_OTHER, apply)]
 
 
-def _options(work: Work, table: int, command: Node) -> list[_Ranked]:
+def _options(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
     """SET (validator = ...), RESET (validator), and storage parameters."""
     parameters = options(command["def"]["List"]["items"])
     option = parameters.pop("validator", None)
@@ -325,7 +325,7 @@ def _options(work: Work, table: int, command: Node) -> list[_Ranked]:
     return [(_OTHER, lambda catalog: Change(set_validator(catalog, table, validator)))]
 
 
-def _enable_triggers(_work: Work, table: int, command: Node) -> list[_Ranked]:
+def _enable_triggers(_work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
     """ENABLE and DISABLE TRIGGER name, ALL or USER; ENABLE REPLICA or ALWAYS TRIGGER name."""
     action = command["subtype"]
     is_enabled = action.startswith("AT_Enable")
@@ -336,7 +336,7 @@ def _enable_triggers(_work: Work, table: int, command: Node) -> list[_Ranked]:
     return [(_OTHER, partial(enable_triggers, table=table, name=name, is_enabled=is_enabled, role=role))]
 
 
-def _row_security(_work: Work, table: int, command: Node) -> list[_Ranked]:
+def _row_security(_work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
     """ENABLE, DISABLE, FORCE and NO FORCE ROW LEVEL SECURITY."""
 
     def apply(catalog: Catalog) -> Change:
@@ -369,7 +369,7 @@ _WITHOUT_EFFECT = {
     "AT_SetTableSpace",
     "AT_SetUnLogged",
 }
-_ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
+_ACTIONS: Mapping[str, Callable[[Work, int, pg.AlterTableCmd], list[_Ranked]]] = {
     "AT_AddColumn": _add_column,
     "AT_DropColumn": _drop,
     "AT_DropConstraint": _drop,
@@ -414,7 +414,7 @@ _ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
 # -------------------------------------------------------------------- RENAME
 
 
-def bind_rename_part(work: Work, node: Node) -> None:
+def bind_rename_part(work: Work, node: pg.RenameStmt) -> None:
     """RenameStmt of a column, a field, an index, a constraint or a trigger."""
     kind, old, new = node["renameType"], node.get("subname", ""), node["newname"]
     if kind == "OBJECT_ATTRIBUTE":
@@ -477,7 +477,7 @@ def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
 # -------------------------------------------------------------------- indexes
 
 
-def _alter_index(work: Work, name: QualifiedName, if_exists: bool, commands: list[Node]) -> None:
+def _alter_index(work: Work, name: QualifiedName, if_exists: bool, commands: list[pg.AlterTableCmd]) -> None:
     table = find_index(work, name, if_exists)
     for command in commands:
         if command["subtype"] not in ("AT_SetRelOptions", "AT_ResetRelOptions"):
@@ -514,7 +514,7 @@ def find_index(work: Work, name: QualifiedName, if_exists: bool) -> Table | None
 # -------------------------------------------------------------------- sequences
 
 
-def bind_alter_sequence(work: Work, node: Node) -> None:
+def bind_alter_sequence(work: Work, node: pg.AlterSeqStmt) -> None:
     """AlterSeqStmt."""
     only(work, node, "sequence", "options", "missing_ok")
     name = QualifiedName.of(work.names, node["sequence"])

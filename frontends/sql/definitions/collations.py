@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.collations import create_collation, locale_of_system
@@ -14,12 +16,15 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.types import Collation
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _OPTIONS = {"provider", "locale", "lc_collate", "lc_ctype", "deterministic", "version"}
 
 
-def bind_define(work: Work, node: Node) -> None:
+def bind_define(work: Work, node: pg.DefineStmt) -> None:
     """DefineStmt, which also stands for CREATE AGGREGATE, and for CREATE OPERATOR and others that are refused."""
     if node["kind"] == "OBJECT_AGGREGATE":
         from phantomdb.frontends.sql.routines.aggregates.definitions import bind_create_aggregate
@@ -42,7 +47,7 @@ def bind_define(work: Work, node: Node) -> None:
     work.add(lambda catalog: create_collation(catalog, replace(like, schema=schema, name=name.name, comment="")))
 
 
-def _described(settings: dict[str, Node]) -> Collation:
+def _described(settings: dict[str, pg.DefElem]) -> Collation:
     """The collation of these options. Every order but that of code points is ICU's, whichever provider they name."""
     if "rules" in settings:
         raise FeatureNotSupported("RULES of a collation are not supported; use the keywords of a locale")
@@ -64,7 +69,7 @@ def _described(settings: dict[str, Node]) -> Collation:
     return Collation(0, 0, "", locale)
 
 
-def bind_refresh_collation(work: Work, node: Node) -> None:
+def bind_refresh_collation(work: Work, node: pg.AlterCollationStmt) -> None:
     """AlterCollationStmt: REFRESH VERSION has nothing to do, since each index records the version of its keys."""
     only(work, node, "collname")
     work.names.collation(node["collname"])

@@ -6,6 +6,8 @@ new type. It fails if a view or a generated column uses the column."""
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from msgspec.structs import replace
 
 from phantomdb.core.catalog import alteration
@@ -30,10 +32,12 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import plain_collation
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node) -> Change:
+def change_type(work: Work, catalog: Catalog, table: int, name: str, node: pg.ColumnDef) -> Change:
     """`node`: the ColumnDef with the new type of column `name`. UndefinedColumn, UndefinedObject, DatatypeMismatch, and
     all errors of alteration.change_type()."""
     only(work, node, "typeName", "collClause", "raw_default")

@@ -5,7 +5,7 @@ A constraint of a column means the same as one of the table that names the colum
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from phantomdb.core.catalog.constraints import (
     SELF,
@@ -26,7 +26,10 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, on
 from phantomdb.frontends.sql.definitions.sequences import sequence_options
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.extensions import MARK
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _COLLATIONS = {"C", "POSIX", "ucs_basic"}
 IDENTITIES = {"a": "always", "d": "by default"}
@@ -38,7 +41,7 @@ _ACTIONS = {
     "d": Action.SET_DEFAULT,
 }
 # They follow a constraint of a column as nodes of their own; in one of the table they are fields.
-_TIMINGS = {
+_TIMINGS: dict[pg.ConstrType, tuple[Literal["deferrable", "initdeferred"], bool]] = {
     "CONSTR_ATTR_DEFERRABLE": ("deferrable", True),
     "CONSTR_ATTR_NOT_DEFERRABLE": ("deferrable", False),
     "CONSTR_ATTR_DEFERRED": ("initdeferred", True),
@@ -48,7 +51,7 @@ _TIMED = ("deferrable", "initdeferred")
 _OF_COLUMN = ("CONSTR_NULL", "CONSTR_NOTNULL", "CONSTR_DEFAULT", "CONSTR_GENERATED", "CONSTR_IDENTITY")
 
 
-def plain_collation(type_: Type, node: Node) -> str:
+def plain_collation(type_: Type, node: pg.ColumnDef) -> str:
     """The name behind COLLATE in a column's definition, if it is a built-in one by code point, which its type lacks."""
     name = "".join(names_of(node.get("collClause", {}).get("collname", []))[-1:])
     return name if name in _COLLATIONS and type_.innermost.collation is None else ""
@@ -57,7 +60,7 @@ def plain_collation(type_: Type, node: Node) -> str:
 # -------------------------------------------------------------------- columns
 
 
-def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
+def bind_column(work: Work, node: pg.ColumnDef, columns: x.Columns) -> ColumnDefinition:
     """The column of a ColumnDef without the constraints that own_constraints() gives. SyntaxFailure,
     FeatureNotSupported, UndefinedObject: no such type; and all errors of expressions.py."""
     only(work, node, "colname", "typeName", "collClause", "constraints")
@@ -105,11 +108,11 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
     return ColumnDefinition(name, type_, False not in nullable, collation=plain_collation(type_, node), **values)
 
 
-def own_constraints(node: Node) -> list[Node]:
+def own_constraints(node: pg.ColumnDef) -> list[pg.Constraint]:
     """The constraints of a ColumnDef as those of the table. May raise SyntaxFailure."""
-    names = [{"String": {"sval": node["colname"]}}]
-    constraints: list[Node] = []
-    timed: Node = {}  # the constraint that a following DEFERRABLE applies to
+    names: list[pg.Node] = [{"String": {"sval": node["colname"]}}]
+    constraints: list[pg.Constraint] = []
+    timed: pg.Constraint = {}  # the constraint that a following DEFERRABLE applies to
     for item in node.get("constraints", ()):
         constraint = item["Constraint"]
         kind, position = constraint["contype"], constraint.get("location")
@@ -121,7 +124,7 @@ def own_constraints(node: Node) -> list[Node]:
             if timed.get("initdeferred") and timed.get("deferrable") is False:
                 raise SyntaxFailure("constraint declared INITIALLY DEFERRED must be DEFERRABLE", position=position)
         elif kind not in _OF_COLUMN:
-            timed = {**constraint, "fk_attrs" if kind == "CONSTR_FOREIGN" else "keys": names}
+            timed = {**constraint, "fk_attrs": names} if kind == "CONSTR_FOREIGN" else {**constraint, "keys": names}
             constraints.append(timed)
         if kind in ("CONSTR_CHECK", *_OF_COLUMN):
             timed = {}
@@ -132,11 +135,12 @@ def own_constraints(node: Node) -> list[Node]:
 
 
 def bind_constraint(
-    work: Work, names: Names, node: Node, columns: x.Columns, own: tuple[int, str] | None = None
+    work: Work, names: Names, node: pg.Constraint, columns: x.Columns, own: tuple[int, str] | None = None
 ) -> ConstraintDefinition:
     """`own`: (schema, name) of a table that is being made, which a foreign key may refer to. FeatureNotSupported,
     UndefinedTable, WrongObjectType, and all errors of expressions.py."""
-    node = {name: value for name, value in node.items() if name != "skip_validation"}  # of existing rows
+    node = node.copy()
+    node.pop("skip_validation", None)  # it concerns existing rows
     kind, name = node["contype"], node.get("conname", "")
     if kind != "CONSTR_FOREIGN" and not work.statement.is_enforced(node.get("location", 0)):
         raise FeatureNotSupported("only a foreign key may be NOT ENFORCED", position=node.get("location"))
@@ -153,7 +157,7 @@ def bind_constraint(
     )
 
 
-def bind_key(work: Work, node: Node) -> KeyDefinition:
+def bind_key(work: Work, node: pg.Constraint) -> KeyDefinition:
     """PRIMARY KEY or UNIQUE; its columns, unless an index has them."""
     only(work, node, "contype", "conname", "keys", "nulls_not_distinct", "options", "including", *_TIMED)
     pass_over(work, options(node.get("options", ())).values())
@@ -169,14 +173,14 @@ def bind_key(work: Work, node: Node) -> KeyDefinition:
     )
 
 
-def timing_of(node: Node) -> tuple[bool, bool]:
+def timing_of(node: pg.Constraint) -> tuple[bool, bool]:
     """(deferrable, deferred)"""
     is_deferred = node.get("initdeferred", False)
     return is_deferred or node.get("deferrable", False), is_deferred
 
 
 def _bind_foreign_key(
-    work: Work, names: Names, node: Node, own: tuple[int, str] | None
+    work: Work, names: Names, node: pg.Constraint, own: tuple[int, str] | None
 ) -> ForeignKeyDefinition | ReferenceDefinition:
     only(
         work,
@@ -198,7 +202,8 @@ def _bind_foreign_key(
         QualifiedName.of(work.names, node["pktable"]),
     )
     paths, target_paths = (
-        tuple(tuple(path.split(MARK)) for path in names_of(node.get(key, []))) for key in ("fk_attrs", "pk_attrs")
+        tuple(tuple(path.split(MARK)) for path in names_of(listed))
+        for listed in (node.get("fk_attrs", []), node.get("pk_attrs", []))
     )
     is_match_full = node["fk_matchtype"] == "f"  # the parser refuses MATCH PARTIAL
     is_own = own is not None and own[1] == target.name and own[0] in names.path(target.schema, target.position)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
@@ -19,12 +19,15 @@ from phantomdb.frontends.sql.definitions.extensions import is_only_noted
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of, only
 from phantomdb.frontends.sql.definitions.objects import classes_of, find_object
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
+from phantomdb.frontends.sql.syntax.parse import names_of, text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 Part = TypeVar("Part", Index, Check, ForeignKey, Trigger)
 
 
-def bind_comment(work: Work, node: Node) -> None:
+def bind_comment(work: Work, node: pg.CommentStmt) -> None:
     """CommentStmt."""
     only(work, node, "objtype", "object", "comment")
     work.definition.tag = "COMMENT"
@@ -40,7 +43,7 @@ def bind_comment(work: Work, node: Node) -> None:
         work.notice(f"COMMENT ON {kind.removeprefix('OBJECT_')} has no effect here")
 
 
-def _require_existence(work: Work, kind: str, node: Node) -> None:
+def _require_existence(work: Work, kind: str, node: pg.Node) -> None:
     """Of an object that keeps no comment."""
     if kind == "OBJECT_ROLE":
         require_role(work.names.catalog, text_of(node))
@@ -60,7 +63,7 @@ def _change(work: Work, item: CatalogObject, change: Callable[..., CatalogObject
     work.add(lambda catalog: Change(catalog.with_object(change(catalog.objects[item.id]))))
 
 
-def _object(work: Work, kind: str, node: Node) -> CatalogObject | None:
+def _object(work: Work, kind: str, node: pg.Node) -> CatalogObject | None:
     """None: objects of this kind keep no comment."""
     if kind == "OBJECT_TABLE":
         name = QualifiedName.joined(work.names, names_of(node["List"]["items"]))

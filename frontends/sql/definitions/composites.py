@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 from itertools import repeat
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
@@ -24,7 +24,9 @@ from phantomdb.core.values import Composite, Type
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, type_of
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
 class _Field(NamedTuple):
@@ -38,14 +40,14 @@ def find_composite(work: Work, path: list[str]) -> Composite | None:
     return composite if composite is not None and work.names.catalog.get(composite.id) is composite else None
 
 
-def _existing(work: Work, relation: Node) -> Composite:
+def _existing(work: Work, relation: pg.RangeVar) -> Composite:
     name = QualifiedName.of(work.names, relation)
     if (composite := find_composite(work, [name.schema, name.name] if name.schema else [name.name])) is None:
         raise UndefinedObject(f'composite type "{name.name}" does not exist', position=name.position)
     return composite
 
 
-def _field(work: Work, column: Node) -> _Field:
+def _field(work: Work, column: pg.ColumnDef) -> _Field:
     only(work, column, "colname", "typeName", "collClause", "is_local")
     written = column["typeName"]
     domain = domain_of(written, work.names) or element_domain_of(written, work.names)
@@ -69,7 +71,7 @@ def _missing(name: str, composite: Composite) -> UndefinedColumn:
     return UndefinedColumn(f'column "{name}" of type {composite.name} does not exist', column=name)
 
 
-def bind_create_composite(work: Work, node: Node) -> None:
+def bind_create_composite(work: Work, node: pg.CompositeTypeStmt) -> None:
     """CompositeTypeStmt."""
     name, fields = QualifiedName.of(work.names, node["typevar"]), dict[str, _Field]()
     for column in (item["ColumnDef"] for item in node.get("coldeflist", ())):
@@ -84,7 +86,7 @@ def bind_create_composite(work: Work, node: Node) -> None:
     )
 
 
-def alter_attributes(work: Work, node: Node) -> None:
+def alter_attributes(work: Work, node: pg.AlterTableStmt) -> None:
     """AlterTableStmt of a type."""
     composite = _existing(work, node["relation"])
     columns = columns_with(work.names.catalog, composite)
@@ -113,7 +115,7 @@ def alter_attributes(work: Work, node: Node) -> None:
     work.add(lambda catalog: replace_object(catalog, composite))
 
 
-def rename_attribute(work: Work, relation: Node, old: str, new: str) -> None:
+def rename_attribute(work: Work, relation: pg.RangeVar, old: str, new: str) -> None:
     composite = _existing(work, relation)
     columns_with(work.names.catalog, composite)  # the texts of views and expressions have the old name
     if old not in composite.names:

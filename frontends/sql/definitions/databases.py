@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from typing import TYPE_CHECKING
 
 from phantomdb.core.access.owners import with_owner
 from phantomdb.core.catalog.catalog import Catalog
@@ -21,7 +22,9 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.roles import OWNER
 from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 # The values of options that say what holds anyway.
 _AS_ALL_DATABASES = {
@@ -42,12 +45,12 @@ def database_named(work: Work, name: str) -> Database:
     return database
 
 
-def _holds_anyway(word: str, option: Node) -> bool:
+def _holds_anyway(word: str, option: pg.DefElem) -> bool:
     """DEFAULT has no argument."""
     return word in _AS_ALL_DATABASES and ("arg" not in option or option_text(option).lower() in _AS_ALL_DATABASES[word])
 
 
-def bind_create_database(work: Work, node: Node) -> None:
+def bind_create_database(work: Work, node: pg.CreatedbStmt) -> None:
     """CreatedbStmt."""
     name, chosen = node["dbname"], options(node.get("options", ()))
     given = chosen.pop("template", {})
@@ -71,7 +74,7 @@ def bind_create_database(work: Work, node: Node) -> None:
         _add_database(work, partial(copy_database, name=name, template=template), owner)
 
 
-def _add_database(work: Work, create: Callable[[Catalog], Change], owner: Node) -> None:
+def _add_database(work: Work, create: Callable[[Catalog], Change], owner: pg.DefElem) -> None:
     """`owner`: the option OWNER; empty if there is none."""
     if "arg" not in owner and work.rights is None:
         work.add(create)
@@ -87,7 +90,7 @@ def _add_database(work: Work, create: Callable[[Catalog], Change], owner: Node) 
     work.add(apply)
 
 
-def bind_alter_database(work: Work, node: Node) -> None:
+def bind_alter_database(work: Work, node: pg.AlterDatabaseStmt) -> None:
     """AlterDatabaseStmt."""
     work.require_owner(database_named(work, node["dbname"]))
     for word, option in options(node.get("options", ())).items():
@@ -95,7 +98,7 @@ def bind_alter_database(work: Work, node: Node) -> None:
             raise FeatureNotSupported(f"{word.upper()} of ALTER DATABASE is not supported, except with its default")
 
 
-def bind_drop_database(work: Work, node: Node) -> None:
+def bind_drop_database(work: Work, node: pg.DropdbStmt) -> None:
     """DropdbStmt."""
     only(work, node, "dbname", "missing_ok", "options")  # FORCE is the only option, and no session is in the way
     name = node["dbname"]

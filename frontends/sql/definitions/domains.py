@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -25,10 +26,13 @@ from phantomdb.frontends.sql.binding.datatypes import domain_of, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_create_domain(work: Work, node: Node) -> None:
+def bind_create_domain(work: Work, node: pg.CreateDomainStmt) -> None:
     """CreateDomainStmt. A domain over another one copies its current conditions."""
     only(work, node, "domainname", "typeName", "collClause", "constraints")
     name = QualifiedName.joined(work.names, names_of(node["domainname"]))
@@ -59,7 +63,7 @@ def _value(type_: Type) -> x.Columns:
     return x.Columns("", [plan.Column(type_, VALUE_ID, "value")])
 
 
-def _check(work: Work, domain: Domain, node: Node) -> Check:
+def _check(work: Work, domain: Domain, node: pg.Constraint) -> Check:
     written = Written.enclosed(work.statement, node["raw_expr"])
     taken = {check.name for check in domain.checks}
     numbered = (f"{domain.name}_check{number or ''}" for number in range(len(taken) + 1))
@@ -69,7 +73,7 @@ def _check(work: Work, domain: Domain, node: Node) -> Check:
     )
 
 
-def bind_alter_domain(work: Work, node: Node) -> None:
+def bind_alter_domain(work: Work, node: pg.AlterDomainStmt) -> None:
     """AlterDomainStmt."""
     only(work, node, "subtype", "typeName", "name", "def", "behavior", "missing_ok")
     domain, kind = find_domain(work, names_of(node["typeName"])), node["subtype"]
@@ -103,7 +107,7 @@ def bind_alter_domain(work: Work, node: Node) -> None:
                 work.notice(f'column "{column.name}" of "{table.name}" stays NOT NULL; ALTER TABLE can change that')
 
 
-def bind_rename_check(work: Work, node: Node) -> None:
+def bind_rename_check(work: Work, node: pg.RenameStmt) -> None:
     """RenameStmt of a domain's constraint."""
     number = find_domain(work, names_of(node["object"]["List"]["items"])).id
     work.add(lambda catalog: rename_domain_check(catalog, catalog.domain(number), node["subname"], node["newname"]))

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from phantomdb.core.catalog.enumerations import add_label, create_enumeration, rename_label
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObject, WrongObjectType
 from phantomdb.core.values import Enumeration
 from phantomdb.frontends.sql.definitions.composites import find_composite
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_create_type(work: Work, node: Node) -> None:
+def bind_create_type(work: Work, node: pg.CreateEnumStmt) -> None:
     """CreateEnumStmt."""
     only(work, node, "typeName", "vals")
     name = QualifiedName.joined(work.names, names_of(node["typeName"]))
@@ -19,7 +24,7 @@ def bind_create_type(work: Work, node: Node) -> None:
     work.add(lambda catalog: create_enumeration(catalog, schema, name.name, labels))
 
 
-def bind_add_value(work: Work, node: Node) -> None:
+def bind_add_value(work: Work, node: pg.AlterEnumStmt) -> None:
     """AlterEnumStmt."""
     only(work, node, "typeName", "newVal", "newValNeighbor", "newValIsAfter", "skipIfNewValExists", "oldVal")
     label, neighbour = node["newVal"], node.get("newValNeighbor")

@@ -8,6 +8,8 @@ A part is a column or an expression, as in an index (indexes.py).
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
@@ -19,16 +21,19 @@ from phantomdb.frontends.sql.definitions.columns import bind_constraint, timing_
 from phantomdb.frontends.sql.definitions.indexes import bind_part
 from phantomdb.frontends.sql.definitions.nodes import Written, only, options, pass_over
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _CLAUSES = ("access_method", "exclusions", "including", "options", "where_clause", "deferrable", "initdeferred")
 
 
-def is_exclusion(node: Node) -> bool:
-    return bool(node["contype"] == "CONSTR_EXCLUSION")
+def is_exclusion(node: pg.Constraint) -> bool:
+    return node["contype"] == "CONSTR_EXCLUSION"
 
 
-def bind_constraint_of(work: Work, catalog: Catalog, table: int, node: Node) -> ConstraintDefinition:
+def bind_constraint_of(work: Work, catalog: Catalog, table: int, node: pg.Constraint) -> ConstraintDefinition:
     """Binds any constraint of a table that exists in the catalog."""
     of = catalog.table(table)
     if is_exclusion(node):
@@ -36,7 +41,7 @@ def bind_constraint_of(work: Work, catalog: Catalog, table: int, node: Node) -> 
     return bind_constraint(work, work.names_in(catalog), node, x.Columns.of(of))
 
 
-def _bind_exclusion(work: Work, table: Table, node: Node) -> IndexDefinition:
+def _bind_exclusion(work: Work, table: Table, node: pg.Constraint) -> IndexDefinition:
     only(work, node, "contype", "conname", *_CLAUSES)
     if not work.statement.is_enforced(node.get("location", 0)):
         raise FeatureNotSupported("only a foreign key may be NOT ENFORCED", position=node.get("location"))

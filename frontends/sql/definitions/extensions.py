@@ -7,6 +7,7 @@ their options said. So a mistake in them gives a notice, where another extension
 from __future__ import annotations
 
 from functools import partial
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.definition import install_extension, note_extension
 from phantomdb.core.catalog.extensions import EXTENSIONS
@@ -21,10 +22,12 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_create_extension(work: Work, node: Node) -> None:
+def bind_create_extension(work: Work, node: pg.CreateExtensionStmt) -> None:
     """CreateExtensionStmt."""
     only(work, node, "extname", "if_not_exists", "options")
     name, database = node["extname"], work.names.database
@@ -64,7 +67,7 @@ def _schema(work: Work, name: str) -> int:
     return SYSTEM_SCHEMA_ID if name == "pg_catalog" else work.names.creation_schema(name).id
 
 
-def _check_version(work: Work, name: str, chosen: dict[str, Node]) -> None:
+def _check_version(work: Work, name: str, chosen: dict[str, pg.DefElem]) -> None:
     """Each extension has one version."""
     version = EXTENSIONS[name].version
     if "new_version" in chosen and (asked := option_text(chosen["new_version"])) != version:
@@ -82,7 +85,7 @@ def _require(work: Work, name: str) -> None:
         raise UndefinedObject(f'extension "{name}" does not exist')
 
 
-def bind_update_extension(work: Work, node: Node) -> None:
+def bind_update_extension(work: Work, node: pg.AlterExtensionStmt) -> None:
     """AlterExtensionStmt."""
     name = node["extname"]
     _require(work, name)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -20,12 +21,14 @@ from phantomdb.frontends.sql.definitions.columns import IDENTITIES
 from phantomdb.frontends.sql.definitions.nodes import column_of
 from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
 from phantomdb.frontends.sql.definitions.steps import Restart, Work
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _Apply = Callable[[Catalog], Change]
 
 
-def add_identity(work: Work, table: int, command: Node) -> _Apply:
+def add_identity(work: Work, table: int, command: pg.AlterTableCmd) -> _Apply:
     node = command["def"]["Constraint"]
     schema = work.names.catalog.schema_by_id(work.names.catalog.table(table).schema).name
     sequence = SequenceDefinition(**sequence_options(node.get("options", ()), schema=schema).values)
@@ -34,7 +37,7 @@ def add_identity(work: Work, table: int, command: Node) -> _Apply:
     )
 
 
-def set_identity(_work: Work, table: int, command: Node) -> _Apply:
+def set_identity(_work: Work, table: int, command: pg.AlterTableCmd) -> _Apply:
     """SET GENERATED, and options of the sequence. RESTART is a step of its own: restarts()."""
     when, chosen = _identity_options(command)
 
@@ -47,7 +50,7 @@ def set_identity(_work: Work, table: int, command: Node) -> _Apply:
     return apply
 
 
-def _identity_options(command: Node) -> tuple[str, SequenceOptions]:
+def _identity_options(command: pg.AlterTableCmd) -> tuple[str, SequenceOptions]:
     """("always", "by default" or "", the sequence's)."""
     items = command["def"]["List"]["items"]
     when = next(
@@ -59,7 +62,7 @@ def _identity_options(command: Node) -> tuple[str, SequenceOptions]:
     )
 
 
-def restarts(work: Work, table: int, commands: list[Node]) -> list[Restart]:
+def restarts(work: Work, table: int, commands: list[pg.AlterTableCmd]) -> list[Restart]:
     """The steps of RESTART, for columns that were identity columns before the statement."""
     steps = []
     for command in commands:
@@ -69,7 +72,7 @@ def restarts(work: Work, table: int, commands: list[Node]) -> list[Restart]:
     return steps
 
 
-def drop_filling(work: Work, table: int, command: Node) -> _Apply:
+def drop_filling(work: Work, table: int, command: pg.AlterTableCmd) -> _Apply:
     """DROP IDENTITY and DROP EXPRESSION: the rows keep their values."""
     is_identity = command["subtype"] == "AT_DropIdentity"
 

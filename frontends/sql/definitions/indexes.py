@@ -21,6 +21,7 @@ The method after USING and the operator classes decide which IndexMethod keeps t
 from __future__ import annotations
 
 from functools import partial
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -50,10 +51,13 @@ from phantomdb.frontends.sql.definitions.nodes import (
     pass_over,
 )
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_create_index(work: Work, node: Node) -> None:
+def bind_create_index(work: Work, node: pg.IndexStmt) -> None:
     """IndexStmt."""
     only(
         work,
@@ -124,7 +128,7 @@ def bind_create_index(work: Work, node: Node) -> None:
     work.add(apply)
 
 
-def _options(work: Work, settings: dict[str, Node]) -> tuple[bool | None, float | None, str]:
+def _options(work: Work, settings: dict[str, pg.DefElem]) -> tuple[bool | None, float | None, str]:
     """(multi_key, or None: the table decides; expire_after in seconds; the locale of the option collation)"""
     multi_key, expire_after = settings.pop("multi_key", None), settings.pop("expire_after", None)
     collation = settings.pop("collation", None)
@@ -136,7 +140,7 @@ def _options(work: Work, settings: dict[str, Node]) -> tuple[bool | None, float 
     )
 
 
-def expiry(option: Node) -> float:
+def expiry(option: pg.DefElem) -> float:
     """An interval as seconds; a month is 30 days."""
     try:
         return interval_key(read_interval(option_text(option))) / 1e6
@@ -145,7 +149,7 @@ def expiry(option: Node) -> float:
         raise
 
 
-def _as_named(table: Table, item: Node, part: IndexColumn) -> IndexColumn:
+def _as_named(table: Table, item: pg.Node, part: IndexColumn) -> IndexColumn:
     """A part as it was written, where bind_part() has made an expression of a json column or its field."""
     path = _path(item["IndexElem"])
     column = table.column(path[0]) if path else None
@@ -154,7 +158,7 @@ def _as_named(table: Table, item: Node, part: IndexColumn) -> IndexColumn:
     return IndexColumn(column=column.id, path=tuple(path[1:]))
 
 
-def _path(node: Node) -> list[str]:
+def _path(node: pg.IndexElem) -> list[str]:
     """The names in an IndexElem that is a column or a field; none for another expression."""
     return [node["name"]] if "name" in node else names_of(node.get("expr", {}).get("ColumnRef", {}).get("fields", []))
 
@@ -175,7 +179,7 @@ def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ..
 
 
 def bind_part(
-    work: Work, table: Table, columns: x.Columns, node: Node, is_first: bool, *, searches_parts: bool = False
+    work: Work, table: Table, columns: x.Columns, node: pg.IndexElem, is_first: bool, *, searches_parts: bool = False
 ) -> IndexColumn:
     """`searches_parts`: the index finds values by their parts, which json has only as jsonb."""
     only(work, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -20,10 +21,13 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Clear, Fill, Work
 from phantomdb.frontends.sql.definitions.tables import bind_create_as
 from phantomdb.frontends.sql.definitions.views import view_definition, with_query_anew
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_create_materialized(work: Work, node: Node) -> None:
+def bind_create_materialized(work: Work, node: pg.CreateTableAsStmt) -> None:
     """CreateTableAsStmt of a materialized view."""
     into = node["into"]
     name = QualifiedName.of(work.names, into["rel"])
@@ -75,7 +79,7 @@ def bind_create_materialized(work: Work, node: Node) -> None:
     work.add(keep)
 
 
-def bind_refresh(work: Work, node: Node) -> None:
+def bind_refresh(work: Work, node: pg.RefreshMatViewStmt) -> None:
     """RefreshMatViewStmt."""
     only(work, node, "relation", "concurrent", "skipData")
     work.definition.tag = "REFRESH MATERIALIZED VIEW"

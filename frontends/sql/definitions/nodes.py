@@ -6,7 +6,7 @@ A clause that no code reads would be ignored in silence: `only` refuses it by it
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Mapping
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
@@ -16,10 +16,18 @@ from msgspec.structs import replace
 from phantomdb.core.catalog.objects import Column, StoredExpression, Table
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
 from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of, part
+from phantomdb.frontends.sql.syntax.parse import (
+    Statement,
+    location_of,
+    names_of,
+    nodes_in,
+    path_in,
+    text_of,
+)
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 from phantomdb.frontends.sql.definitions.steps import Work
 
 # Fields that the parser sets in every node, and their values if the clause was left out.
@@ -74,7 +82,7 @@ _STORAGE_PARAMETERS = frozenset(
 _BRACKETS = {"(": 1, "[": 1, ")": -1, "]": -1}
 
 
-def only(work: Work, node: Node, *known: str) -> None:
+def only(work: Work, node: Mapping[str, object], *known: str) -> None:
     """FeatureNotSupported: the statement has a clause other than `known`. A clause that only says how PostgreSQL stores
     the object leaves a notice."""
     for name, value in node.items():
@@ -84,13 +92,12 @@ def only(work: Work, node: Node, *known: str) -> None:
             work.notice(f"{_IN_SQL[name]} has no effect here")
             continue
         position = location_of(value)
-        raise FeatureNotSupported(
-            f"{_IN_SQL.get(name, name)} is not supported",
-            position=node.get("location") if position is None else position,
-        )
+        if position is None and isinstance(own := node.get("location"), int):
+            position = own
+        raise FeatureNotSupported(f"{_IN_SQL.get(name, name)} is not supported", position=position)
 
 
-def pass_over(work: Work, parameters: Iterable[Node]) -> None:
+def pass_over(work: Work, parameters: Iterable[pg.DefElem]) -> None:
     """Ignores storage parameters, with a notice for each. InvalidParameterValue: PostgreSQL has none of that name."""
     for option in parameters:
         name = option["defname"]
@@ -110,10 +117,9 @@ class QualifiedName(Struct, frozen=True):
         return f"{self.schema}.{self.name}" if self.schema else self.name
 
     @classmethod
-    def of(cls, names: Names, relation: Node) -> QualifiedName:
+    def of(cls, names: Names, relation: pg.RangeVar) -> QualifiedName:
         """The name in a RangeVar. FeatureNotSupported: it names another database."""
-        parts = [relation[key] for key in ("catalogname", "schemaname", "relname") if key in relation]
-        return cls.joined(names, parts, relation.get("location"))
+        return cls.joined(names, path_in(relation), relation.get("location"))
 
     @classmethod
     def joined(cls, names: Names, parts: list[str], position: int | None = None) -> QualifiedName:
@@ -137,9 +143,9 @@ def column_of(table: Table, name: str, position: int | None = None) -> Column:
 # -------------------------------------------------------------------- options
 
 
-def options(items: Iterable[Node]) -> dict[str, Node]:
+def options(items: Iterable[pg.Node]) -> dict[str, pg.DefElem]:
     """DefElem nodes by their names. SyntaxFailure: a name occurs twice."""
-    by_name: dict[str, Node] = {}
+    by_name: dict[str, pg.DefElem] = {}
     for item in items:
         option = item["DefElem"]
         if option["defname"] in by_name:
@@ -148,19 +154,23 @@ def options(items: Iterable[Node]) -> dict[str, Node]:
     return by_name
 
 
-def option_text(option: Node) -> str:
+def option_text(option: pg.DefElem) -> str:
     """The value of an option as text, whatever kind of constant it is; "true" without one."""
     if "arg" not in option:
         return "true"
-    kind, value = part(option["arg"])
-    if kind == "TypeName":  # a word without quotes
-        return names_of(value["names"])[-1]
-    if kind == "Boolean":
-        return "true" if value.get("boolval") else "false"
-    return str(value.get("ival", 0)) if kind == "Integer" else str(value.get("sval") or value.get("fval") or "")
+    value = option["arg"]
+    if "TypeName" in value:  # a word without quotes
+        return names_of(value["TypeName"]["names"])[-1]
+    if "Boolean" in value:
+        return "true" if value["Boolean"].get("boolval") else "false"
+    if "Integer" in value:
+        return str(value["Integer"].get("ival", 0))
+    if "Float" in value:
+        return value["Float"]["fval"]
+    return text_of(value) if "String" in value else ""
 
 
-def option_integer(option: Node) -> int:
+def option_integer(option: pg.DefElem) -> int:
     """SyntaxFailure: the value is not an integer."""
     text = option_text(option)
     try:
@@ -169,7 +179,7 @@ def option_integer(option: Node) -> int:
         raise SyntaxFailure(f"{option['defname']} requires an integer value", position=option.get("location")) from None
 
 
-def option_flag(option: Node) -> bool:
+def option_flag(option: pg.DefElem) -> bool:
     """InvalidParameterValue: the value is neither true nor false."""
     text = option_text(option).lower()
     if text not in ("true", "on", "1", "false", "off", "0"):
@@ -185,7 +195,7 @@ def option_flag(option: Node) -> bool:
 class Written(Struct, frozen=True):
     """An expression and the user's text of it."""
 
-    node: Node
+    node: pg.Node
     text: str
 
     @property
@@ -193,13 +203,13 @@ class Written(Struct, frozen=True):
         return location_of(self.node)
 
     @classmethod
-    def behind_word(cls, statement: Statement, node: Node, stops: Collection[int] = ()) -> Written:
+    def behind_word(cls, statement: Statement, node: pg.Node, stops: Collection[int] = ()) -> Written:
         """The expression after DEFAULT, USING or WHERE; the next clause may begin at one of the locations `stops`."""
         first = _start(statement, node)
         return cls(node, _text(statement, first, _end(statement, first, stops)))
 
     @classmethod
-    def enclosed(cls, statement: Statement, node: Node, is_first_of_list: bool = False) -> Written:
+    def enclosed(cls, statement: Statement, node: pg.Node, is_first_of_list: bool = False) -> Written:
         """The expression of CHECK (...) or of an index; that of an index may be a call without parentheses around
         it."""
         first = _start(statement, node) + is_first_of_list
@@ -208,7 +218,7 @@ class Written(Struct, frozen=True):
         return cls(node, _text(statement, first, last) if is_bare else _text(statement, first + 1, last - 1))
 
     @classmethod
-    def in_parentheses_after(cls, statement: Statement, node: Node, word: str) -> Written:
+    def in_parentheses_after(cls, statement: Statement, node: pg.Node, word: str) -> Written:
         """The expression of USING (...) or WITH CHECK (...); the word stands outside of all parentheses."""
         depth, tokens = 0, statement.tokens
         for index, (text, _, _) in enumerate(tokens):
@@ -234,7 +244,7 @@ def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredE
     statement = Statement(f"SELECT ({stored.text})")
     starts = [start for _, start, _ in statement.tokens]
     parts = []
-    for reference in _references(statement.node):
+    for reference in (node["ColumnRef"] for node in nodes_in(statement.node) if "ColumnRef" in node):
         names = [field["String"]["sval"] for field in reference["fields"] if "String" in field]
         if names[-1:] == [old]:  # the last of the names and dots
             _, start, stop = statement.tokens[bisect_left(starts, reference["location"]) + 2 * len(names) - 2]
@@ -242,17 +252,7 @@ def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredE
     return replace(stored, text=statement.with_replaced(parts).removeprefix("SELECT (")[:-1])
 
 
-def _references(node: object) -> Iterator[Node]:
-    if isinstance(node, dict):
-        if "ColumnRef" in node:
-            yield node["ColumnRef"]
-        node = list(node.values())
-    if isinstance(node, list):
-        for item in node:
-            yield from _references(item)
-
-
-def _start(statement: Statement, node: Node) -> int:
+def _start(statement: Statement, node: pg.Node) -> int:
     """The token at which an expression begins, with all parentheses before it."""
     tokens = statement.tokens
     first = bisect_left(tokens, location_of(node) or 0, key=itemgetter(1))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.catalog import Relation
 from phantomdb.core.catalog.constraints import drop_index
@@ -35,7 +36,10 @@ from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.partitions.statements import drop_partition
 from phantomdb.frontends.sql.routines.definitions import existing_function
 from phantomdb.frontends.sql.routines.triggers import drop_triggers
-from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
+from phantomdb.frontends.sql.syntax.parse import names_of, text_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 # Kinds of objects whose CREATE is refused. So DROP ... IF EXISTS, with which migrations tidy up, has nothing to do.
 _NEVER_CREATED = {
@@ -67,15 +71,14 @@ def classes_of(object_type: str) -> tuple[type[CatalogObject], ...]:
 
 
 def find_object(
-    work: Work, object_type: str, node: Node, *, if_exists: bool = False, word: str = "relation"
+    work: Work, object_type: str, node: pg.Node, *, if_exists: bool = False, word: str = "relation"
 ) -> CatalogObject | None:
     """The object that a statement names. A relation may be of another kind than the statement says, and is called
     `word` if it is missing. Returns None, and leaves a notice, if there is no such object and `if_exists`."""
     classes, names = classes_of(object_type), work.names
     if issubclass(classes[0], Relation):
-        name = (
-            QualifiedName.of(work.names, node) if "relname" in node else QualifiedName.joined(work.names, _path(node))
-        )
+        relation = node.get("RangeVar")
+        name = QualifiedName.joined(names, _path(node)) if relation is None else QualifiedName.of(names, relation)
         return find(work, name, if_exists, word)
     try:
         if classes[0] is Function:
@@ -95,16 +98,22 @@ def find_object(
     return item
 
 
-def _path(node: Node) -> list[str]:
+def _path(node: pg.Node) -> list[str]:
     """The parts of a name. The parser has another node for it in almost every statement."""
     if "TypeName" in node:
         return names_of(node["TypeName"]["names"])
     return names_of(node["List"]["items"]) if "List" in node else [text_of(node)]
 
 
-def _named(work: Work, object_type: str, node: Node) -> CatalogObject | None:
+def _named(
+    work: Work, object_type: str, node: pg.RenameStmt | pg.AlterObjectSchemaStmt | pg.AlterOwnerStmt
+) -> CatalogObject | None:
     """The object of an ALTER statement."""
-    name = node.get("relation") or node.get("object") or {"String": {"sval": node["subname"]}}
+    name: pg.Node
+    if "relation" in node:
+        name = {"RangeVar": node["relation"]}
+    else:
+        name = node.get("object") or {"String": {"sval": node.get("subname", "")}}
     item = find_object(work, object_type, name, if_exists="missing_ok" in node)
     if isinstance(item, Owned):
         work.require_owner(item)
@@ -114,7 +123,7 @@ def _named(work: Work, object_type: str, node: Node) -> CatalogObject | None:
 # -------------------------------------------------------------------- DROP
 
 
-def bind_drop(work: Work, node: Node) -> None:
+def bind_drop(work: Work, node: pg.DropStmt) -> None:
     """DropStmt."""
     only(work, node, "objects", "removeType", "behavior", "missing_ok", "concurrent")
     object_type, if_exists, cascade = node["removeType"], "missing_ok" in node, node["behavior"] == "DROP_CASCADE"
@@ -133,7 +142,7 @@ def bind_drop(work: Work, node: Node) -> None:
         raise FeatureNotSupported(f"{work.definition.tag} is not supported")
 
 
-def _drop_objects(work: Work, object_type: str, nodes: list[Node], if_exists: bool, cascade: bool) -> None:
+def _drop_objects(work: Work, object_type: str, nodes: list[pg.Node], if_exists: bool, cascade: bool) -> None:
     word = work.definition.tag.removeprefix("DROP ").lower().replace("materialized", "materialized view")
     catalog, ids = work.names.catalog, []
     for node in nodes:
@@ -174,7 +183,7 @@ def _is_meant(work: Work, relation: Relation, object_type: str) -> bool:
 # -------------------------------------------------------------------- ALTER
 
 
-def bind_rename(work: Work, node: Node) -> None:
+def bind_rename(work: Work, node: pg.RenameStmt) -> None:
     """RenameStmt."""
     only(work, node, "renameType", "relation", "object", "subname", "newname", "missing_ok")
     object_type = node["renameType"]
@@ -188,7 +197,7 @@ def bind_rename(work: Work, node: Node) -> None:
         work.add(partial(rename_object, number=item.id, name=node["newname"]))
 
 
-def bind_set_schema(work: Work, node: Node) -> None:
+def bind_set_schema(work: Work, node: pg.AlterObjectSchemaStmt) -> None:
     """AlterObjectSchemaStmt."""
     only(work, node, "objectType", "relation", "object", "newschema", "missing_ok")
     object_type, names = node["objectType"], work.names
@@ -205,7 +214,7 @@ def bind_set_schema(work: Work, node: Node) -> None:
         work.add(partial(move_object, number=item.id, schema=schema.id))
 
 
-def bind_alter_owner(work: Work, node: Node) -> None:
+def bind_alter_owner(work: Work, node: pg.AlterOwnerStmt) -> None:
     """AlterOwnerStmt; for relations OWNER TO is an action of ALTER TABLE."""
     if not classes_of(node["objectType"]):
         raise FeatureNotSupported(f"{work.definition.tag} ... OWNER TO is not supported")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from phantomdb.core.catalog.ranges import create_range
 from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, WrongObjectType
 from phantomdb.core.values import Type
@@ -9,12 +11,15 @@ from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _BY_CODE_POINT = ("C", "POSIX", "default", "ucs_basic")
 
 
-def bind_create_range(work: Work, node: Node) -> None:
+def bind_create_range(work: Work, node: pg.CreateRangeStmt) -> None:
     """CreateRangeStmt."""
     only(work, node, "typeName", "params")
     name = QualifiedName.joined(work.names, names_of(node["typeName"]))
@@ -39,14 +44,14 @@ def bind_create_range(work: Work, node: Node) -> None:
     work.add(lambda catalog: create_range(catalog, schema, name.name, subtype, multirange))
 
 
-def _name_in(option: Node) -> Node:
-    name: Node | None = option.get("arg", {}).get("TypeName")
+def _name_in(option: pg.DefElem) -> pg.TypeName:
+    name = option.get("arg", {}).get("TypeName")
     if name is None:
         raise SyntaxFailure(f"argument of {option['defname']} must be a type name", position=option.get("location"))
     return name
 
 
-def _subtype(work: Work, type_name: Node) -> Type:
+def _subtype(work: Work, type_name: pg.TypeName) -> Type:
     if domain_of(type_name, work.names) is not None:
         raise FeatureNotSupported("ranges of a domain are not supported", position=type_name.get("location"))
     return without_parameters(type_of(type_name, work.names))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.dependencies import parts as parts_of
 from phantomdb.core.catalog.objects import Index, Table
@@ -14,10 +15,12 @@ from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.replacing import reindexed
-from phantomdb.frontends.sql.syntax.parse import Node
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_reindex(work: Work, node: Node) -> None:
+def bind_reindex(work: Work, node: pg.ReindexStmt) -> None:
     """Only an index over a Python function, or a key of an outdated format, can be out of step with its table. These
     are built again, and approximate indexes, which then fit the rows of today. Any other would come out the same."""
     work.definition.tag, catalog, number = "REINDEX", work.names.catalog, None

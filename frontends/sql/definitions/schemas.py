@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from itertools import pairwise
+from typing import TYPE_CHECKING
 
 from phantomdb.core.access.owners import with_owner
 from phantomdb.core.access.roles import ADMINS, require_role
@@ -14,21 +15,17 @@ from phantomdb.core.roles import BUILT_IN, OWNER
 from phantomdb.frontends.sql.access.roles import current_role, name_of, role_in
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Nested, Work
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
+from phantomdb.frontends.sql.syntax.parse import Statement
 
-# The kinds of elements in the order in which they run, each with the field that names its relation.
-_ELEMENTS = {
-    "CreateSeqStmt": "sequence",
-    "CreateStmt": "relation",
-    "ViewStmt": "view",
-    "IndexStmt": "relation",
-    "CreateTrigStmt": "relation",
-    "GrantStmt": "",
-}
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
+
+# The kinds of elements, in the order in which they run.
+_ELEMENTS = ("CreateSeqStmt", "CreateStmt", "ViewStmt", "IndexStmt", "CreateTrigStmt", "GrantStmt")
 _NEVER_BEFORE_AN_ELEMENT = ("GRANT", "WITH", "AS", ",", ".")  # as in GRANT USAGE, CREATE ... WITH GRANT OPTION
 
 
-def bind_create_schema(work: Work, node: Node) -> None:
+def bind_create_schema(work: Work, node: pg.CreateSchemaStmt) -> None:
     """CreateSchemaStmt."""
     only(work, node, "schemaname", "authrole", "schemaElts", "if_not_exists")
     owner = role_in(work, node["authrole"]) if "authrole" in node else current_role()
@@ -50,13 +47,22 @@ def bind_create_schema(work: Work, node: Node) -> None:
     work.add(create)
     for element in node.get("schemaElts", ()):
         _require_inside(work, name, element)
-    for statement in sorted(_elements(work.statement), key=lambda element: list(_ELEMENTS).index(element.kind)):
+    for statement in sorted(_elements(work.statement), key=lambda element: _ELEMENTS.index(element.kind)):
         work.definition.steps.append(Nested(statement, (name, *work.names.search_path), role))
 
 
-def _require_inside(work: Work, schema: str, element: Node) -> None:
-    kind, body = part(element)
-    if (relation := body.get(_ELEMENTS[kind])) is None:
+def _relation_of(element: pg.Node) -> pg.RangeVar | None:
+    """Returns the relation that an element creates or belongs to, or None for GRANT."""
+    if "CreateSeqStmt" in element:
+        return element["CreateSeqStmt"]["sequence"]
+    if "ViewStmt" in element:
+        return element["ViewStmt"]["view"]
+    of_table = element.get("CreateStmt") or element.get("IndexStmt") or element.get("CreateTrigStmt")
+    return None if of_table is None else of_table["relation"]
+
+
+def _require_inside(work: Work, schema: str, element: pg.Node) -> None:
+    if (relation := _relation_of(element)) is None:
         return
     name = QualifiedName.of(work.names, relation)
     if name.schema not in ("", schema):

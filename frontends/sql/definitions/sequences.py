@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct, field
 
@@ -16,7 +16,10 @@ from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.definitions.nodes import option_integer, options
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _NUMBERS = {"increment": "increment", "start": "start", "cache": "cache", "minvalue": "minimum", "maxvalue": "maximum"}
 
@@ -31,7 +34,7 @@ class SequenceOptions(Struct):
     restart: int | None = None  # the next value; None: the start
 
 
-def sequence_options(items: Iterable[Node], *, of_sequence: bool = False, schema: str = "") -> SequenceOptions:
+def sequence_options(items: Iterable[pg.Node], *, of_sequence: bool = False, schema: str = "") -> SequenceOptions:
     """`of_sequence`: AS, OWNED BY and RESTART are options, too. `schema`: of the column's table. SyntaxFailure,
     InvalidParameterValue."""
     chosen = SequenceOptions()

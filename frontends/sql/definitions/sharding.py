@@ -7,16 +7,20 @@ DROP CONSTRAINT with a name that no user can write.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.sharding import set_shard_columns
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.syntax.extensions import SPREAD
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def take_clause(node: Node) -> tuple[Node, list[str]]:
+def take_clause(node: pg.CreateStmt) -> tuple[pg.CreateStmt, list[str]]:
     """(a CreateStmt without its PARTITION BY HASH, the columns of that)"""
     clause = node.get("partspec")
     if clause is None or "HASH" not in clause["strategy"].upper():
@@ -28,7 +32,9 @@ def take_clause(node: Node) -> tuple[Node, list[str]]:
                 "PARTITION BY HASH takes columns; store an expression in a generated column",
                 position=part.get("location"),
             )
-    return {name: value for name, value in node.items() if name != "partspec"}, [part["name"] for part in parts]
+    table = node.copy()
+    del table["partspec"]
+    return table, [part["name"] for part in parts]
 
 
 def spread(create: Callable[[Catalog], Change], columns: list[str]) -> Callable[[Catalog], Change]:
@@ -41,7 +47,7 @@ def spread(create: Callable[[Catalog], Change], columns: list[str]) -> Callable[
     return apply if columns else create
 
 
-def sharding_action(command: Node) -> list[str] | None:
+def sharding_action(command: pg.AlterTableCmd) -> list[str] | None:
     """The columns of PARTITION BY HASH in ALTER TABLE; none for REMOVE PARTITIONING. None: it is another action."""
     if command["subtype"] == "AT_AddConstraint" and (key := command["def"]["Constraint"]).get("conname") == SPREAD:
         return names_of(key["keys"])

@@ -17,6 +17,7 @@ from contextlib import nullcontext
 from functools import partial
 from importlib import import_module
 from itertools import filterfalse, islice
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
@@ -65,8 +66,12 @@ from phantomdb.frontends.sql.definitions.steps import (
 from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_create_table, bind_select_into, free_name
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.partitions import statements as partitions
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
+from phantomdb.frontends.sql.syntax.parse import Statement, kind_of, part
 
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
+
+_Binder = Callable[[Work, Any], None]  # it takes the fields of its kind of statement
 # Binders that are loaded when they are first needed, since many programs begin with CREATE TABLE IF NOT EXISTS. By the
 # kind of statement, or by that and the kind of object of a DROP or RENAME.
 _LATER_BINDERS = {
@@ -171,8 +176,8 @@ def _perform(
     names.routine = None if queries.variables is None else queries.variables.routine
     if statement.kind == "CreateTableAsStmt":
         queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
-    is_table_as = statement.is_select_into or statement.node[statement.kind].get("objtype") == "OBJECT_TABLE"
-    if is_table_as and statement.kind in ("SelectStmt", "CreateTableAsStmt") and not variables:
+    is_table_as = statement.node.get("CreateTableAsStmt", {}).get("objtype") == "OBJECT_TABLE"
+    if (is_table_as or statement.is_select_into) and not variables:
         queries.running = Running(sql.session, parameter_values(statement.parameters, parameters))
     definition = DefinitionBinder(queries).bind(statement)
     queries.require_moments_used()
@@ -223,9 +228,11 @@ def _perform(
 
 
 def _is_concurrent(statement: Statement) -> bool:
-    _, node = part(statement.node)
-    commands = [command.get("AlterTableCmd", {}).get("def", {}) for command in node.get("cmds", ())]
-    return "concurrent" in node or any("concurrent" in command.get("PartitionCmd", ()) for command in commands)
+    node = statement.node
+    if "AlterTableStmt" in node:
+        actions = [command["AlterTableCmd"].get("def", {}) for command in node["AlterTableStmt"]["cmds"]]
+        return any("concurrent" in action.get("PartitionCmd", ()) for action in actions)
+    return "concurrent" in (node.get("IndexStmt") or node.get("DropStmt") or node.get("RefreshMatViewStmt") or ())
 
 
 def _restarted(rows: RowTransaction, step: Restart, catalog: Catalog) -> Change:
@@ -291,12 +298,12 @@ class DefinitionBinder:
     def bind(self, statement: Statement) -> Definition:
         """Raises SyntaxFailure, FeatureNotSupported and the errors of unknown names. The steps raise what is wrong with
         the definition itself."""
-        kind, node = part(statement.node)
+        kind, fields = part(statement.node)
         word = next(filterfalse(_BETWEEN.__contains__, map(str.upper, islice(statement.words(), 1, None))), "")
         if word == "TEXT":  # TEXT SEARCH DICTIONARY and its kin
             word = " ".join(islice(statement.words(), 1, 4)).upper()
         tag = f"{statement.word} {'COLLECTION' if statement.is_collection else word}"
-        bind = _binder(kind, node.get("removeType") or node.get("renameType"))
+        bind = _binder(statement.node)
         if bind is None:
             raise FeatureNotSupported(f"{tag} is not supported")
         if statement.parameters and kind not in ("CreateTableAsStmt", "SelectStmt"):
@@ -308,12 +315,14 @@ class DefinitionBinder:
                     f'identifier "{name.decode()}" will be truncated to '
                     f'"{name[:MAX_NAME_BYTES].decode(errors="ignore")}"'
                 )
-        partitions.bind_for_partition(work, bind)
+        partitions.bind_for_partition(work, partial(bind, work, fields))
         return work.definition
 
 
-def _binder(kind: str, what: str | None) -> Callable[[Work, Node], None] | None:
-    """The binder of a kind of statement. `what`: the kind of object of DROP or RENAME."""
+def _binder(statement: pg.Node) -> _Binder | None:
+    """Returns the binder of a statement. That of DROP and RENAME may depend on the kind of object."""
+    kind = kind_of(statement)
+    what = statement.get("DropStmt", {}).get("removeType") or statement.get("RenameStmt", {}).get("renameType")
     module, _, name = (_LATER_BINDERS.get(f"{kind} {what}") or _LATER_BINDERS.get(kind, "")).rpartition(".")
     return getattr(import_module(f"phantomdb.frontends.sql.{module}"), name) if module else _BINDERS.get(kind)
 
@@ -321,7 +330,7 @@ def _binder(kind: str, what: str | None) -> Callable[[Work, Node], None] | None:
 # -------------------------------------------------------------------- sequences
 
 
-def _create_sequence(work: Work, node: Node) -> None:
+def _create_sequence(work: Work, node: pg.CreateSeqStmt) -> None:
     from phantomdb.frontends.sql.definitions.alterations import sequence_owner
 
     only(work, node, "sequence", "options", "if_not_exists")
@@ -344,7 +353,7 @@ def _create_sequence(work: Work, node: Node) -> None:
 # -------------------------------------------------------------------- TRUNCATE
 
 
-def _truncate(work: Work, node: Node) -> None:
+def _truncate(work: Work, node: pg.TruncateStmt) -> None:
     only(work, node, "relations", "restart_seqs", "behavior")
     work.definition.tag = "TRUNCATE TABLE"
     tables: dict[int, Table] = {}
@@ -382,7 +391,7 @@ def _truncate(work: Work, node: Node) -> None:
     work.definition.steps.append(Fire(tuple(tables), is_after=True))
 
 
-def _create_as(work: Work, node: Node) -> None:
+def _create_as(work: Work, node: pg.CreateTableAsStmt) -> None:
     if node["objtype"] == "OBJECT_MATVIEW":
         from phantomdb.frontends.sql.definitions.materialized import bind_create_materialized
 
@@ -391,7 +400,7 @@ def _create_as(work: Work, node: Node) -> None:
         bind_create_as(work, node)
 
 
-_BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
+_BINDERS: Mapping[str, _Binder] = {
     "CreateStmt": partial(bind_create_table, bind_partition=partitions.bind_create_partition),
     "CreateTableAsStmt": _create_as,
     "SelectStmt": bind_select_into,

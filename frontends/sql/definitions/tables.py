@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -67,7 +68,10 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, optio
 from phantomdb.frontends.sql.definitions.sharding import spread, take_clause
 from phantomdb.frontends.sql.definitions.steps import Fill, Work
 from phantomdb.frontends.sql.partitions.clauses import partitioned
-from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part
+from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 # The options of INCLUDING, in the order of the parser's bits. COMPRESSION, STATISTICS and STORAGE have nothing to copy.
 _LIKE_OPTIONS = ("COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATED", "IDENTITY", "INDEXES")
@@ -81,7 +85,9 @@ class _TableParts(Struct):
     indexes: list[IndexDefinition] = field(default_factory=list)
 
 
-def bind_create_table(work: Work, node: Node, *, bind_partition: Callable[[Work, Node, int, str], None]) -> None:
+def bind_create_table(
+    work: Work, node: pg.CreateStmt, *, bind_partition: Callable[[Work, pg.CreateStmt, int, str], None]
+) -> None:
     """CreateStmt. `bind_partition` takes PARTITION OF, with the schema and the name."""
     node, hashed = (node, []) if "partbound" in node else take_clause(node)
     only(
@@ -104,7 +110,7 @@ def bind_create_table(work: Work, node: Node, *, bind_partition: Callable[[Work,
         work.add(spread(lambda catalog: create_table(catalog, schema, collection(name, validator)), hashed))
         return
     pass_over(work, settings)
-    elements = [part(item) for item in node.get("tableElts", ())]
+    elements = node.get("tableElts", [])
     if "partbound" in node:
         bind_partition(work, node, schema, name)
         return
@@ -116,7 +122,7 @@ def bind_create_table(work: Work, node: Node, *, bind_partition: Callable[[Work,
     work.add(ending(schema, node, spread(create, hashed)))
 
 
-def read_validator(option: Node) -> str:
+def read_validator(option: pg.DefElem) -> str:
     """validator = 'JSON Schema', or a validator of MongoDB. InvalidParameterValue: it is neither."""
     position = option.get("location")
     if option["defname"] != "validator":
@@ -131,7 +137,13 @@ def read_validator(option: Node) -> str:
     return validator
 
 
-def free_name(work: Work, relation: Node, node: Node, *, is_temporary: bool = False) -> tuple[int, str] | None:
+def free_name(
+    work: Work,
+    relation: pg.RangeVar,
+    node: pg.CreateStmt | pg.CreateTableAsStmt | pg.CreateSeqStmt | pg.ViewStmt,
+    *,
+    is_temporary: bool = False,
+) -> tuple[int, str] | None:
     """(schema, name) of a new relation. None, and a notice: it exists, and IF NOT EXISTS allows that.
     InvalidDefinition."""
     name, persistence = QualifiedName.of(work.names, relation), relation["relpersistence"]
@@ -167,9 +179,11 @@ def temporary_schema(work: Work) -> int:
     return schema.id
 
 
-def ending(schema: int, node: Node, create: Callable[[Catalog], Change]) -> Callable[[Catalog], Change]:
+def ending(
+    schema: int, node: pg.CreateStmt | pg.IntoClause, create: Callable[[Catalog], Change]
+) -> Callable[[Catalog], Change]:
     """`create` with the ON COMMIT of its table. InvalidDefinition: the table is not temporary."""
-    on_commit = node.get("oncommit") or node["onCommit"]
+    on_commit = node.get("oncommit") or node.get("onCommit")
     if on_commit in ("ONCOMMIT_NOOP", "ONCOMMIT_PRESERVE_ROWS"):
         return create
 
@@ -187,18 +201,18 @@ def ending(schema: int, node: Node, create: Callable[[Catalog], Change]) -> Call
 # -------------------------------------------------------------------- columns and constraints
 
 
-def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list[tuple[str, Node]]) -> Change:
+def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list[pg.Node]) -> Change:
     names = work.names_in(catalog)
     definition = _TableParts()
     columns = x.Columns(name, _numbered(names, elements))
-    constraints: list[Node] = []
-    for kind, element in elements:
-        if kind == "TableLikeClause":
-            _copy(catalog, _source(names, element), element.get("options", 0), definition)
-        elif kind == "ColumnDef":
-            definition.columns.append(bind_column(work, element, columns))
-            constraints += own_constraints(element)
-    constraints += [element for kind, element in elements if kind == "Constraint"]
+    constraints: list[pg.Constraint] = []
+    for element in elements:
+        if (like := element.get("TableLikeClause")) is not None:
+            _copy(catalog, _source(names, like), like.get("options", 0), definition)
+        elif (column := element.get("ColumnDef")) is not None:
+            definition.columns.append(bind_column(work, column, columns))
+            constraints += own_constraints(column)
+    constraints += [element["Constraint"] for element in elements if "Constraint" in element]
     definition.constraints += [
         bind_constraint(work, names, constraint, columns, (schema, name))
         for constraint in constraints
@@ -215,15 +229,15 @@ def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list
     return with_sequences(work.names, change.created, Change(catalog, change.work, change.created))
 
 
-def with_constraints(work: Work, catalog: Catalog, table: int, elements: list[tuple[str, Node]]) -> Catalog:
+def with_constraints(work: Work, catalog: Catalog, table: int, elements: list[pg.Node]) -> Catalog:
     """Adds the constraints among the elements of a CREATE TABLE to a table without rows."""
-    for kind, element in elements:
-        for node in own_constraints(element) if kind == "ColumnDef" else [element]:
+    for element in elements:
+        for node in own_constraints(element["ColumnDef"]) if "ColumnDef" in element else [element["Constraint"]]:
             catalog = add_constraint(catalog, table, bind_constraint_of(work, catalog, table, node)).catalog
     return catalog
 
 
-def _source(names: Names, element: Node) -> Table:
+def _source(names: Names, element: pg.TableLikeClause) -> Table:
     """The table that LIKE names. A view or a composite type stands for a table with its columns and nothing else."""
     name = QualifiedName.of(names, element["relation"])
     if names.find(name.name, name.schema, name.position) is None:
@@ -247,16 +261,14 @@ def _bare_table(names: tuple[str, ...], types: tuple[Type, ...]) -> Table:
     return Table(0, 0, "", tuple(map(Column, numbers, names, types)), (ROW_ID,), numbers, len(names) + 1)
 
 
-def _numbered(names: Names, elements: list[tuple[str, Node]]) -> list[plan.Column]:
+def _numbered(names: Names, elements: list[pg.Node]) -> list[plan.Column]:
     """The columns the table will have."""
     columns: list[tuple[Type, str]] = []
-    for kind, element in elements:
-        if kind == "TableLikeClause":
-            columns += [(column.type, column.name) for column in _source(names, element).columns]
-        elif kind == "ColumnDef":
-            columns.append(
-                (names.collated(type_of(element["typeName"], names, tests_elements=True), element), element["colname"])
-            )
+    for element in elements:
+        if (like := element.get("TableLikeClause")) is not None:
+            columns += [(column.type, column.name) for column in _source(names, like).columns]
+        elif (own := element.get("ColumnDef")) is not None:
+            columns.append((names.collated(type_of(own["typeName"], names, tests_elements=True), own), own["colname"]))
     return [plan.Column(type_, number, name) for number, (type_, name) in enumerate(columns, 1)]
 
 
@@ -359,13 +371,14 @@ def _renumbered(expression: StoredExpression, numbers: dict[int, int]) -> Stored
 # -------------------------------------------------------------------- AS query
 
 
-def bind_select_into(work: Work, node: Node) -> None:
+def bind_select_into(work: Work, node: pg.SelectStmt) -> None:
     """SELECT ... INTO is another spelling of CREATE TABLE AS."""
-    query = {name: value for name, value in node.items() if name != "intoClause"}
+    query = node.copy()
+    del query["intoClause"]
     bind_create_as(work, {"query": {"SelectStmt": query}, "into": node["intoClause"], "objtype": "OBJECT_TABLE"})
 
 
-def bind_create_as(work: Work, node: Node) -> None:
+def bind_create_as(work: Work, node: pg.CreateTableAsStmt) -> None:
     """CreateTableAsStmt."""
     only(work, node, "query", "into", "objtype", "if_not_exists")
     into, query_node = node["into"], node["query"]

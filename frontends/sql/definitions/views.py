@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import partial
 from itertools import islice
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from msgspec.structs import replace
 
@@ -44,14 +44,17 @@ from phantomdb.frontends.sql.definitions.nodes import (
 )
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.tables import free_name
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
+from phantomdb.frontends.sql.syntax.parse import Statement, location_of, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 V = TypeVar("V", View, ViewDefinition)
 _NO_CHECK = "NO_CHECK_OPTION"
 _NO_QUERY = plan.Query(plan.Values((), ()), (), ())
 
 
-def bind_create_view(work: Work, node: Node) -> None:
+def bind_create_view(work: Work, node: pg.ViewStmt) -> None:
     """ViewStmt."""
     only(work, node, "view", "aliases", "query", "replace", "options", "withCheckOption")
     name, queries = QualifiedName.of(work.names, node["view"]), work.queries
@@ -94,7 +97,7 @@ def bind_create_view(work: Work, node: Node) -> None:
     work.add(apply)
 
 
-def _with_options(definition: V, items: Iterable[Node], *, are_reset: bool = False) -> V:
+def _with_options(definition: V, items: Iterable[pg.Node], *, are_reset: bool = False) -> V:
     """WITH (...) of a new view, and SET and RESET of ALTER VIEW."""
     for name, value in options(items).items():
         if name == "check_option":
@@ -118,7 +121,7 @@ def _require_updatable(view: View | ViewDefinition, position: int | None = None)
         )
 
 
-def alter_view_options(work: Work, view: View, commands: list[Node]) -> None:
+def alter_view_options(work: Work, view: View, commands: list[pg.AlterTableCmd]) -> None:
     """ALTER VIEW ... SET and RESET."""
     after = view
     for command in commands:
@@ -141,7 +144,7 @@ def alter_view_options(work: Work, view: View, commands: list[Node]) -> None:
     work.add(apply)
 
 
-def alter_view_defaults(work: Work, view: View, commands: list[Node]) -> None:
+def alter_view_defaults(work: Work, view: View, commands: list[pg.AlterTableCmd]) -> None:
     """ALTER VIEW ... SET DEFAULT and DROP DEFAULT."""
     table = table_for(view)
     for command in commands:
@@ -157,7 +160,7 @@ def view_definition(
     queries: BaseQueryBinder,
     name: str,
     columns: list[str],
-    node: Node,
+    node: pg.Node,
     text: str,
     *,
     is_invoker: bool = False,

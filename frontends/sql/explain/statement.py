@@ -20,7 +20,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -39,14 +39,17 @@ from phantomdb.frontends.sql.parameters import Parameters, parameter_values
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.settings import options_of
 from phantomdb.frontends.sql.settings.checks import is_true
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of
+from phantomdb.frontends.sql.syntax.parse import Statement, location_of
 from phantomdb.frontends.sql.utility.prepared import prepared_call
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _SWITCHES = ("analyze", "verbose", "costs", "settings", "buffers", "wal", "timing", "summary", "memory")
 _EXECUTORS = {True: "rows", False: "vector (DuckDB over Arrow)"}
 
 
-def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def run(sql: BaseSqlSession, statement: Statement, node: pg.ExplainStmt, parameters: Parameters) -> Result:
     """Raises the errors of the statement. FeatureNotSupported: it has no plan."""
     options = _options(node.get("options", []))
     statement = statement.inner(node["query"])
@@ -101,7 +104,7 @@ def _as_it_runs(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> 
     return replace(bound, statement=guarded.statement, keys=tuple(range(len(values)))), values
 
 
-def _options(nodes: list[Node]) -> dict[str, str]:
+def _options(nodes: list[pg.Node]) -> dict[str, str]:
     """The options by name, without those that are off."""
     options = options_of(nodes, {*_SWITCHES, "format"}, "EXPLAIN")
     form = options.pop("format", "text").lower()

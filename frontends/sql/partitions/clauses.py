@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.objects import Bound, Partitioning, StoredExpression, Table
@@ -20,17 +22,20 @@ from phantomdb.core.values import Type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def partitioned(work: Work, node: Node, change: Change) -> Change:
+def partitioned(work: Work, node: pg.PartitionSpec, change: Change) -> Change:
     """PARTITION BY of the table that `change` creates."""
     table = change.catalog.table(change.created)
     catalog = change.catalog.with_object(replace(table, partitioning=bind_partitioning(work, table, node)))
     return change._replace(catalog=in_step(catalog, table.id).catalog)
 
 
-def bind_partitioning(work: Work, table: Table, node: Node) -> Partitioning:
+def bind_partitioning(work: Work, table: Table, node: pg.PartitionSpec) -> Partitioning:
     """PartitionSpec. May raise UndefinedColumn or InvalidObjectDefinition."""
     key = []
     for place, item in enumerate(node["partParams"]):
@@ -47,7 +52,7 @@ def bind_partitioning(work: Work, table: Table, node: Node) -> Partitioning:
     return partitioning
 
 
-def bind_bound(work: Work, partitioning: Partitioning, node: Node) -> Bound:
+def bind_bound(work: Work, partitioning: Partitioning, node: pg.PartitionBoundSpec) -> Bound:
     """PartitionBoundSpec. InvalidDefinition, InvalidObjectDefinition, DatatypeMismatch, and the errors of the
     values."""
     strategy, position = partitioning.strategy, node.get("location")
@@ -70,12 +75,12 @@ def bind_bound(work: Work, partitioning: Partitioning, node: Node) -> Bound:
     )
 
 
-def _value(work: Work, node: Node, type_: Type) -> plan.Literal:
+def _value(work: Work, node: pg.Node, type_: Type) -> plan.Literal:
     stored = x.default(work.queries, Written(node, ""), type_, "partition key", x.Columns("", ()))
     return plan.Literal(type_, x.evaluated(stored))
 
 
-def _point(work: Work, nodes: list[Node], types: list[Type], word: str) -> tuple[plan.Expression | str, ...]:
+def _point(work: Work, nodes: list[pg.Node], types: list[Type], word: str) -> tuple[plan.Expression | str, ...]:
     if len(nodes) != len(types):
         raise InvalidDefinition(f"{word} must specify exactly one value per partitioning column")
     point: list[plan.Expression | str] = []

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -46,7 +47,10 @@ from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Work
 from phantomdb.frontends.sql.definitions.tables import ending, with_constraints
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.partitions.clauses import bind_bound, partitioned
-from phantomdb.frontends.sql.syntax.parse import Node, names_of, part
+from phantomdb.frontends.sql.syntax.parse import names_of, path_in
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 Apply = Callable[[Catalog], Change]
 
@@ -62,7 +66,7 @@ def _partitioning(catalog: Catalog, number: int) -> Partitioning:
     return partitioning
 
 
-def _relation(work: Work, node: Node) -> int:
+def _relation(work: Work, node: pg.RangeVar) -> int:
     name = QualifiedName.of(work.names, node)
     return work.names.relation(name.name, name.schema, name.position).id
 
@@ -83,21 +87,21 @@ def _with_hash(catalog: Catalog, number: int) -> Catalog:
     )
 
 
-def _attached(work: Work, catalog: Catalog, parent: int, table: int, bound: Node) -> Change:
+def _attached(work: Work, catalog: Catalog, parent: int, table: int, bound: pg.PartitionBoundSpec) -> Change:
     catalog = _with_hash(_with_hash(catalog, parent), table)
     return attach(catalog, parent, table, bind_bound(work, _partitioning(catalog, parent), bound))
 
 
-def bind_create_partition(work: Work, node: Node, schema: int, name: str) -> None:
+def bind_create_partition(work: Work, node: pg.CreateStmt, schema: int, name: str) -> None:
     """CREATE TABLE ... PARTITION OF: a table like its parent, which is then attached."""
-    parent, elements = _relation(work, node["inhRelations"][0]["RangeVar"]), list(map(part, node.get("tableElts", ())))
+    parent, elements = _relation(work, node["inhRelations"][0]["RangeVar"]), node.get("tableElts", [])
 
     def apply(catalog: Catalog) -> Change:
         _partitioning(_with_hash(catalog, parent), parent)
         root = root_of(catalog, parent)
         require_same_life(catalog, replace(root, schema=schema), root)
         not_null = set()
-        for column in (element for kind, element in elements if kind == "ColumnDef"):
+        for column in (element["ColumnDef"] for element in elements if "ColumnDef" in element):
             if "collClause" in column and work.names.collation(column["collClause"]["collname"]).locale:
                 raise FeatureNotSupported("a column of a partition has the collation of its table")
             kinds = {item["Constraint"]["contype"] for item in column.get("constraints", ())}
@@ -135,7 +139,7 @@ def bind_create_partition(work: Work, node: Node, schema: int, name: str) -> Non
     _with_views(work, ending(schema, node, apply))
 
 
-def bind_partition_command(work: Work, node: Node, command: Node) -> None:
+def bind_partition_command(work: Work, node: pg.AlterTableStmt, command: pg.AlterTableCmd) -> None:
     """ATTACH PARTITION and DETACH PARTITION of ALTER TABLE; ATTACH PARTITION of ALTER INDEX."""
     body = command["def"]["PartitionCmd"]
     if node["objtype"] == "OBJECT_INDEX":  # an index like its parent's has become a part of it already
@@ -193,24 +197,31 @@ def drop_partition(work: Work, number: int, cascade: bool) -> None:
 # -------------------------------------------------------------------- statements that are written for tables
 
 
-def _named_partition(names: Names, kind: str, node: Node) -> int | None:
-    """The partition that the statement alters, or one of whose parts."""
-    what = node.get("objtype") or node.get("removeType") or node.get("renameType") or "OBJECT_TABLE"
-    objects_ = node.get("objects") or [node.get("object", {})]
-    if kind in ("AlterTableStmt", "IndexStmt", "CreateTrigStmt", "RenameStmt") and "relation" in node:
-        commands = [item["AlterTableCmd"] for item in node.get("cmds", ())]
-        if any("PartitionCmd" in item.get("def", ()) for item in commands) or (
-            commands and all("newowner" in item for item in commands)
-        ):
-            return None
-        path = [node["relation"].get("schemaname", ""), node["relation"]["relname"]]
-    elif "List" in objects_[0] and (
-        kind == "CommentStmt" or (kind == "DropStmt" and what in ("OBJECT_INDEX", "OBJECT_TRIGGER"))
-    ):
-        path = ["", *names_of(objects_[0]["List"]["items"])]
-        path = path[:-1] if what in ("OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER") else path
+def _altered_relation(statement: pg.Node) -> tuple[pg.ObjectType, list[str]]:
+    """Returns the kind of object that a statement alters, and the path of the relation or index that this object is or
+    belongs to. The path is empty if the statement treats a partition like any other relation."""
+    if (alter := statement.get("AlterTableStmt")) is not None:
+        commands = [item["AlterTableCmd"] for item in alter["cmds"]]
+        moves_partition = any("PartitionCmd" in item.get("def", ()) for item in commands)
+        only_sets_owner = all("newowner" in item for item in commands)
+        return alter["objtype"], [] if moves_partition or only_sets_owner else ["", *path_in(alter["relation"])]
+    if (creation := statement.get("IndexStmt") or statement.get("CreateTrigStmt")) is not None:
+        return "OBJECT_TABLE", ["", *path_in(creation["relation"])]
+    if (rename := statement.get("RenameStmt")) is not None and "relation" in rename:
+        return rename["renameType"], ["", *path_in(rename["relation"])]
+    if (comment := statement.get("CommentStmt")) is not None:
+        what, name = comment["objtype"], comment["object"]
+    elif (drop := statement.get("DropStmt")) is not None and drop["removeType"] in ("OBJECT_INDEX", "OBJECT_TRIGGER"):
+        what, name = drop["removeType"], drop["objects"][0]
     else:
-        return None
+        return "OBJECT_TABLE", []
+    path = ["", *names_of(name["List"]["items"])] if "List" in name else []
+    return what, path[:-1] if what in ("OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER") else path
+
+
+def _named_partition(names: Names, statement: pg.Node) -> int | None:
+    """Returns the id of the partition that the statement alters, or one of whose parts it alters."""
+    what, path = _altered_relation(statement)
     if len(path) < 2 or (path[-2] and not names.has_schema(path[-2:])):
         return None
     if what == "OBJECT_INDEX":
@@ -219,21 +230,21 @@ def _named_partition(names: Names, kind: str, node: Node) -> int | None:
             isinstance(item, Table) and item.partitioning for item in names.catalog.objects.values()
         ):
             with suppress(UndefinedTable):  # it is stored in the root's schema, and shown in its own
-                index = _index(names, QualifiedName(*path[-2:])).index
+                index = _index(names, QualifiedName(path[-2], path[-1])).index
         return None if index is None else index.partition
     relation = names.catalog.find(names.path(path[-2]), path[-1])
     return relation.id if relation and partition_of(names.catalog, relation.id) else None
 
 
-def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
-    """Calls `bind`, the binder of the statement."""
-    kind, node = part(work.statement.node)
-    if kind == "DropStmt":
-        _require_not_inherited(work.names, node)
-    if (number := _named_partition(work.names, kind, node)) is None:
-        bind(work, node)
+def bind_for_partition(work: Work, bind: Callable[[], None]) -> None:
+    """Calls `bind`, the binder of the statement. If that names a partition, `bind` sees a table in its place."""
+    statement = work.statement.node
+    if "DropStmt" in statement:
+        _require_not_inherited(work.names, statement["DropStmt"])
+    if (number := _named_partition(work.names, statement)) is None:
+        bind()
         return
-    for item in node.get("cmds", ()):
+    for item in statement.get("AlterTableStmt", {}).get("cmds", ()):
         _require_own_triggers(work.names.catalog, number, item["AlterTableCmd"])
         _require_own_constraint(work.names, number, item["AlterTableCmd"])
         if item["AlterTableCmd"]["subtype"] == "AT_DisableTrigAll":
@@ -241,14 +252,14 @@ def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
                 "the foreign keys of a partition are checked unless its partitioned table disables all triggers"
             )
     work.names = work.queries.names = work.names_in(with_table_for(work.names.catalog, number))
-    bind(work, node)
+    bind()
     work.definition.steps = [
         ChangeCatalog(partial(altered, number=number, apply=step.apply)) if isinstance(step, ChangeCatalog) else step
         for step in work.definition.steps
     ]
 
 
-def _require_not_inherited(names: Names, drop: Node) -> None:
+def _require_not_inherited(names: Names, drop: pg.DropStmt) -> None:
     """DependentObjects: DROP names an index or a trigger that a partition has from a table above it."""
     kind = drop["removeType"]
     for item in drop["objects"] if kind in ("OBJECT_INDEX", "OBJECT_TRIGGER") else ():
@@ -269,7 +280,7 @@ def _require_not_inherited(names: Names, drop: Node) -> None:
             raise DependentObjects(f"cannot drop {what} {name} of a partition; drop that of the partitioned table")
 
 
-def _require_own_constraint(names: Names, number: int, command: Node) -> None:
+def _require_own_constraint(names: Names, number: int, command: pg.AlterTableCmd) -> None:
     """InvalidDefinition: the command drops a constraint that the partition has from a table above it."""
     if command["subtype"] != "AT_DropConstraint":
         return
@@ -282,7 +293,7 @@ def _require_own_constraint(names: Names, number: int, command: Node) -> None:
             )
 
 
-def _require_own_triggers(catalog: Catalog, number: int, command: Node) -> None:
+def _require_own_triggers(catalog: Catalog, number: int, command: pg.AlterTableCmd) -> None:
     """FeatureNotSupported: the command enables or disables a trigger that the partition has from a table above it."""
     is_one = command["subtype"].endswith("Trig")
     for name in inherited_triggers(catalog, number):

@@ -26,13 +26,14 @@ from phantomdb.frontends.sql.binding.call_options import require_plain
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import columns_of_call
 from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
     from phantomdb.core.python_functions.registered import PythonFunction
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def python_function(binder: BaseExpressionBinder, call: Node) -> PythonFunction | None:
+def python_function(binder: BaseExpressionBinder, call: pg.FuncCall) -> PythonFunction | None:
     """The Python function that a FuncCall means. Its modules are loaded only once the program has registered one."""
     if context.current().functions is None:
         return None
@@ -46,7 +47,7 @@ def arguments_of(invocation: Invocation) -> tuple[plan.Expression, ...]:
     return *leading_arguments(invocation.function, invocation.signature.result), *invocation.arguments
 
 
-def bind_function(binder: BaseExpressionBinder, call: Node, invocation: Invocation) -> plan.Expression:
+def bind_function(binder: BaseExpressionBinder, call: pg.FuncCall, invocation: Invocation) -> plan.Expression:
     """A FuncCall in an expression that means a user's function other than an aggregate."""
     function, signature, _, _ = invocation
     if not function.is_set:
@@ -57,7 +58,7 @@ def bind_function(binder: BaseExpressionBinder, call: Node, invocation: Invocati
 
 
 def bind_rows(
-    binder: BaseExpressionBinder, call: Node, alias: str, defined: Sequence[tuple[str, Type]] = ()
+    binder: BaseExpressionBinder, call: pg.FuncCall, alias: str, defined: Sequence[tuple[str, Type]] = ()
 ) -> tuple[plan.TableFunction, NamedColumns] | None:
     """A FuncCall in FROM, and its columns; None: it means no function of a user. `defined`: the columns that are
     listed behind it, which a function needs if it returns `record`."""
@@ -87,7 +88,7 @@ def bind_rows(
     return rows, [(column.name, column) for column in rows.columns]
 
 
-def bind_procedure(binder: BaseExpressionBinder, call: Node) -> tuple[Invocation, plan.Query]:
+def bind_procedure(binder: BaseExpressionBinder, call: pg.FuncCall) -> tuple[Invocation, plan.Query]:
     """The procedure of CALL, and the query for its arguments. May raise UndefinedFunction or WrongObjectType."""
     invocation, position = invocation_of(binder.within(c.CALL), call), call.get("location")
     if invocation is None:
@@ -103,7 +104,7 @@ def bind_procedure(binder: BaseExpressionBinder, call: Node) -> tuple[Invocation
     )
 
 
-def function_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
+def function_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation | None:
     """The user's function or aggregate that a FuncCall means, if any."""
     invocation, position = invocation_of(binder, call), call.get("location")
     if invocation is None:
@@ -122,7 +123,7 @@ def function_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
     return invocation
 
 
-def _require_aggregate_call(function: Function, call: Node) -> None:
+def _require_aggregate_call(function: Function, call: pg.FuncCall) -> None:
     name, position, aggregate = function.name, call.get("location"), function.aggregate
     assert aggregate is not None
     if "agg_within_group" in call:

@@ -23,7 +23,7 @@ from phantomdb.core.types.refcursor import REFCURSOR
 from phantomdb.core.values import BYTES, Type
 from phantomdb.frontends.sql.routines.embedded import EmbeddedStatement, embedded
 from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, part
+from phantomdb.frontends.sql.syntax.parse import Statement, change_in
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 
@@ -52,9 +52,8 @@ class Query:
     def run(self, frame: Frame) -> Opened:
         """Raises InvalidCursorDefinition if the statement gives no rows."""
         statement = self._plain.statement
-        kind, body = part(statement.node)
-        is_query = kind in ("SelectStmt", "ExplainStmt", "VariableShowStmt") and not statement.is_select_into
-        if not is_query and not (kind in CHANGES and "returningList" in body):
+        is_query = statement.kind in ("SelectStmt", "ExplainStmt", "VariableShowStmt") and not statement.is_select_into
+        if not is_query and "returningList" not in (change_in(statement.node) or ()):
             raise InvalidCursorDefinition(f"cannot open {statement.word} query as cursor")
         if self._keyed is not None and self._unkeyed_in != frame.rows.catalog.version:
             try:
@@ -131,8 +130,7 @@ class ChangeAtCursor(EmbeddedStatement):
     """UPDATE or DELETE ... WHERE CURRENT OF. `key`: a variable named CURRENT_ROW, for the key of the cursor's row."""
 
     def __init__(self, statement: Statement, namespace: Namespace, key: Variable) -> None:
-        _, body = part(statement.node)
-        self._name, self._table = body["whereClause"]["CurrentOfExpr"]["cursor_name"], body["relation"]["relname"]
+        self._name, self._table = cursors.cursor_and_table(statement)
         self._key, self._cursor = key, namespace.find([self._name])
         keyed = cursors.at_row(statement, {"ColumnRef": {"fields": [{"String": {"sval": key.name}}]}})
         super().__init__(keyed, namespace.inner("", key))

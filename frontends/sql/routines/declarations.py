@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
@@ -17,7 +18,10 @@ from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
 from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
 from phantomdb.frontends.sql.routines.parse import Declaration
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
+from phantomdb.frontends.sql.syntax.parse import Statement, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 Declared = tuple[Type | None, int | None]  # a type, and its domain; None: a record
 _Resolve = Callable[[Names], Declared]
@@ -54,11 +58,12 @@ def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve
     written, _, mark = declaration.type.partition("%")
     is_array, mark = mark.endswith("]"), mark.partition("[")[0].strip().lower()
     if not mark:
-        type_name = _value(f"CAST(NULL AS {written})", "TypeCast")["typeName"]
+        type_name = _value(f"CAST(NULL AS {written})", "TypeCast")["TypeCast"]["typeName"]
         if name_of_type(type_name) == "record":
             raise FeatureNotSupported(f'variable "{declaration.name}" has pseudo-type record[]')
         return _cached(lambda names: variable_type(type_name, names), checked)
-    path = names_of(_value(written, "ColumnRef")["fields"]) if written.strip()[:1] != "$" else [written.strip()]
+    is_numbered = written.strip()[:1] == "$"
+    path = [written.strip()] if is_numbered else names_of(_value(written, "ColumnRef")["ColumnRef"]["fields"])
     if mark not in ("type", "rowtype"):
         raise SyntaxFailure(f'invalid type name "{declaration.type}"')
     other = namespace.find(path) if mark == "type" else None
@@ -83,12 +88,12 @@ def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve
     )
 
 
-def _value(text: str, kind: str) -> Node:
-    node: Node = Statement(f"SELECT {text}").node["SelectStmt"].get("targetList", [{}])[0].get("ResTarget", {})
-    if kind not in node.get("val", ()):
+def _value(text: str, kind: str) -> pg.Node:
+    """Parses an expression that stands for a type. Raises SyntaxFailure unless it is a node of that kind."""
+    targets = Statement(f"SELECT {text}").node["SelectStmt"].get("targetList")
+    if not targets or kind not in targets[0]["ResTarget"]["val"]:
         raise SyntaxFailure(f'invalid type name "{text}"')
-    body: Node = node["val"][kind]
-    return body
+    return targets[0]["ResTarget"]["val"]
 
 
 def _row(names: Names, path: list[str]) -> Declared:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import pairwise
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -58,7 +59,10 @@ from phantomdb.frontends.sql.routines.overloads import functions_named, json_nam
 from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of, split
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, names_of, split
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 KINDS = {
     "OBJECT_FUNCTION": "function",
@@ -71,7 +75,7 @@ _MODES = {"DEFAULT": "i", "IN": "i", "OUT": "o", "TABLE": "o", "INOUT": "b", "VA
 _PSEUDO_TYPES = {"any", "event_trigger", "internal"}
 
 
-def bind_create_function(work: Work, node: Node) -> None:
+def bind_create_function(work: Work, node: pg.CreateFunctionStmt) -> None:
     """CreateFunctionStmt."""
     only(work, node, "is_procedure", "replace", "funcname", "parameters", "returnType", "options", "sql_body")
     name, options = (
@@ -108,7 +112,7 @@ def bind_create_function(work: Work, node: Node) -> None:
     work.add(partial(create_function, work=work, function=function, may_replace="replace" in node))
 
 
-def _body(work: Work, node: Node, options: dict[str, Node]) -> str:
+def _body(work: Work, node: pg.CreateFunctionStmt, options: dict[str, pg.DefElem]) -> str:
     """The text of AS, the statements of BEGIN ATOMIC, or the expression of RETURN as a query."""
     if "as" in options:
         if "sql_body" in node:
@@ -142,7 +146,7 @@ def _atomic_body(statement: Statement) -> str:
     return ";\n".join(texts)
 
 
-def declared_type(names: Names, type_name: Node, *, is_of_aggregate: bool = False) -> tuple[Type, int | None]:
+def declared_type(names: Names, type_name: pg.TypeName, *, is_of_aggregate: bool = False) -> tuple[Type, int | None]:
     """The type of a parameter or result, and its domain."""
     name = name_of_type(type_name)
     if name in POLYMORPHIC_FAMILIES and "arrayBounds" not in type_name:
@@ -158,10 +162,10 @@ def declared_type(names: Names, type_name: Node, *, is_of_aggregate: bool = Fals
             f"functions that take or return {name}{'[]' * ('arrayBounds' in type_name)} are not supported",
             position=type_name.get("location"),
         )
-    return variable_type({name: value for name, value in type_name.items() if name != "setof"}, names)
+    return variable_type({**type_name, "setof": False}, names)
 
 
-def with_parameters(work: Work, function: Function, nodes: Sequence[Node]) -> Function:
+def with_parameters(work: Work, function: Function, nodes: Sequence[pg.Node]) -> Function:
     passed: list[FunctionParameter] = []
     outputs: list[tuple[str, Type, int | None]] = []
     modes = ""
@@ -228,7 +232,7 @@ def with_generic_types(function: Function) -> Function:
     return replace(function, is_generic=any(is_polymorphic(type_) or type_ == RECORD for type_ in declared + results))
 
 
-def _with_result(names: Names, function: Function, returned: Node | None) -> Function:
+def _with_result(names: Names, function: Function, returned: pg.TypeName | None) -> Function:
     if function.is_procedure:
         return function
     is_set, name = bool(returned and returned.get("setof")), "" if returned is None else name_of_type(returned)
@@ -253,7 +257,7 @@ def _with_result(names: Names, function: Function, returned: Node | None) -> Fun
     return replace(function, result=result, is_set=is_set, domains=() if domain is None else (domain,))
 
 
-def _with_options(work: Work, function: Function, options: Sequence[Node]) -> Function:
+def _with_options(work: Work, function: Function, options: Sequence[pg.DefElem]) -> Function:
     """IMMUTABLE, STRICT, SET and so on."""
     for option in options:
         name = option["defname"]
@@ -387,7 +391,7 @@ def _check_body(work: Work, catalog: Catalog, function: Function, signature: Sig
         result_types(function, signature, types)
 
 
-def _types_of(queries: QueryBinder, node: Node) -> list[Type | None]:
+def _types_of(queries: QueryBinder, node: pg.Node) -> list[Type | None]:
     """The types of a statement's columns; None for a constant without one."""
     tree = queries.bind(node) if "SelectStmt" in node else queries.change(node)
     if isinstance(tree, plan.Query):
@@ -402,7 +406,7 @@ def _types_of(queries: QueryBinder, node: Node) -> list[Type | None]:
 # -------------------------------------------------------------------- ALTER
 
 
-def bind_alter_function(work: Work, node: Node) -> None:
+def bind_alter_function(work: Work, node: pg.AlterFunctionStmt) -> None:
     """AlterFunctionStmt."""
     function = existing_function(work, node["func"], node["objtype"])
     work.require_owner(function)
@@ -412,7 +416,7 @@ def bind_alter_function(work: Work, node: Node) -> None:
     work.add(lambda catalog: with_replaced(work, catalog, function))
 
 
-def existing_function(work: Work, body: Node, kind: str) -> Function:
+def existing_function(work: Work, body: pg.ObjectWithArgs, kind: str) -> Function:
     """The routine that an ObjectWithArgs names; `kind`: one of KINDS. UndefinedFunction, WrongObjectType;
     AmbiguousFunction: several have the name."""
     path, catalog, word = names_of(body["objname"]), work.names.catalog, KINDS[kind]

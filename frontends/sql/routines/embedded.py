@@ -10,9 +10,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Sequence
+from copy import deepcopy
 from functools import partial
 from operator import itemgetter
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -49,7 +50,10 @@ from phantomdb.frontends.sql.routines.calls import bind_procedure
 from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Target, converted, held_value
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.routines.overloads import Invocation
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, nodes_in
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 KEPT_PLANS = 4  # of one statement: for other search paths, or records of other types
 _OF_STEP = FOUND, IS_NULL  # holds the place of a parameter whose value a step gives
@@ -154,7 +158,7 @@ class EmbeddedStatement:
             written, self.statement = self.statement, self.statement.inner(_counted_from_zero(node))
             self.statement.asks_system_columns = written.asks_system_columns
         self._is_planned = (kind == "SelectStmt" and not self.statement.is_select_into) or (
-            kind in CHANGES and "CurrentOfExpr" not in node[kind].get("whereClause", ())
+            kind in CHANGES and change_at_cursor(node) is None
         )
         self._plans: list[Plan] = []
 
@@ -431,30 +435,30 @@ def unplaced(error: QueryError) -> None:
     error.position, error.is_placed = None, True
 
 
-def _counted_from_zero(node: Any) -> Any:
-    """TG_ARGV is the one array whose subscripts begin at 0."""
-    if isinstance(node, list):
-        return [_counted_from_zero(item) for item in node]
-    if not isinstance(node, dict):
-        return node
-    node = {name: _counted_from_zero(value) for name, value in node.items()}
-    if (body := node.get("A_Indirection")) and _is_argv(body["arg"]) and "A_Indices" in body["indirection"][0]:
-        bounds = body["indirection"][0]["A_Indices"]
-        bounds.update({name: _plus(bounds[name], 1) for name in ("lidx", "uidx") if name in bounds})
-    if (
-        (body := node.get("FuncCall"))
-        and names_of(body["funcname"])[-1] in ("array_lower", "array_upper")
-        and (_is_argv(body.get("args", [{}])[0]))
-    ):
-        return _plus(node, -1)
-    return node
+def _counted_from_zero(statement: pg.Node) -> pg.Node:
+    """Returns a copy of the tree that shifts the subscripts and bounds of TG_ARGV, the one array that begins at 0."""
+    statement = deepcopy(statement)
+    for node in list(nodes_in(statement)):
+        if (access := node.get("A_Indirection")) is not None and _is_argv(access["arg"]):
+            bounds = access["indirection"][0].get("A_Indices", {})
+            for name in ("lidx", "uidx"):
+                if name in bounds:
+                    bounds[name] = _plus(bounds[name], 1)
+        elif "FuncCall" in node and _asks_bound_of_argv(node["FuncCall"]):
+            node.update(_plus({"FuncCall": node.pop("FuncCall")}, -1))
+    return statement
 
 
-def _is_argv(node: Node) -> bool:
+def _asks_bound_of_argv(call: pg.FuncCall) -> bool:
+    is_bound = names_of(call["funcname"])[-1] in ("array_lower", "array_upper")
+    return is_bound and "args" in call and _is_argv(call["args"][0])
+
+
+def _is_argv(node: pg.Node) -> bool:
     return names_of(node.get("ColumnRef", {}).get("fields", [])) == ["tg_argv"]
 
 
-def _plus(node: Node, number: int) -> Node:
+def _plus(node: pg.Node, number: int) -> pg.Node:
     return {
         "A_Expr": {
             "kind": "AEXPR_OP",

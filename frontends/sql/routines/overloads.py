@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.catalog.extensions import ALWAYS_THERE
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
@@ -30,7 +30,10 @@ from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
+from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
 class Invocation(NamedTuple):
@@ -77,7 +80,7 @@ def _in_schemas(names: Names, schemas: Sequence[int], schema: str, name: str) ->
     ]  # which must be named
 
 
-def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
+def invocation_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation | None:
     """The user's function that a FuncCall means; None: there is none of that name, or a built-in one fits as well.
     UndefinedFunction, AmbiguousFunction."""
     path, position, nodes = names_of(call["funcname"]), call.get("location"), call.get("args", [])
@@ -141,7 +144,7 @@ def _known_types(values: Sequence[plan.Expression]) -> list[Type | None]:
     return [None if is_untyped(value) or value.type.innermost.kind is Kind.NULL else value.type for value in values]
 
 
-def labels_of(nodes: Sequence[Node]) -> list[str]:
+def labels_of(nodes: Sequence[pg.Node]) -> list[str]:
     """The names of the arguments; "": by position."""
     labels = [node.get("NamedArgExpr", {}).get("name", "") for node in nodes]
     for index, label in enumerate(labels):

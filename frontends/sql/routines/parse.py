@@ -6,19 +6,22 @@ here, and the parser gets simple ones in their place:
 
     DECLARE n ALIAS FOR $1; r item%ROWTYPE := f(n); BEGIN     ->     DECLARE "n" int; "r" record; BEGIN
 
-The nodes of the tree are described in PostgreSQL's plpgsql.h. Fields that are zero, false or empty are left out.
+syntax/plpgsql_nodes.pyi has the types of the tree's nodes.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_moment
-from phantomdb.frontends.sql.syntax.parse import Node, parsed
+from phantomdb.frontends.sql.syntax.parse import parsed
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import plpgsql_nodes as pl
 
 NO_VALUE = "(DEFAULT)"  # stands for the missing expression of RETURN NEXT;
 _BEFORE_STATEMENT = {"", ";", ">>", "begin", "then", "else", "loop"}
@@ -52,8 +55,8 @@ class Body(NamedTuple):
     """`statements`: its outermost block. `datums`: the variables, as the tree numbers them. `declarations`: by the line
     of their block. `conflict`: what a name means that is both a variable and a column."""
 
-    statements: list[Node]
-    datums: list[Node]
+    statements: list[pl.Node]
+    datums: list[pl.Node]
     declarations: dict[int, list[Declaration]]
     conflict: str
 
@@ -75,10 +78,13 @@ def parse_body(text: str, label: str, variables: Mapping[str, bool], cursors: Co
     whole = f"<<{_quoted(label)}>> DECLARE {own} BEGIN".replace("\n", " ") + f"\n{body}\n; END"
     source = whole.replace("'", "''")
     try:
-        (tree,) = parsed(pgparse.parse_pgsql, f"CREATE FUNCTION f() RETURNS SETOF int LANGUAGE plpgsql AS '{source}'")
+        trees: list[pl.Node] = parsed(
+            pgparse.parse_pgsql, f"CREATE FUNCTION f() RETURNS SETOF int LANGUAGE plpgsql AS '{source}'"
+        )
     except pgparse.PGQueryError as error:
         message = str(error.message)
         raise next((kind for words, kind in _ERRORS.items() if words in message), SyntaxFailure)(message) from None
+    (tree,) = trees
     function = tree["PLpgSQL_function"]
     statements = function["action"]["PLpgSQL_stmt_block"]["body"]
     statements = [node for node in statements if node != {"PLpgSQL_stmt_return": {}}]  # the parser adds this one

@@ -8,7 +8,7 @@ So the planner finds an index only while the two are equal, and a writer refuses
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from msgspec.structs import replace
 
@@ -27,12 +27,15 @@ from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import columns_of_call
 from phantomdb.frontends.sql.routines.overloads import fits, functions_named, is_list, labels_of
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 T = TypeVar("T")
 
 
-def function_of(binder: BaseExpressionBinder, call: Node) -> PythonFunction | None:
+def function_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> PythonFunction | None:
     """The Python function that a FuncCall means. It hides other functions of its name, but only from the roles that
     may call it, and not behind the name of a schema. UndefinedFunction: it takes another number of arguments."""
     running, (*schema, name) = context.current(), names_of(call["funcname"])
@@ -53,7 +56,7 @@ def function_of(binder: BaseExpressionBinder, call: Node) -> PythonFunction | No
     return function  # it is refused with its name before it runs
 
 
-def arguments_of(binder: BaseExpressionBinder, function: PythonFunction, call: Node) -> list[plan.Expression]:
+def arguments_of(binder: BaseExpressionBinder, function: PythonFunction, call: pg.FuncCall) -> list[plan.Expression]:
     """The arguments in the order and the types of the parameters. May raise UndefinedFunction."""
     nodes, position = call.get("args", []), call.get("location")
     if call.get("func_variadic") or call.get("agg_within_group"):
@@ -101,7 +104,7 @@ def _in_order(
     return ordered
 
 
-def value_of(binder: BaseExpressionBinder, function: PythonFunction, call: Node) -> plan.Expression:
+def value_of(binder: BaseExpressionBinder, function: PythonFunction, call: pg.FuncCall) -> plan.Expression:
     """A call of a scalar or table function in an expression. May raise WrongObjectType."""
     declaration, position = function.declaration, call.get("location")
     if any(option.startswith("agg_") or option == "over" for option in call):
@@ -115,7 +118,7 @@ def value_of(binder: BaseExpressionBinder, function: PythonFunction, call: Node)
 
 
 def table_of(
-    binder: BaseExpressionBinder, function: PythonFunction, call: Node, alias: str
+    binder: BaseExpressionBinder, function: PythonFunction, call: pg.FuncCall, alias: str
 ) -> tuple[plan.TableFunction, NamedColumns]:
     """A call in FROM. A single column without a name of its own is called `alias`."""
     declaration = function.declaration

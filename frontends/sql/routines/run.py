@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.domain_values import has_domains_inside
@@ -44,7 +44,10 @@ from phantomdb.frontends.sql.routines.inlining import result_types
 from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, Returns, Run, outputs_of
 from phantomdb.frontends.sql.settings import overridden
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, split
+from phantomdb.frontends.sql.syntax.parse import Statement, split
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 CACHED_PROGRAMS = 1000
 _OF_TRIGGERS = {
@@ -283,7 +286,7 @@ def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence
     return outputs if columns else ()
 
 
-def run_call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def run_call(sql: BaseSqlSession, statement: Statement, node: pg.CallStmt, parameters: Parameters) -> Result:
     """CALL procedure(argument, ...). UndefinedFunction, WrongObjectType, and errors of the statements in it."""
     values, types = sql.bindings(statement, parameters)
     queries = sql.binder(statement, types)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
@@ -54,8 +54,12 @@ from phantomdb.frontends.sql.routines.frame import (
     sql_value,
 )
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, Declaration, split_assignment
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, Statement, names_of, part, split
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, part, split
 from phantomdb.frontends.sql.utility.cursors import NO_SCROLL, Cursor
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.frontends.sql.syntax import plpgsql_nodes as pl
 
 DYNAMIC_TEXTS = 16  # of one EXECUTE, whose plans are kept
 
@@ -95,7 +99,7 @@ class Compiler:
         self.types: list[Callable[[Names], Declared]] = []
         self._cursors: dict[int, cursors.BoundCursor] = {}  # by the slots of their variables
 
-    def statements(self, nodes: Sequence[Node], names: Namespace) -> Run:
+    def statements(self, nodes: Sequence[pl.Node], names: Namespace) -> Run:
         """Compiles them. Raises SyntaxFailure, FeatureNotSupported or DatatypeMismatch for one that cannot run."""
         steps: list[Run] = []
         for kind, node in map(part, nodes):
@@ -128,25 +132,25 @@ class Compiler:
             raise ConstantAssigned(f'variable "{target.variable.name}" is declared CONSTANT')
         return target
 
-    def _paths(self, datum: Node) -> list[list[str]]:
+    def _paths(self, datum: pl.Node) -> list[list[str]]:
         """The names of the variables that a datum of the parser stands for."""
-        kind, body = part(datum)
-        if kind == "PLpgSQL_recfield":
-            return [[*self._paths(self.body.datums[body.get("recparentno", 0)])[0], body["fieldname"]]]
-        if kind != "PLpgSQL_row":
-            return [[body["refname"]]]
-        paths = [self._paths(self.body.datums[field.get("varno", 0)])[0] for field in body["fields"]]
+        if (of_record := datum.get("PLpgSQL_recfield")) is not None:
+            return [[*self._paths(self.body.datums[of_record.get("recparentno", 0)])[0], of_record["fieldname"]]]
+        if "PLpgSQL_row" not in datum:
+            return [[(datum.get("PLpgSQL_var") or datum["PLpgSQL_rec"])["refname"]]]
+        fields = datum["PLpgSQL_row"]["fields"]
+        paths = [self._paths(self.body.datums[field.get("varno", 0)])[0] for field in fields]
         return [
             path if field["name"] == ".".join(path) else field["name"].split(".")  # it has a label
-            for path, field in zip(paths, body["fields"], strict=True)
+            for path, field in zip(paths, fields, strict=True)
         ]
 
-    def _targets(self, datum: Node, names: Namespace) -> list[Target]:
+    def _targets(self, datum: pl.Node, names: Namespace) -> list[Target]:
         return [self._target(path, names) for path in self._paths(datum)]
 
     # ---------------------------------------------------------------- blocks and variables
 
-    def _block(self, node: Node, names: Namespace) -> Run:
+    def _block(self, node: pl.StmtBlock, names: Namespace) -> Run:
         label, declarations = node.get("label", ""), list[Callable[[Frame], None]]()
         names = names.inner(label)
         for declaration in self.body.declarations.get(node.get("lineno", 0), ()):
@@ -193,7 +197,7 @@ class Compiler:
 
         return run
 
-    def _assign(self, node: Node, names: Namespace) -> Run:
+    def _assign(self, node: pl.StmtAssign, names: Namespace) -> Run:
         written, text = split_assignment(_text(node["expr"]))
         statement = Statement(f"SELECT {written}")
         place = statement.node["SelectStmt"]["targetList"][0]["ResTarget"]["val"]
@@ -206,7 +210,7 @@ class Compiler:
             return _assigning(self._target(path[:known], names), ChangedElement(f"{written}, {text}", names, known))
         return _assigning(self._target([*path, *names_of(steps)], names), EmbeddedExpression(text, names))
 
-    def _getdiag(self, node: Node, names: Namespace) -> Run:
+    def _getdiag(self, node: pl.StmtGetdiag, names: Namespace) -> Run:
         items = [
             (self._targets(self.body.datums[item.get("target", 0)], names)[0], exceptions.diagnostic(item["kind"]))
             for item in (item["PLpgSQL_diag_item"] for item in node["diag_items"])
@@ -218,7 +222,7 @@ class Compiler:
 
         return run
 
-    def _raise(self, node: Node, names: Namespace) -> Run:
+    def _raise(self, node: pl.StmtRaise, names: Namespace) -> Run:
         options = [
             (exceptions.OPTIONS[item.get("opt_type", 0)], _expression(item["expr"], names))
             for item in (item["PLpgSQL_raise_option"] for item in node.get("options", ()))
@@ -231,17 +235,17 @@ class Compiler:
             options,
         )
 
-    def _assert(self, node: Node, names: Namespace) -> Run:
+    def _assert(self, node: pl.StmtAssert, names: Namespace) -> Run:
         return exceptions.asserting(
             _expression(node["cond"], names), _expression(node["message"], names) if "message" in node else None
         )
 
     # ---------------------------------------------------------------- SQL
 
-    def _execsql(self, node: Node, names: Namespace) -> Run:
+    def _execsql(self, node: pl.StmtExecsql, names: Namespace) -> Run:
         is_strict = "strict" in node
         statement = embedded(_text(node["sqlstmt"]), names, 1 + is_strict if "into" in node else None)
-        if "CurrentOfExpr" in part(statement.statement.node)[1].get("whereClause", ()):
+        if change_at_cursor(statement.statement.node) is not None:
             statement = cursors.ChangeAtCursor(statement.statement, names, self._variable(cursors.CURRENT_ROW))
         targets = self._targets(node["target"], names) if "into" in node else None
         is_change = statement.statement.kind != "SelectStmt"
@@ -260,7 +264,7 @@ class Compiler:
 
         return run
 
-    def _perform(self, node: Node, names: Namespace) -> Run:
+    def _perform(self, node: pl.StmtPerform, names: Namespace) -> Run:
         statement = EmbeddedStatement(_text(node["expr"]), names)
 
         def run(frame: Frame) -> None:
@@ -269,7 +273,7 @@ class Compiler:
 
         return run
 
-    def _call(self, node: Node, names: Namespace) -> Run:
+    def _call(self, node: pl.StmtCall, names: Namespace) -> Run:
         statement = embedded(_text(node["expr"]), names)
 
         def run(frame: Frame) -> None:
@@ -293,7 +297,7 @@ class Compiler:
 
         return run
 
-    def _dynexecute(self, node: Node, names: Namespace) -> Run:
+    def _dynexecute(self, node: pl.StmtDynexecute, names: Namespace) -> Run:
         execute, is_strict = _dynamic(node["query"], node, names), "strict" in node
         targets = self._targets(node["target"], names) if "into" in node else None
 
@@ -307,7 +311,7 @@ class Compiler:
 
     # ---------------------------------------------------------------- RETURN
 
-    def _return(self, node: Node, names: Namespace) -> Run:
+    def _return(self, node: pl.StmtReturn, names: Namespace) -> Run:
         is_set, outputs, nothing = self.returns
         if "expr" not in node:
             if not (is_set or outputs or nothing):
@@ -336,7 +340,7 @@ class Compiler:
 
         return run
 
-    def _return_next(self, node: Node, names: Namespace) -> Run:
+    def _return_next(self, node: pl.StmtReturnNext, names: Namespace) -> Run:
         self._require_set("NEXT")
         outputs = self.returns.outputs
         if (_text(node["expr"]) == NO_VALUE) is not bool(outputs):
@@ -350,7 +354,7 @@ class Compiler:
         value = _expression(node["expr"], names)
         return lambda frame: frame.returned.append(_as_result(*value.value(frame), frame.result))
 
-    def _return_query(self, node: Node, names: Namespace) -> Run:
+    def _return_query(self, node: pl.StmtReturnQuery, names: Namespace) -> Run:
         self._require_set("QUERY")
         query = (
             _dynamic(node["dynquery"], node, names) if "dynquery" in node else embedded(_text(node["query"]), names).run
@@ -383,7 +387,7 @@ class Compiler:
 
     # ---------------------------------------------------------------- branches
 
-    def _if(self, node: Node, names: Namespace) -> Run:
+    def _if(self, node: pl.StmtIf, names: Namespace) -> Run:
         others = [item["PLpgSQL_if_elsif"] for item in node.get("elsif_list", ())]
         branches = [
             (node["cond"], node.get("then_body", ())),
@@ -391,7 +395,7 @@ class Compiler:
         ]
         return self._first_true(branches, self.statements(node.get("else_body", ()), names), names)
 
-    def _case(self, node: Node, names: Namespace) -> Run:
+    def _case(self, node: pl.StmtCase, names: Namespace) -> Run:
         otherwise = self.statements(node.get("else_stmts", ()), names) if "have_else" in node else _no_case
         branches = [
             (item["expr"], item.get("stmts", ()))
@@ -412,7 +416,7 @@ class Compiler:
 
         return run
 
-    def _first_true(self, nodes: Sequence[tuple[Node, Sequence[Node]]], otherwise: Run, names: Namespace) -> Run:
+    def _first_true(self, nodes: Sequence[tuple[pl.Node, Sequence[pl.Node]]], otherwise: Run, names: Namespace) -> Run:
         branches = [(_expression(condition, names), self.statements(body, names)) for condition, body in nodes]
 
         def run(frame: Frame) -> Jump | None:
@@ -426,7 +430,7 @@ class Compiler:
     # ---------------------------------------------------------------- loops
 
     def _repeated(
-        self, node: Node, names: Namespace, turns: Callable[[Frame], Iterable[object]], *, sets_found: bool = True
+        self, node: pl.AnyLoop, names: Namespace, turns: Callable[[Frame], Iterable[object]], *, sets_found: bool = True
     ) -> Run:
         """A loop. `turns` yields before each iteration, for which it has set the variables."""
         label, body = node.get("label", ""), self.statements(node.get("body", ()), names)
@@ -447,17 +451,21 @@ class Compiler:
 
         return run
 
-    def _loop(self, node: Node, names: Namespace) -> Run:
+    def _loop(self, node: pl.StmtLoop | pl.StmtWhile, names: Namespace) -> Run:
         """LOOP and WHILE."""
         holds = _expression(node["cond"], names).holds if "cond" in node else bool
         return self._repeated(node, names, lambda frame: iter(partial(holds, frame), False), sets_found=False)
 
-    def _fori(self, node: Node, names: Namespace) -> Run:
+    def _fori(self, node: pl.StmtFori, names: Namespace) -> Run:
         variable, sign = self._variable(self._paths(node["var"])[0][0]), -1 if "reverse" in node else 1
         bounds = [
-            (words, _expression(node[name], names))
-            for name, words in (("lower", "lower bound"), ("upper", "upper bound"), ("step", "BY value"))
-            if name in node
+            (words, _expression(bound, names))
+            for bound, words in (
+                (node["lower"], "lower bound"),
+                (node["upper"], "upper bound"),
+                (node.get("step"), "BY value"),
+            )
+            if bound is not None
         ]
 
         def turns(frame: Frame) -> Iterator[None]:
@@ -474,13 +482,13 @@ class Compiler:
 
         return self._repeated(node, names.inner(node.get("label", ""), variable), turns)
 
-    def _fors(self, node: Node, names: Namespace) -> Run:
+    def _fors(self, node: pl.StmtFors, names: Namespace) -> Run:
         return self._over_rows(node, names, embedded(_text(node["query"]), names).run)
 
-    def _dynfors(self, node: Node, names: Namespace) -> Run:
+    def _dynfors(self, node: pl.StmtDynfors, names: Namespace) -> Run:
         return self._over_rows(node, names, _dynamic(node["query"], node, names))
 
-    def _over_rows(self, node: Node, names: Namespace, query: _Rows) -> Run:
+    def _over_rows(self, node: pl.StmtFors | pl.StmtDynfors, names: Namespace, query: _Rows) -> Run:
         (path, *others) = self._paths(node["var"])
         if not others and len(path) == 1 and names.find(path) is None:
             names = names.inner("", self._variable(path[0], is_record=True))
@@ -500,7 +508,7 @@ class Compiler:
 
         return self._repeated(node, names, turns)
 
-    def _foreach_a(self, node: Node, names: Namespace) -> Run:
+    def _foreach_a(self, node: pl.StmtForeachA, names: Namespace) -> Run:
         targets, value = self._targets(self.body.datums[node.get("varno", 0)], names), _expression(node["expr"], names)
         kept = node.get("slice", 0)
 
@@ -528,7 +536,7 @@ class Compiler:
 
         return self._repeated(node, names, turns)
 
-    def _exit(self, node: Node, names: Namespace) -> Run:
+    def _exit(self, node: pl.StmtExit, names: Namespace) -> Run:
         jump = Jump("exit" if "is_exit" in node else "continue", node.get("label", ""))
         holds = _expression(node["cond"], names).holds if "cond" in node else bool
         return lambda frame: jump if holds(frame) else None
@@ -544,13 +552,15 @@ class Compiler:
         self._cursors[variable.slot] = cursors.BoundCursor(query, arguments, declaration.is_scrollable)
         return [declaring(*pair, names, self.types) for pair in zip(declaration.arguments, arguments, strict=True)]
 
-    def _cursor_variable(self, node: Node, names: Namespace) -> Variable:
+    def _cursor_variable(
+        self, node: pl.StmtOpen | pl.StmtClose | pl.StmtFetch | pl.StmtForc, names: Namespace
+    ) -> Variable:
         (path,) = self._paths(self.body.datums[node["curvar"]])
         if (target := names.find(path)) is None:
             raise SyntaxFailure(f'"{path[0]}" is not a known variable')
         return target.variable
 
-    def _opening(self, node: Node, names: Namespace) -> Callable[[Frame], Cursor]:
+    def _opening(self, node: pl.StmtOpen | pl.StmtForc, names: Namespace) -> Callable[[Frame], Cursor]:
         """What OPEN and FOR do to open a cursor."""
         variable, is_scrollable = self._cursor_variable(node, names), not node.get("cursor_options", 0) & NO_SCROLL
         if "query" in node:
@@ -564,7 +574,7 @@ class Compiler:
         opener = bound.opener(arguments)
         return partial(cursors.open_cursor, variable=variable, query=opener, is_scrollable=bound.is_scrollable)
 
-    def _open(self, node: Node, names: Namespace) -> Run:
+    def _open(self, node: pl.StmtOpen, names: Namespace) -> Run:
         opening = self._opening(node, names)
 
         def run(frame: Frame) -> None:
@@ -572,10 +582,10 @@ class Compiler:
 
         return run
 
-    def _close(self, node: Node, names: Namespace) -> Run:
+    def _close(self, node: pl.StmtClose, names: Namespace) -> Run:
         return partial(cursors.close_cursor, variable=self._cursor_variable(node, names))
 
-    def _fetch(self, node: Node, names: Namespace) -> Run:
+    def _fetch(self, node: pl.StmtFetch, names: Namespace) -> Run:
         """FETCH and MOVE."""
         variable, direction = self._cursor_variable(node, names), cursors.DIRECTIONS[node.get("direction", 0)]
         count = _expression(node["expr"], names) if "expr" in node else None
@@ -596,7 +606,7 @@ class Compiler:
 
         return run
 
-    def _forc(self, node: Node, names: Namespace) -> Run:
+    def _forc(self, node: pl.StmtForc, names: Namespace) -> Run:
         """FOR row IN cursor. An error leaves the cursor to the rollback that follows."""
         variable, opening = self._cursor_variable(node, names), self._opening(node, names)
         row = self._variable(self._paths(node["var"])[0][0], is_record=True)
@@ -622,7 +632,7 @@ class Compiler:
         return run
 
 
-_STATEMENTS: dict[str, Callable[[Compiler, Node, Namespace], Run]] = {
+_STATEMENTS: dict[str, Callable[[Compiler, Any, Namespace], Run]] = {
     "block": Compiler._block,
     "assign": Compiler._assign,
     "getdiag": Compiler._getdiag,
@@ -651,16 +661,15 @@ _STATEMENTS: dict[str, Callable[[Compiler, Node, Namespace], Run]] = {
 }
 
 
-def _text(node: Node) -> str:
-    text: str = node["PLpgSQL_expr"]["query"]
-    return text
+def _text(node: pl.Node) -> str:
+    return node["PLpgSQL_expr"]["query"]
 
 
-def _expression(node: Node, names: Namespace) -> EmbeddedExpression:
+def _expression(node: pl.Node, names: Namespace) -> EmbeddedExpression:
     return EmbeddedExpression(_text(node), names)
 
 
-def _path(node: Node, statement: Statement) -> list[str] | None:
+def _path(node: pg.Node, statement: Statement) -> list[str] | None:
     """The names of a variable in an expression; None: it is something else."""
     if "ParamRef" in node:
         return [f"${int(statement.parameters[node['ParamRef']['number'] - 1]) + 1}"]
@@ -722,7 +731,7 @@ def _into(
 class _Dynamic:
     """EXECUTE text [USING value, ...]. Its statements know these values as $1, $2, ..., and no variable."""
 
-    def __init__(self, text: Node, node: Node, names: Namespace) -> None:
+    def __init__(self, text: pl.Node, node: pl.AnyExecute, names: Namespace) -> None:
         self._text, self._using = (
             _expression(text, names),
             [_expression(item, names) for item in node.get("params", ())],
@@ -740,7 +749,7 @@ class _Dynamic:
         return written, inner
 
 
-def _dynamic(text: Node, node: Node, names: Namespace) -> _Rows:
+def _dynamic(text: pl.Node, node: pl.AnyExecute, names: Namespace) -> _Rows:
     dynamic = _Dynamic(text, node, names)
     known: Bounded[str, list[EmbeddedStatement]] = Bounded(DYNAMIC_TEXTS)
 
@@ -755,7 +764,7 @@ def _dynamic(text: Node, node: Node, names: Namespace) -> _Rows:
     return run
 
 
-def _dynamic_cursor(node: Node, names: Namespace) -> Callable[[Frame], cursors.Opened]:
+def _dynamic_cursor(node: pl.StmtOpen, names: Namespace) -> Callable[[Frame], cursors.Opened]:
     """OPEN ... FOR EXECUTE"""
     dynamic = _Dynamic(node["dynquery"], node, names)
     known: Bounded[str, cursors.Query] = Bounded(DYNAMIC_TEXTS)

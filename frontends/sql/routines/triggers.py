@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -24,14 +25,17 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.overloads import functions_named
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _INSERT, _DELETE, _UPDATE, _TRUNCATE, _INSTEAD = 4, 8, 16, 32, 64
 _SUPPRESSING = "suppress_redundant_updates_trigger"
 _BUILT_IN = (_SUPPRESSING, "tsvector_update_trigger", "tsvector_update_trigger_column")
 
 
-def bind_create_trigger(work: Work, node: Node) -> None:
+def bind_create_trigger(work: Work, node: pg.CreateTrigStmt) -> None:
     """CreateTrigStmt."""
     if "constrrel" in node:
         raise FeatureNotSupported("FROM of a constraint trigger is not supported")
@@ -71,7 +75,7 @@ def bind_create_trigger(work: Work, node: Node) -> None:
     work.add(lambda catalog: create_trigger(catalog, table.id, trigger, "replace" in node))
 
 
-def _require_kind(relation: Table | View, trigger: Trigger, node: Node) -> None:
+def _require_kind(relation: Table | View, trigger: Trigger, node: pg.CreateTrigStmt) -> None:
     """Refuses a trigger that the relation cannot have, and clauses that do not go together."""
     if isinstance(relation, View):
         is_possible = not trigger.on_truncate and (trigger.for_statement or trigger.is_instead)
@@ -88,7 +92,7 @@ def _require_kind(relation: Table | View, trigger: Trigger, node: Node) -> None:
         raise FeatureNotSupported("CREATE OR REPLACE CONSTRAINT TRIGGER is not supported")
 
 
-def _with_transition_tables(relation: Table | View, trigger: Trigger, node: Node) -> Trigger:
+def _with_transition_tables(relation: Table | View, trigger: Trigger, node: pg.CreateTrigStmt) -> Trigger:
     """REFERENCING OLD TABLE AS name NEW TABLE AS name"""
     for item in (item["TriggerTransition"] for item in node.get("transitionRels", ())):
         is_new, word = "isNew" in item, "NEW" if "isNew" in item else "OLD"
@@ -139,7 +143,7 @@ def _with_built_in(trigger: Trigger, name: str) -> Trigger:
     return replace(trigger, built_in=name)
 
 
-def _condition(work: Work, table: Table, node: Node, for_statement: bool) -> StoredExpression:
+def _condition(work: Work, table: Table, node: pg.Node, for_statement: bool) -> StoredExpression:
     """WHEN, over the new and the old row."""
     new, old = (
         [(column.name, plan.Column(column.type, first + column.id, column.name)) for column in table.columns]

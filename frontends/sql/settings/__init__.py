@@ -47,13 +47,14 @@ from phantomdb.frontends.sql.settings.checks import (
     time_shown,
     whole,
 )
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
+from phantomdb.frontends.sql.syntax.parse import Statement, location_of
 
 if TYPE_CHECKING:
     from random import Random
 
     from phantomdb.core.catalog.objects import CatalogObject
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 LEVELS: dict[str, Isolation] = {
     "serializable": "serializable",
@@ -376,7 +377,7 @@ def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> Abstrac
     return session.identity.changed_for_call(change, undo)
 
 
-def stored_setting(node: Node, configuration: Configuration | None) -> tuple[str, str | None]:
+def stored_setting(node: pg.VariableSetStmt, configuration: Configuration | None) -> tuple[str, str | None]:
     """(name, value) of the SET clause of a function or a role; None: RESET. Errors as of set_value()."""
     name = node.get("name", "").lower()
     if node["kind"] not in ("VAR_SET_VALUE", "VAR_SET_CURRENT"):
@@ -480,22 +481,24 @@ class SessionConfiguration:
 
 # -------------------------------------------------------------------- the statements
 
-_WRITTEN = {"Integer": "ival", "Float": "fval", "Boolean": "boolval", "String": "sval"}
-_NOTHING = {"ival": "0", "boolval": "off", "sval": ""}  # zeros are left out of nodes
+
+def text_of_constant(node: pg.Node) -> str:
+    """Returns the text of a constant of SET or of an option. Raises FeatureNotSupported if it is something else."""
+    constant = node.get("A_Const", {})
+    if (integer := node.get("Integer", constant.get("ival"))) is not None:
+        return str(integer.get("ival", 0))
+    if (number := node.get("Float", constant.get("fval"))) is not None:
+        return number["fval"]
+    if (truth := node.get("Boolean", constant.get("boolval"))) is not None:
+        return "True" if truth.get("boolval") else "off"
+    if (text := node.get("String", constant.get("sval"))) is not None:
+        return text.get("sval", "")
+    if "bsval" in constant:
+        return constant["bsval"]["bsval"]
+    raise FeatureNotSupported("a list of names as the value of an option", position=location_of(node))
 
 
-def text_of_constant(node: Node) -> str:
-    """A constant of SET or of an option. FeatureNotSupported: it is something else."""
-    kind, value = part(node)
-    name = next((name for name in value if name != "location"), "") if kind == "A_Const" else _WRITTEN.get(kind, "")
-    if kind == "A_Const":
-        value = value[name]
-    elif not name:
-        raise FeatureNotSupported("a list of names as the value of an option", position=location_of(value))
-    return str(value.get(name, _NOTHING.get(name)))
-
-
-def options_of(nodes: list[Node], known: Container[str], statement: str) -> dict[str, str]:
+def options_of(nodes: list[pg.Node], known: Container[str], statement: str) -> dict[str, str]:
     """(NAME [value], ...): the values by name; without a value it is "on". SyntaxFailure: a name is not `known`."""
     options = {}
     for node in nodes:
@@ -513,7 +516,7 @@ def _outside_transaction(what: str) -> str:
     return warning(f"{what} can only be used in transaction blocks", "25P01")
 
 
-def run_set(session: Session, node: Node, notices: list[str]) -> Result:
+def run_set(session: Session, node: pg.VariableSetStmt, notices: list[str]) -> Result:
     """SET and RESET. Appends its warnings to `notices`."""
     kind, name = node["kind"], node.get("name", "")
     if kind == "VAR_RESET_ALL":
@@ -535,7 +538,7 @@ def run_set(session: Session, node: Node, notices: list[str]) -> Result:
     return Result(tag="RESET" if kind.startswith("VAR_RESET") else "SET")
 
 
-def _set_modes(session: Session, what: str, modes: list[Node], notices: list[str]) -> None:
+def _set_modes(session: Session, what: str, modes: list[pg.Node], notices: list[str]) -> None:
     """SET TRANSACTION and SET SESSION CHARACTERISTICS."""
     if what == "TRANSACTION SNAPSHOT":
         raise FeatureNotSupported("SET TRANSACTION SNAPSHOT", position=location_of(modes))
@@ -545,13 +548,13 @@ def _set_modes(session: Session, what: str, modes: list[Node], notices: list[str
     set_modes(session, modes, "" if is_one else "default_")
 
 
-def set_modes(session: Session, modes: list[Node], prefix: str = "") -> None:
+def set_modes(session: Session, modes: list[pg.Node], prefix: str = "") -> None:
     """Sets modes of the open transaction; with the prefix `default_`, of those to come."""
     for name, value in options_of(modes, SETTINGS, "transaction").items():
         set_value(session, prefix + name, value)
 
 
-def begin(session: Session, modes: list[Node]) -> None:
+def begin(session: Session, modes: list[pg.Node]) -> None:
     """Begins a transaction with the modes of BEGIN."""
     options = options_of(modes, SETTINGS, "transaction")
     level, read_only = options.get("transaction_isolation"), options.get("transaction_read_only")
@@ -563,7 +566,7 @@ def begin(session: Session, modes: list[Node]) -> None:
         _show_as(session, name, SETTINGS[name].check(options[name]))
 
 
-def _written_value(name: str, nodes: list[Node]) -> str:
+def _written_value(name: str, nodes: list[pg.Node]) -> str:
     if "TypeCast" in nodes[0]:  # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
         from phantomdb.core.functions.datetimes.zones import zone_of_interval
         from phantomdb.core.values.intervals import read_interval
@@ -582,7 +585,7 @@ def reset_all(session: Session, *, keeps_user: bool = True) -> None:
             set_value(session, name, None)
 
 
-def run_show(session: Session, node: Node) -> Result:
+def run_show(session: Session, node: pg.VariableShowStmt) -> Result:
     name = node["name"].lower()
     if name == "all":
         return result_of(["name", "setting", "description"], [TEXT] * 3, SessionConfiguration(session).all(), "SHOW")

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from decimal import Decimal
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import QueryError
@@ -28,7 +28,10 @@ from phantomdb.frontends.sql.parameters import (
     parameter_values,
     passed_types,
 )
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of, part
+from phantomdb.frontends.sql.syntax.parse import Statement, names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 TEXTS_MAX = 100  # of one template, by its fixed values
 LONG_LIST = 1000  # constants in a list that goes as one parameter
@@ -182,24 +185,23 @@ def _original_position(original: str, spans: Sequence[tuple[int, int]], text: st
 # -------------------------------------------------------------------- which constants are free
 
 
-def _free(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+def _free(node: pg.Node, fixed: Collection[str]) -> Iterator[tuple[int, pg.A_Const]]:
     """(location, constant)"""
-    kind, body = part(node)
-    if kind == "SelectStmt":
-        yield from _of_query(body, fixed)
-    elif kind in ("InsertStmt", "UpdateStmt", "DeleteStmt"):
-        if "selectStmt" in body:
-            query = body["selectStmt"]["SelectStmt"]
+    if "SelectStmt" in node:
+        yield from _of_query(node["SelectStmt"], fixed)
+    elif (body := node.get("InsertStmt") or node.get("UpdateStmt") or node.get("DeleteStmt")) is not None:
+        if (source := body.get("selectStmt")) is not None:
+            query = source["SelectStmt"]
             for row in query.get("valuesLists", ()):
                 yield from _constants(row["List"]["items"])
             yield from _of_query(query, fixed)
-        for assigning in (body, body.get("onConflictClause", {})):
-            for target in assigning.get("targetList", ()):
-                yield from _of_assigned(target["ResTarget"]["val"])
+        conflict = body.get("onConflictClause")
+        for target in (*body.get("targetList", ()), *(conflict.get("targetList", ()) if conflict else ())):
+            yield from _of_assigned(target["ResTarget"]["val"])
         yield from _of_rows(body, fixed)
 
 
-def _of_query(body: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+def _of_query(body: pg.SelectStmt, fixed: Collection[str]) -> Iterator[tuple[int, pg.A_Const]]:
     if "larg" in body:
         yield from _of_query(body["larg"], fixed)
         yield from _of_query(body["rarg"], fixed)
@@ -212,36 +214,34 @@ def _of_query(body: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
     yield from _of_rows(body, fixed)
 
 
-def _of_rows(body: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
+def _of_rows(body: pg.SelectStmt | pg.ChangeStmt, fixed: Collection[str]) -> Iterator[tuple[int, pg.A_Const]]:
     """Of the clauses that say which rows a statement is about: WITH, FROM and WHERE."""
     for common in body.get("withClause", {}).get("ctes", ()):
         yield from _free(common["CommonTableExpr"]["ctequery"], fixed)
     for source in (*body.get("fromClause", ()), *body.get("usingClause", ())):
         yield from _of_source(source, fixed)
-    if "whereClause" in body:
-        yield from _of_condition(body["whereClause"], fixed)
+    if (condition := body.get("whereClause")) is not None:
+        yield from _of_condition(condition, fixed)
 
 
-def _of_source(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
-    kind, body = part(node)
-    if kind == "RangeSubselect":
-        yield from _free(body["subquery"], fixed)
-    elif kind == "JoinExpr":
+def _of_source(node: pg.Node, fixed: Collection[str]) -> Iterator[tuple[int, pg.A_Const]]:
+    if "RangeSubselect" in node:
+        yield from _free(node["RangeSubselect"]["subquery"], fixed)
+    elif (body := node.get("JoinExpr")) is not None:
         yield from _of_source(body["larg"], fixed)
         yield from _of_source(body["rarg"], fixed)
         if "quals" in body:
             yield from _of_condition(body["quals"], fixed)
 
 
-def _of_condition(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
-    kind, body = part(node)
-    if kind == "BoolExpr":
-        for item in body["args"]:
+def _of_condition(node: pg.Node, fixed: Collection[str]) -> Iterator[tuple[int, pg.A_Const]]:
+    if "BoolExpr" in node:
+        for item in node["BoolExpr"]["args"]:
             yield from _of_condition(item, fixed)
-    elif kind == "SubLink":
-        yield from _of_query(body["subselect"]["SelectStmt"], fixed)
+    elif "SubLink" in node:
+        yield from _of_query(node["SubLink"]["subselect"]["SelectStmt"], fixed)
     elif (
-        kind == "A_Expr"
+        (body := node.get("A_Expr")) is not None
         and body["kind"] in _COMPARED
         and "lexpr" in body
         and (body["kind"] != "AEXPR_OP" or names_of(body["name"])[-1] in _COMPARISONS)
@@ -255,7 +255,7 @@ def _of_condition(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Nod
             yield from _constants([left, *others])
 
 
-def _of_assigned(node: Node) -> Iterator[tuple[int, Node]]:
+def _of_assigned(node: pg.Node) -> Iterator[tuple[int, pg.A_Const]]:
     """SET a = 5; also a = a + 5 if the constant is a whole number, whose type does not depend on its value."""
     yield from _constants([node])
     if "A_Expr" in node and node["A_Expr"]["kind"] == "AEXPR_OP" and "lexpr" in node["A_Expr"]:
@@ -264,16 +264,16 @@ def _of_assigned(node: Node) -> Iterator[tuple[int, Node]]:
             yield from (item for item in _constants(sides) if "ival" in item[1])
 
 
-def _constants(nodes: Sequence[Node]) -> Iterator[tuple[int, Node]]:
+def _constants(nodes: Sequence[pg.Node]) -> Iterator[tuple[int, pg.A_Const]]:
     for node in nodes:
         constant = _cast_text(node["TypeCast"]) if "TypeCast" in node else node.get("A_Const")
         if constant is not None and any(name in constant for name in _CONSTANTS):
             yield constant.get("location", 0), constant
 
 
-def _cast_text(cast: Node) -> Node | None:
+def _cast_text(cast: pg.TypeCast) -> pg.A_Const | None:
     """The constant in '2024-03-01'::date, as drivers write values. In DATE '2024-03-01' no parameter could stand."""
-    constant: Node = cast["arg"].get("A_Const", {})
+    constant = cast["arg"].get("A_Const", {})
     type_name = cast["typeName"]
     is_plain = names_of(type_name["names"])[-1] in _CAST_TYPES and not {"typmods", "arrayBounds"} & type_name.keys()
     is_after = type_name.get("location", 0) > constant.get("location", 0)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from typing import Any
 
 from phantomdb.core._ext.text import sql_text
 
@@ -86,7 +85,7 @@ def grouped(text: str) -> tuple[str, list[int]] | None:
     return b"".join(pieces).decode(), [at + number for number, (at, _) in enumerate(inserted)]
 
 
-def put_back(tree: Any, inserted: list[int]) -> None:
+def put_back(tree: object, inserted: list[int]) -> None:
     """Changes the locations in a tree to those of the text without the parentheses."""
     waiting = [tree]
     while waiting:

@@ -2,8 +2,8 @@
 
     text -> statements -> (text without our extensions) -> pgparse -> tree of dicts -> binders
 
-A node is a dict with one key, its kind: {"ColumnRef": {"fields": [...], "location": 7}}; `part` takes it apart. Fields
-that are zero, false or empty are left out. PostgreSQL's parsenodes.h describes the nodes.
+A node is a dict with one key, its kind: {"ColumnRef": {"fields": [...], "location": 7}}. Fields that are zero, false or
+empty are left out. pg_nodes.pyi has the type of each kind, and PostgreSQL's parsenodes.h explains the fields.
 
 A location is a byte of the text that the parser gets, as nodes have it. Binders raise errors with a location as their
 position; `Statement.placed` turns it into a real position: a character of the user's whole text, from 1.
@@ -13,10 +13,10 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
-from typing import Any
+from typing import TYPE_CHECKING, Any, TypeGuard, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -35,8 +35,16 @@ from phantomdb.frontends.sql.syntax import long_sums
 from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
 from phantomdb.frontends.sql.syntax.hints import instead
 
-Node = dict[str, Any]
-location_of, names_of = parse_trees.location_of, parse_trees.names_of
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
+
+T = TypeVar("T")
+location_of = parse_trees.location_of
+# The extension belongs to the core, which does not know the types of the nodes.
+names_of: Callable[[Iterable[pg.Node]], list[str]] = parse_trees.names_of
+column_references: Callable[[pg.SelectStmt | pg.ChangeStmt | None], list[tuple[list[pg.Node], bool]]] = (
+    parse_trees.column_references
+)
 
 _WORD = re.compile(r"[A-Za-z_]+")
 _PARAMETER_LIST = re.compile(rb"IN\s*\((\s*\$\d+(?:\s*,\s*\$\d+)+)\s*\)", re.IGNORECASE)
@@ -52,7 +60,7 @@ DEFINITIONS = {"CREATE", "ALTER", "DROP", "COMMENT", "TRUNCATE", "REFRESH", "REI
 _WITHOUT_MARKS = {"", "SELECT", "WITH", "VALUES", "DECLARE", "EXECUTE", "CALL", "NOTIFY", *CHANGES.values()}
 
 
-def parsed(parser: Callable[[str], list[Node]], text: str) -> list[Node]:
+def parsed(parser: Callable[[str], T], text: str) -> T:
     """Calls a function of pgparse so that no text overflows the stack. Raises its errors, and StatementTooComplex."""
     try:
         if len(text) <= _SHORT_CHARACTERS and may_call_here():
@@ -64,31 +72,97 @@ def parsed(parser: Callable[[str], list[Node]], text: str) -> list[Node]:
         raise StatementTooComplex(f"there is no memory to parse a statement of {len(text)} characters") from None
 
 
-def part(node: Node) -> tuple[str, Node]:
-    """(kind, what it holds) of a node."""
+def _trees(text: str) -> list[pg.RawStmt]:
+    """Returns a tree for each statement of the text. Raises as parsed()."""
+    import pgparse
+
+    trees: list[pg.RawStmt] = parsed(pgparse.parse, text)
+    return trees
+
+
+def part(node: Mapping[str, object]) -> tuple[str, object]:
+    """Returns the kind of a node and its fields, for a table of handlers by kind. Other code asks for the kind that it
+    expects, as in node.get("FuncCall"), so that mypy knows the fields."""
     (item,) = node.items()
     return item
 
 
-def kind_of(node: Node | None) -> str:
-    """ "": there is no node."""
+def kind_of(node: pg.Node | None) -> str:
+    """Returns the kind of a node, or "" if there is no node."""
     return next(iter(node)) if node else ""
 
 
-def text_of(node: Node) -> str:
-    """The text of a String node."""
-    value: str = node["String"].get("sval", "")
-    return value
+def text_of(node: pg.Node) -> str:
+    """Returns the text of a String node."""
+    return node["String"].get("sval", "")
 
 
-def query_of(values: list[Node], relation: Node | None = None) -> Node:
+def path_in(relation: pg.RangeVar) -> list[str]:
+    """Returns the parts of [[database.]schema.]name."""
+    return [relation[key] for key in ("catalogname", "schemaname", "relname") if key in relation]
+
+
+def change_in(statement: pg.Node) -> pg.ChangeStmt | None:
+    """Returns the fields of an INSERT, UPDATE, DELETE or MERGE, or None for another statement."""
+    return (
+        statement.get("InsertStmt")
+        or statement.get("UpdateStmt")
+        or statement.get("DeleteStmt")
+        or statement.get("MergeStmt")
+    )
+
+
+def change_at_cursor(statement: pg.Node) -> pg.UpdateStmt | pg.DeleteStmt | None:
+    """Returns the fields of an UPDATE or DELETE with WHERE CURRENT OF, or None for another statement."""
+    change = statement.get("UpdateStmt") or statement.get("DeleteStmt")
+    return change if change is not None and "CurrentOfExpr" in change.get("whereClause", ()) else None
+
+
+def with_condition(statement: pg.Node, condition: pg.Node | None) -> pg.Node:
+    """Returns an UPDATE or DELETE with another WHERE clause, or without one."""
+    if "UpdateStmt" in statement:
+        change: pg.UpdateStmt | pg.DeleteStmt
+        change = update = statement["UpdateStmt"].copy()
+        statement = {"UpdateStmt": update}
+    else:
+        change = delete = statement["DeleteStmt"].copy()
+        statement = {"DeleteStmt": delete}
+    if condition is None:
+        del change["whereClause"]
+    else:
+        change["whereClause"] = condition
+    return statement
+
+
+def nodes_in(tree: object) -> Iterator[pg.Node]:
+    """Yields the nodes of a tree, each before those inside it. A field that can hold only one kind, such as `typeName`,
+    is not a node of its own."""
+    waiting = [tree]
+    while waiting:
+        item = waiting.pop()
+        if _is_node(item):
+            yield item
+        if isinstance(item, dict):
+            waiting += reversed(item.values())
+        elif isinstance(item, list):
+            waiting += reversed(item)
+
+
+def _is_node(item: object) -> TypeGuard[pg.Node]:
+    """Kinds begin with a capital letter, and fields do not."""
+    return isinstance(item, dict) and len(item) == 1 and next(iter(item))[0].isupper()
+
+
+def query_of(values: list[pg.Node], relation: pg.RangeVar | None = None) -> pg.Node:
     """SELECT values [FROM relation]"""
-    select = {
+    select: pg.SelectStmt = {
         "targetList": [{"ResTarget": {"val": value}} for value in values],
         "limitOption": "LIMIT_OPTION_DEFAULT",
         "op": "SETOP_NONE",
     }
-    return {"SelectStmt": select | ({} if relation is None else {"fromClause": [{"RangeVar": relation}]})}
+    if relation is not None:
+        select["fromClause"] = [{"RangeVar": relation}]
+    return {"SelectStmt": select}
 
 
 class Statement(Struct, dict=True):
@@ -111,25 +185,24 @@ class Statement(Struct, dict=True):
             raise
 
     @cached_property
-    def node(self) -> Node:
+    def node(self) -> pg.Node:
         """SyntaxFailure and StatementTooComplex, with the position in the whole text."""
         import pgparse
 
         grouped = long_sums.grouped(self._parsed.text)
         if grouped is not None:
             with suppress(pgparse.PGQueryError, StatementTooComplex):
-                trees = parsed(pgparse.parse, grouped[0])
+                trees = _trees(grouped[0])
                 long_sums.put_back(trees, grouped[1])
                 if len(trees) == 1:
-                    return trees[0]["stmt"]  # type: ignore[no-any-return]
+                    return trees[0]["stmt"]
         try:
-            trees = parsed(pgparse.parse, self._parsed.text)
+            trees = _trees(self._parsed.text)
         except pgparse.PGQueryError as error:
-            raise self._failure(error) from None
+            raise self._failure(str(error.message), error.position) from None
         if len(trees) != 1:
             raise SyntaxFailure("one statement is expected here", position=self.start + 1)
-        node: Node = trees[0]["stmt"]
-        return node
+        return trees[0]["stmt"]
 
     def require_syntax(self) -> None:
         """SyntaxFailure and StatementTooComplex, as of `node`."""
@@ -150,7 +223,7 @@ class Statement(Struct, dict=True):
         """SelectStmt, InsertStmt, ..."""
         return kind_of(self.node)
 
-    def inner(self, node: Node) -> Statement:
+    def inner(self, node: pg.Node) -> Statement:
         """A statement inside this one, as in EXPLAIN, with the text, locations and parameters of the whole."""
         statement = Statement(self.text, self.start)
         statement.word, statement.node = kind_of(node).removesuffix("Stmt").upper(), node
@@ -208,25 +281,24 @@ class Statement(Struct, dict=True):
         return location not in self._parsed.not_enforced
 
     @cached_property
-    def as_of(self) -> dict[int, Node]:
+    def as_of(self) -> dict[int, pg.Node]:
         """The moments of AS OF SYSTEM TIME, by the locations of the tables' names. May raise SyntaxFailure."""
         return {location: self._expression(start, text) for location, (start, text) in self._parsed.as_of.items()}
 
-    def _expression(self, start: int, text: bytes) -> Node:
+    def _expression(self, start: int, text: bytes) -> pg.Node:
         import pgparse
 
         word = b"SELECT "
         padding = b" " * (start - len(word))  # so that locations are those of the statement
         try:
-            query = parsed(pgparse.parse, (padding + word + text).decode())[0]["stmt"]["SelectStmt"]
+            query = _trees((padding + word + text).decode())[0]["stmt"]["SelectStmt"]
         except pgparse.PGQueryError as error:
             raise SyntaxFailure(
                 f"AS OF SYSTEM TIME takes one moment: {error.message}", position=self.position(start)
             ) from None
         if "targetList" not in query:
             raise SyntaxFailure("AS OF SYSTEM TIME takes a moment", position=self.position(start))
-        node: Node = query["targetList"][0]["ResTarget"]["val"]
-        return node
+        return query["targetList"][0]["ResTarget"]["val"]
 
     # ---------------------------------------------------------------- locations and positions
 
@@ -284,12 +356,13 @@ class Statement(Struct, dict=True):
                 error.args = (f"{error}; write a text in single quotes: 'text'",)
         return error
 
-    def _failure(self, error: Any) -> QueryError:
-        location = max(0, (error.position or 1) - 1)
+    def _failure(self, message: str, position: int | None) -> QueryError:
+        """Returns our error for one of the parser, whose position counts the characters of the parser's text from 1."""
+        location = max(0, (position or 1) - 1)
         text = self._parsed.text
         location = location if text.isascii() else len(text[:location].encode())
         hint = instead(self.text)
-        message = str(error.message).replace(MARK, ".")
+        message = message.replace(MARK, ".")
         if message.startswith("unterminated quoted string") or (
             message.startswith("syntax error") and text.encode()[:location].endswith(b"'")
         ):

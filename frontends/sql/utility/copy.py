@@ -43,7 +43,7 @@ from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_re
 from phantomdb.frontends.sql.settings import options_of, text_of_constant
 from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.extensions import MARK
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part, query_of, split, text_of
+from phantomdb.frontends.sql.syntax.parse import Statement, location_of, query_of, split, text_of
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.parameters import Parameters
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _KINDS = {
     "text": "text",
@@ -78,7 +79,7 @@ def paths_of(text: str, parameters: Parameters) -> list[tuple[str, bool]]:
     for statement in split(text):
         read = paths_read_by(statement, parameters)
         paths += [(path, True) for path in read]
-        node = part(statement.node)[1] if statement.word == "COPY" else {}
+        node = statement.node.get("CopyStmt", {})
         if not node.get("filename", MARK).startswith(MARK) and "is_program" not in node:
             if node["filename"] in read:
                 raise not_sent("a COPY that replaces its own source", "write to another path")
@@ -87,7 +88,7 @@ def paths_of(text: str, parameters: Parameters) -> list[tuple[str, bool]]:
     return paths if has_copy else []
 
 
-def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters: Parameters) -> Result:
     """SyntaxFailure, FeatureNotSupported, InsufficientPrivilege, and what reading, writing and inserting raise."""
     if "is_program" in node:
         raise FeatureNotSupported("COPY with PROGRAM")
@@ -121,7 +122,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
 def stream_of(sql: BaseSqlSession, statement: Statement) -> tuple[bool, bool, int] | None:
     """(whether it reads, whether it is binary, number of columns) of COPY FROM STDIN or TO STDOUT; None for another
     COPY. Raises what is wrong with the statement before any data."""
-    _, node = part(statement.node)
+    node = statement.node["CopyStmt"]
     if "filename" in node:
         return None
     try:
@@ -147,7 +148,7 @@ def _load_nothing(sql: BaseSqlSession, statement: Statement, table: Table, colum
         load_batches(sql.session, table, names, _filtered(sql, statement, table, names, iter(())))
 
 
-def _stated(sql: BaseSqlSession, node: Node) -> FileFormat:
+def _stated(sql: BaseSqlSession, node: pg.CopyStmt) -> FileFormat:
     """The format that the options state. A client's own data is in its encoding."""
     options, is_read = node.get("options", []), "is_from" in node
     encoding = "UTF8" if "filename" in node else sql.session.settings.values.get("client_encoding", "UTF8")
@@ -159,7 +160,7 @@ def _stated(sql: BaseSqlSession, node: Node) -> FileFormat:
     return form
 
 
-def _target(sql: BaseSqlSession, node: Node) -> tuple[Table | None, list[str]]:
+def _target(sql: BaseSqlSession, node: pg.CopyStmt) -> tuple[Table | None, list[str]]:
     """The table, unless there is a query, and the columns that are named."""
     columns = [text_of(item) for item in node.get("attlist", ())]
     if "query" in node:
@@ -181,11 +182,11 @@ def _stored_names(table: Table) -> list[str]:
 
 def _source(statement: Statement, table: Table | None, columns: list[str], form: FileFormat) -> Statement:
     """The query of COPY TO. PostgreSQL's formats go by position and have no generated columns, as in COPY FROM."""
-    _, node = part(statement.node)
+    node = statement.node["CopyStmt"]
     if table is None:
         return statement.inner(node["query"])
     names = _stored_names(table) if form.kind in ("text", "csv", "binary") else [one.name for one in table.columns]
-    fields: list[Node] = (
+    fields: list[pg.Node] = (
         [{"A_Star": {}}]
         if table.is_flexible and not columns
         else [{"String": {"sval": name}} for name in columns or names]
@@ -223,7 +224,7 @@ def check_file(file: Any) -> None:
         )
 
 
-def _form_of(nodes: list[Node]) -> Dialect | None:
+def _form_of(nodes: list[pg.Node]) -> Dialect | None:
     """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
     from phantomdb.core.files.detection.source import Dialect
 
@@ -258,7 +259,7 @@ def _form_of(nodes: list[Node]) -> Dialect | None:
 def _load(
     sql: BaseSqlSession, statement: Statement, table: Table, columns: list[str], path: str, form: FileFormat
 ) -> Result:
-    _, node = part(statement.node)
+    node = statement.node["CopyStmt"]
     detected = _form_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and form.kind == "jsonl":
@@ -315,7 +316,7 @@ def _filtered(
     sql: BaseSqlSession, statement: Statement, table: Table, names: Sequence[str], batches: Iterator[Batch]
 ) -> Iterator[Batch]:
     """The rows for which the statement's WHERE holds. It may name the columns that the file has."""
-    condition = part(statement.node)[1].get("whereClause")
+    condition = statement.node["CopyStmt"].get("whereClause")
     if condition is None:
         return batches
     from phantomdb.frontends.sql.utility.copy_conditions import kept_rows
@@ -323,7 +324,7 @@ def _filtered(
     return kept_rows(sql, statement, condition, table, dict(zip(names, _types(table, names), strict=True)), batches)
 
 
-def _format(nodes: list[Node], is_read: bool, encoding: str) -> FileFormat:
+def _format(nodes: list[pg.Node], is_read: bool, encoding: str) -> FileFormat:
     for node in nodes:
         if (name := node["DefElem"]["defname"]) in _UNSUPPORTED:
             raise FeatureNotSupported(f"COPY with {name.upper()}", position=location_of(node))
@@ -380,7 +381,7 @@ def _format(nodes: list[Node], is_read: bool, encoding: str) -> FileFormat:
     )
 
 
-def _columns_of(node: Node) -> tuple[str, ...]:
+def _columns_of(node: pg.Node) -> tuple[str, ...]:
     """The columns that an option names, or *."""
     argument = node["DefElem"].get("arg", {})
     if "A_Star" in argument:

@@ -13,12 +13,13 @@ from phantomdb.core.plans.facts import facts
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.definitions.expressions import Columns
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of
+from phantomdb.frontends.sql.syntax.parse import Statement, location_of
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 WHERE = Clause("COPY FROM WHERE conditions", subqueries=False)
 
@@ -26,7 +27,7 @@ WHERE = Clause("COPY FROM WHERE conditions", subqueries=False)
 def kept_rows(
     sql: BaseSqlSession,
     statement: Statement,
-    condition: Node,
+    condition: pg.Node,
     table: Table,
     types: Mapping[str, Type],
     batches: Iterator[Batch],

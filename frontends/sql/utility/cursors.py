@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from functools import cached_property
-from typing import cast
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core.errors.statements import (
     CursorNotScrollable,
@@ -28,7 +28,10 @@ from phantomdb.core.query.workspace import Workspace
 from phantomdb.core.values import Type, record
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
+from phantomdb.frontends.sql.syntax.parse import Statement, location_of, with_condition
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _BINARY, NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's parsenodes.h
 
@@ -101,14 +104,15 @@ class Cursor:
         return cast(bytes, self._rows[self.position - 1][-1]) if 0 < self.position <= self.count else None
 
 
-def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
-    """DECLARE, FETCH, MOVE and CLOSE."""
-    kind, _ = part(statement.node)
-    handler = {"DeclareCursorStmt": _declare, "FetchStmt": _fetch, "ClosePortalStmt": _close}[kind]
-    return handler(sql, statement, node, parameters)
+def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
+    """Runs DECLARE, FETCH, MOVE or CLOSE."""
+    node = statement.node
+    if "DeclareCursorStmt" in node:
+        return _declare(sql, statement, node["DeclareCursorStmt"], parameters)
+    return _fetch(sql, node["FetchStmt"]) if "FetchStmt" in node else _close(sql, node["ClosePortalStmt"])
 
 
-def _declare(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _declare(sql: BaseSqlSession, statement: Statement, node: pg.DeclareCursorStmt, parameters: Parameters) -> Result:
     """DECLARE name CURSOR FOR query. DuplicateCursor, NoActiveTransaction, and errors of the query."""
     if node["options"] & _BINARY and not sql.configuration.converts_text:
         raise FeatureNotSupported("BINARY cursors outside PostgreSQL's protocol", position=location_of(node["query"]))
@@ -144,11 +148,11 @@ _OTHER_ROWS = frozenset("distinctClause groupClause havingClause valuesLists wit
 
 def with_row_keys(query: Statement) -> Statement | None:
     """The query with the `ctid` of each row as its last column; None: its rows cannot be those of one table."""
-    body: Node = query.node.get("SelectStmt", {})
+    body = query.node.get("SelectStmt", {})
     sources = body.get("fromClause", [])
     if len(sources) != 1 or "RangeVar" not in sources[0] or _OTHER_ROWS & body.keys() or "larg" in body:
         return None
-    key = {"ResTarget": {"val": {"ColumnRef": {"fields": [{"String": {"sval": "ctid"}}]}}}}
+    key: pg.Node = {"ResTarget": {"val": {"ColumnRef": {"fields": [{"String": {"sval": "ctid"}}]}}}}
     keyed = query.inner({"SelectStmt": {**body, "targetList": [*body.get("targetList", []), key]}})
     keyed.asks_system_columns = True
     return keyed
@@ -183,11 +187,21 @@ def current_key(sql: BaseSqlSession, name: str, table: str) -> bytes:
     return key
 
 
-def at_row(statement: Statement, key: Node) -> Statement:
+def _change(statement: Statement) -> pg.UpdateStmt | pg.DeleteStmt:
+    return statement.node.get("UpdateStmt") or statement.node["DeleteStmt"]
+
+
+def cursor_and_table(statement: Statement) -> tuple[str, str]:
+    """Returns the names of the cursor and of the table in UPDATE or DELETE ... WHERE CURRENT OF."""
+    change = _change(statement)
+    return change["whereClause"]["CurrentOfExpr"]["cursor_name"], change["relation"]["relname"]
+
+
+def at_row(statement: Statement, key: pg.Node) -> Statement:
     """An UPDATE or DELETE of the row whose key is the value of an expression."""
-    kind, body = part(statement.node)
-    alias = body["relation"].get("alias", {}).get("aliasname", body["relation"]["relname"])
-    same = {
+    relation = _change(statement)["relation"]
+    alias = relation.get("alias", {}).get("aliasname", relation["relname"])
+    same: pg.Node = {
         "A_Expr": {
             "kind": "AEXPR_OP",
             "name": [{"String": {"sval": "="}}],
@@ -195,15 +209,14 @@ def at_row(statement: Statement, key: Node) -> Statement:
             "rexpr": key,
         }
     }
-    keyed = statement.inner({kind: {**body, "whereClause": same}})
+    keyed = statement.inner(with_condition(statement.node, same))
     keyed.asks_system_columns = True
     return keyed
 
 
 def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> tuple[Statement, Parameters]:
     """UPDATE or DELETE ... WHERE CURRENT OF, by the key of the row. Raises as current_key()."""
-    _, body = part(statement.node)
-    key = current_key(sql, body["whereClause"]["CurrentOfExpr"]["cursor_name"], body["relation"]["relname"])
+    key = current_key(sql, *cursor_and_table(statement))
     keyed = at_row(statement, {"ParamRef": {"number": len(statement.parameters) + 1}})
     if isinstance(parameters, Mapping):
         keyed.parameters = (*statement.parameters, "")
@@ -212,7 +225,7 @@ def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters
     return keyed, [*parameters, key]
 
 
-def _fetch(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _fetch(sql: BaseSqlSession, node: pg.FetchStmt) -> Result:
     """FETCH and MOVE. UndefinedCursor, CursorNotScrollable."""
     cursor = find(sql, node["portalname"])
     numbers = cursor.move(node["direction"], node.get("howMany", 0))
@@ -221,7 +234,7 @@ def _fetch(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: 
     return result_of(*cursor.columns, cursor.fetch(numbers), "FETCH")
 
 
-def _close(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _close(sql: BaseSqlSession, node: pg.ClosePortalStmt) -> Result:
     """CLOSE name, CLOSE ALL"""
     if "portalname" not in node:
         sql.session.cursors.clear()

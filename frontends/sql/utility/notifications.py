@@ -5,18 +5,18 @@ from __future__ import annotations
 from phantomdb.core.notifications.sessions import listen, notify, unlisten
 from phantomdb.core.query.result import Result
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.syntax.parse import Statement, part
+from phantomdb.frontends.sql.syntax.parse import Statement
 
 
 def run(sql: BaseSqlSession, statement: Statement) -> Result:
     """Raises InvalidParameterValue for a bad channel or payload, InsufficientPrivilege if the role may not, and
     FeatureNotSupported if the session cannot listen."""
-    session, (kind, node) = sql.session, part(statement.node)
-    channel = node.get("conditionname")
-    if kind == "NotifyStmt":
-        session.run(lambda rows: notify(session, rows, node["conditionname"], node.get("payload", "")), writes=False)
-    elif kind == "ListenStmt":
-        listen(session, node["conditionname"])
+    session, node = sql.session, statement.node
+    if "NotifyStmt" in node:
+        channel, payload = node["NotifyStmt"]["conditionname"], node["NotifyStmt"].get("payload", "")
+        session.run(lambda rows: notify(session, rows, channel, payload), writes=False)
+    elif "ListenStmt" in node:
+        listen(session, node["ListenStmt"]["conditionname"])
     else:
-        unlisten(session, channel)
-    return Result(tag=kind.removesuffix("Stmt").upper())
+        unlisten(session, node["UnlistenStmt"].get("conditionname"))
+    return Result(tag=statement.kind.removesuffix("Stmt").upper())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import DuplicateStatement, SyntaxFailure, UndefinedStatement
 from phantomdb.core.plans.builder import type_of_value
@@ -12,10 +12,13 @@ from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings import PreparedStatement
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, query_of
+from phantomdb.frontends.sql.syntax.parse import Statement, query_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def run_prepare(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def run_prepare(sql: BaseSqlSession, statement: Statement, node: pg.PrepareStmt, _parameters: Parameters) -> Result:
     name = node["name"]
     sql.session.identity.require_unrestricted("execute PREPARE")
     if name in sql.prepared:
@@ -26,7 +29,7 @@ def run_prepare(sql: BaseSqlSession, statement: Statement, node: Node, _paramete
 
 
 def prepared_call(
-    sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters
+    sql: BaseSqlSession, statement: Statement, node: pg.ExecuteStmt, parameters: Parameters
 ) -> tuple[Statement, list[Any]]:
     """The statement EXECUTE means, and its values."""
     name, arguments = node["name"], node.get("params", [])
@@ -47,11 +50,13 @@ def prepared_call(
     return prepared.statement, values
 
 
-def run_execute(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def run_execute(sql: BaseSqlSession, statement: Statement, node: pg.ExecuteStmt, parameters: Parameters) -> Result:
     return sql.run(*prepared_call(sql, statement, node, parameters))
 
 
-def run_deallocate(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def run_deallocate(
+    sql: BaseSqlSession, _statement: Statement, node: pg.DeallocateStmt, _parameters: Parameters
+) -> Result:
     if "isall" in node:
         sql.prepared.clear()
         return Result(tag="DEALLOCATE ALL")

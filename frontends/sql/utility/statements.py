@@ -7,7 +7,7 @@ A statement that PostgreSQL's parser knows, but no handler here, is refused by i
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.objects import ForeignKey, Index, Table, Trigger, View
 from phantomdb.core.errors.statements import (
@@ -26,11 +26,12 @@ from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.names import Names, table_of
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings.checks import is_true
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, part, text_of
+from phantomdb.frontends.sql.syntax.parse import Statement, part, text_of
 from phantomdb.frontends.sql.utility import prepared
 
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 # Statements that a failed transaction still accepts.
 _ENDINGS = {"TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK", "TRANS_STMT_ROLLBACK_TO"}
@@ -53,19 +54,22 @@ _VACUUM_OPTIONS = _ANALYZE_OPTIONS | {
 
 def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
     """Runs a statement, and raises its errors. FeatureNotSupported: it has no handler."""
-    kind, node = part(statement.node)
+    kind, fields = part(statement.node)
     handler = _HANDLERS.get(kind)
     if handler is None:
         raise FeatureNotSupported(f"{statement.word} is not supported", position=0)
-    if sql.session.transaction_state.is_failed and node.get("kind") not in _ENDINGS:
+    is_ending = statement.node.get("TransactionStmt", {}).get("kind") in _ENDINGS
+    if sql.session.transaction_state.is_failed and not is_ending:
         sql.session.transaction_state.refuse()
-    return handler(sql, statement, node, parameters)
+    return handler(sql, statement, fields, parameters)
 
 
 # -------------------------------------------------------------------- transactions
 
 
-def _transaction(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _transaction(
+    sql: BaseSqlSession, statement: Statement, node: pg.TransactionStmt, _parameters: Parameters
+) -> Result:
     session, name = sql.session, node.get("savepoint_name", "")
     if not session.in_transaction and node["kind"] in _OF_SAVEPOINTS:
         raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
@@ -118,7 +122,9 @@ def _end(sql: BaseSqlSession, word: str, *, is_chained: bool) -> Result:
     return Result(tag=word)
 
 
-def _set_constraints(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _set_constraints(
+    sql: BaseSqlSession, _statement: Statement, node: pg.ConstraintsSetStmt, _parameters: Parameters
+) -> Result:
     names = node.get("constraints")
     if not sql.session.in_transaction:
         sql.notices.append(
@@ -130,7 +136,7 @@ def _set_constraints(sql: BaseSqlSession, _statement: Statement, node: Node, _pa
     return Result(tag="SET CONSTRAINTS")
 
 
-def _constraints(sql: BaseSqlSession, relation: Node) -> list[tuple[int, str]]:
+def _constraints(sql: BaseSqlSession, relation: pg.RangeVar) -> list[tuple[int, str]]:
     """(table, name) of the constraints with a name. UndefinedObject; WrongObjectType: one cannot be deferred."""
     names, name, position = sql.names(), relation["relname"], relation.get("location")
     matches = []
@@ -153,7 +159,7 @@ def _constraints(sql: BaseSqlSession, relation: Node) -> list[tuple[int, str]]:
     return matches
 
 
-def _lock(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _lock(sql: BaseSqlSession, _statement: Statement, node: pg.LockStmt, _parameters: Parameters) -> Result:
     """LOCK TABLE. It is no query, so it does not fix the transaction's snapshot."""
     from phantomdb.core.query.sessions.table_locks import lock_table
 
@@ -180,7 +186,7 @@ def _require_alone(sql: BaseSqlSession, what: str) -> None:
         raise ActiveTransaction(f"{what} cannot run inside a transaction block")
 
 
-def _discard(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _discard(sql: BaseSqlSession, _statement: Statement, node: pg.DiscardStmt, _parameters: Parameters) -> Result:
     what = node["target"].removeprefix("DISCARD_")
     if what == "ALL":
         _require_alone(sql, "DISCARD ALL")
@@ -196,7 +202,7 @@ def _discard(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters
     return Result(tag=f"DISCARD {what}")
 
 
-def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _vacuum(sql: BaseSqlSession, _statement: Statement, node: pg.VacuumStmt, _parameters: Parameters) -> Result:
     """VACUUM and ANALYZE of the tables named, or else of all of the database."""
     tag = "VACUUM" if "is_vacuumcmd" in node else "ANALYZE"
     is_vacuum = tag == "VACUUM"
@@ -218,7 +224,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters:
     return Result(tag=tag)
 
 
-def _vacuumed(names: Names, item: Node) -> Table:
+def _vacuumed(names: Names, item: pg.VacuumRelation) -> Table:
     """The table of an item. ANALYZE always takes all columns, whichever are named."""
     table = table_of(names, item["relation"])
     for name in map(text_of, item.get("va_cols", ())):
@@ -227,37 +233,39 @@ def _vacuumed(names: Names, item: Node) -> Table:
     return table
 
 
-def _checkpoint(sql: BaseSqlSession, _statement: Statement, _node: Node, _parameters: Parameters) -> Result:
+def _checkpoint(
+    sql: BaseSqlSession, _statement: Statement, _node: pg.CheckPointStmt, _parameters: Parameters
+) -> Result:
     sql.session.identity.require(Role.ADMIN, "CHECKPOINT")
     sql.session.engine.store.flush()
     return Result(tag="CHECKPOINT")
 
 
-def _copy(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _copy(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters: Parameters) -> Result:
     from phantomdb.frontends.sql.utility import copy
 
     return copy.run(sql, statement, node, parameters)
 
 
-def _explain(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _explain(sql: BaseSqlSession, statement: Statement, node: pg.ExplainStmt, parameters: Parameters) -> Result:
     from phantomdb.frontends.sql.explain import statement as explain
 
     return explain.run(sql, statement, node, parameters)
 
 
-def _cursor(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _cursor(sql: BaseSqlSession, statement: Statement, _node: object, parameters: Parameters) -> Result:
     from phantomdb.frontends.sql.utility import cursors
 
-    return cursors.run(sql, statement, node, parameters)
+    return cursors.run(sql, statement, parameters)
 
 
-def _notification(sql: BaseSqlSession, statement: Statement, _node: Node, _parameters: Parameters) -> Result:
+def _notification(sql: BaseSqlSession, statement: Statement, _node: object, _parameters: Parameters) -> Result:
     from phantomdb.frontends.sql.utility import notifications
 
     return notifications.run(sql, statement)
 
 
-def _do(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
+def _do(sql: BaseSqlSession, statement: Statement, node: pg.DoStmt, _parameters: Parameters) -> Result:
     """DO: runs a block, in a transaction of its own if none is open."""
     options = {item["DefElem"]["defname"]: item["DefElem"]["arg"]["String"]["sval"] for item in node["args"]}
     if options.get("language", "plpgsql") != "plpgsql":
@@ -272,7 +280,7 @@ def _do(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Para
     return Result(tag="DO")
 
 
-def _call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
+def _call(sql: BaseSqlSession, statement: Statement, node: pg.CallStmt, parameters: Parameters) -> Result:
     """A procedure, in a transaction of its own where there is none."""
     from phantomdb.frontends.sql import texts
     from phantomdb.frontends.sql.routines.run import run_call
@@ -282,15 +290,25 @@ def _call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Par
     return run_call(sql, statement, node, parameters)
 
 
-_Handler = Callable[[BaseSqlSession, Statement, Node, Parameters], Result]
+def _set(sql: BaseSqlSession, _statement: Statement, node: pg.VariableSetStmt, _parameters: Parameters) -> Result:
+    return settings.run_set(sql.session, node, sql.notices)
+
+
+def _show(sql: BaseSqlSession, _statement: Statement, node: pg.VariableShowStmt, _parameters: Parameters) -> Result:
+    return settings.run_show(sql.session, node)
+
+
+_Handler = Callable[
+    [BaseSqlSession, Statement, Any, Parameters], Result
+]  # it takes the fields of its kind of statement
 _HANDLERS: Mapping[str, _Handler] = {
     "DoStmt": _do,
     "CallStmt": _call,
     "TransactionStmt": _transaction,
     "ConstraintsSetStmt": _set_constraints,
     "LockStmt": _lock,
-    "VariableSetStmt": lambda sql, _, node, __: settings.run_set(sql.session, node, sql.notices),
-    "VariableShowStmt": lambda sql, _, node, __: settings.run_show(sql.session, node),
+    "VariableSetStmt": _set,
+    "VariableShowStmt": _show,
     "PrepareStmt": prepared.run_prepare,
     "ExecuteStmt": prepared.run_execute,
     "DeallocateStmt": prepared.run_deallocate,

@@ -53,7 +53,7 @@ def only_statement(session: Session, text: str) -> Statement | None:
         return None
     (statement,) = statements
     if not session.in_transaction:
-        relation = statement.node[statement.kind].get("relation", {}) if statement.kind == "CreateStmt" else {}
+        relation = statement.node.get("CreateStmt", {}).get("relation", {})
         if what := "a temporary table" if relation.get("relpersistence") == "t" else _OF_SESSIONS.get(statement.kind):
             raise FeatureNotSupported(f"{what} needs a transaction here: outside of one, each call has its own session")
     return statement

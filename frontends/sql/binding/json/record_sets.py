@@ -22,12 +22,12 @@ from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.binding.subscripts import rectangular
-from phantomdb.frontends.sql.syntax.parse import Node
 
 if TYPE_CHECKING:
     from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
     from phantomdb.frontends.sql.binding.names import Names
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 POPULATING_SEVERAL = {"jsonb_populate_recordset", "json_populate_recordset"}
 POPULATING = POPULATING_SEVERAL | {"jsonb_populate_record", "json_populate_record"}
@@ -40,7 +40,7 @@ def bind(
     names: Names,
     function: str,
     arguments: list[plan.Expression],
-    definitions: list[Node],
+    definitions: list[pg.Node],
     position: int | None,
 ) -> tuple[plan.Project, NamedColumns]:
     """The rows of the function, with the columns that are defined after it. FeatureNotSupported: it takes none."""
@@ -52,7 +52,7 @@ def bind(
     return _members(builder, document, _defined(names, definitions), function in TYPING_SEVERAL)
 
 
-def _defined(names: Names, definitions: list[Node]) -> list[tuple[str, Type]]:
+def _defined(names: Names, definitions: list[pg.Node]) -> list[tuple[str, Type]]:
     return [
         (column["colname"], names.collated(type_of(column["typeName"], names), column))
         for column in [definition["ColumnDef"] for definition in definitions]
@@ -60,7 +60,11 @@ def _defined(names: Names, definitions: list[Node]) -> list[tuple[str, Type]]:
 
 
 def populated(
-    binder: BaseExpressionBinder, function: str, arguments: list[Node], definitions: list[Node], position: int | None
+    binder: BaseExpressionBinder,
+    function: str,
+    arguments: list[pg.Node],
+    definitions: list[pg.Node],
+    position: int | None,
 ) -> tuple[plan.Project, NamedColumns]:
     """The rows of the type of the first argument, whose fields fill in for members that are missing. If that type has
     no name, the definitions give the columns."""
@@ -95,7 +99,7 @@ def _within_domains(catalog: Catalog, fields: list[plan.Expression], row: Compos
     return list(map(partial(within_domains, catalog), fields, current.domains or repeat(None)))
 
 
-def _is_any_record(node: Node) -> bool:
+def _is_any_record(node: pg.Node) -> bool:
     """Whether it is NULL::record, which tells no fields."""
     cast = node.get("TypeCast")
     return (
@@ -104,7 +108,7 @@ def _is_any_record(node: Node) -> bool:
 
 
 def populated_value(
-    binder: BaseExpressionBinder, function: str, arguments: list[Node], position: int | None
+    binder: BaseExpressionBinder, function: str, arguments: list[pg.Node], position: int | None
 ) -> plan.Expression:
     """The same in an expression: a row."""
     if _is_any_record(arguments[0]):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import cache, partial
+from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import replace
 
@@ -35,7 +36,10 @@ from phantomdb.frontends.sql.routines.definitions import (
     with_generic_types,
     with_parameters,
 )
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _OF_TRANSITION = ("sfunc", "stype", "sspace", "initcond", "finalfunc", "finalfunc_extra", "finalfunc_modify")
 _OF_MOVING = ("minvfunc", *[f"m{name}" for name in _OF_TRANSITION])
@@ -43,10 +47,10 @@ _OTHERS = ("basetype", "combinefunc", "serialfunc", "deserialfunc", "parallel", 
 _OLD_NAMES = {"sfunc1": "sfunc", "stype1": "stype", "initcond1": "initcond"}
 _MODIFIES = {"read_only": "r", "shareable": "s", "read_write": "w"}
 _VOLATILITIES = ("immutable", "stable", "volatile")
-Options = Mapping[str, Node]
+Options: TypeAlias = "Mapping[str, pg.DefElem]"
 
 
-def bind_create_aggregate(work: Work, node: Node) -> None:
+def bind_create_aggregate(work: Work, node: pg.DefineStmt) -> None:
     """DefineStmt of an aggregate."""
     only(work, node, "kind", "defnames", "args", "definition", "oldstyle", "replace")
     name, options = QualifiedName.joined(work.names, names_of(node["defnames"])), _options(work, node)
@@ -80,7 +84,7 @@ def bind_create_aggregate(work: Work, node: Node) -> None:
     work.add(partial(create_function, work=work, function=function, may_replace="replace" in node))
 
 
-def _options(work: Work, node: Node) -> Options:
+def _options(work: Work, node: pg.DefineStmt) -> Options:
     options = {}
     for option in (item["DefElem"] for item in node["definition"]):
         name = _OLD_NAMES.get(option["defname"], option["defname"])
@@ -99,29 +103,28 @@ def _options(work: Work, node: Node) -> Options:
     return options
 
 
-def _parameters(node: Node, options: Options) -> Sequence[Node]:
+def _parameters(node: pg.DefineStmt, options: Options) -> Sequence[pg.Node]:
     """Those in the parentheses after the name, or BASETYPE of the old syntax."""
     if ("oldstyle" in node) is not ("basetype" in options):
         raise InvalidFunctionDefinition("an aggregate needs either a list of input types or basetype")
     if "oldstyle" not in node:
-        listed: list[Node] = node["args"][0].get("List", {}).get("items", [])
-        return listed
+        return node["args"][0].get("List", {}).get("items", [])
     if _path(options["basetype"])[-1].lower() == "any":
         return []
     return [{"FunctionParameter": {"mode": "FUNC_PARAM_IN", "argType": _type_name(options["basetype"])}}]
 
 
-def _type_name(option: Node) -> Node:
+def _type_name(option: pg.DefElem) -> pg.TypeName:
     if "arg" not in option:
         raise SyntaxFailure(f"{option['defname']} requires a parameter")
-    name: Node = option["arg"].get("TypeName") or {"names": [{"String": {"sval": option_text(option)}}]}
+    name: pg.TypeName = option["arg"].get("TypeName") or {"names": [{"String": {"sval": option_text(option)}}]}
     *schema, last = names_of(name["names"])
     if not schema and last.startswith("_") and last[1:].isalnum():  # the catalog's name of an array: _int8
         return {**name, "names": [{"String": {"sval": last[1:]}}], "arrayBounds": [{}]}
     return name
 
 
-def _path(option: Node) -> list[str]:
+def _path(option: pg.DefElem) -> list[str]:
     return names_of(_type_name(option)["names"])
 
 
@@ -170,11 +173,11 @@ def _transition(work: Work, options: Options, prefix: str, declared: Sequence[Ty
     return transition, state if final is None else _declared(without_parameters(final.value.type))
 
 
-def _call(work: Work, option: Node, types: Sequence[Type]) -> Bound:
+def _call(work: Work, option: pg.DefElem, types: Sequence[Type]) -> Bound:
     return support_named(work.queries, _path(option), [work.queries.builder.column(_probe(type_)) for type_ in types])
 
 
-def _step(work: Work, option: Node, types: Sequence[Type]) -> Bound:
+def _step(work: Work, option: pg.DefElem, types: Sequence[Type]) -> Bound:
     """A function that takes the state first, and returns the next state."""
     bound = _call(work, option, types)
     if not same_shape(bound.value.type, _probe(types[0])):
