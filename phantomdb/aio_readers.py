@@ -76,7 +76,7 @@ class Readers:
         self._start(loop)  # more may have been queued meanwhile
 
 
-def _complete(waiting: asyncio.Future[Any], result: Any = None, error: Exception | None = None) -> None:
+def _complete(waiting: asyncio.Future[Any], result: object = None, error: Exception | None = None) -> None:
     if waiting.done():  # cancelled
         return
     if error is None:

@@ -57,5 +57,5 @@ else:  # a type checker that saw __getattr__ would accept any name
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
     def __dir__():
-        known = globals() | vars(import_module(_DOCUMENTS))
-        return sorted({*_ELSEWHERE, *_FUNCTIONS, *(name for name, value in known.items() if _is_error(value))})
+        members = globals() | vars(import_module(_DOCUMENTS))
+        return sorted({*_ELSEWHERE, *_FUNCTIONS, *(name for name, value in members.items() if _is_error(value))})

@@ -55,6 +55,9 @@ db["item"].aggregate([], alowDiskUse=True)  # call-arg
 db["item"].create_index("a", uniqe=True)  # call-arg
 db["item"].find(filter={}, projection=["a"], limit=1, sort=[("a", 1)])
 db["item"].create_index("a", unique=True, expireAfterSeconds=5)
+stages, keys = [{"$set": {"a": 1}}, {"$unset": "b"}], [("a", 1), ("b", "text")]
+db["item"].update_one({}, stages, hint=keys, collation={"locale": "en"}, comment=1)
+db["item"].update_one({}, {}, collation="en")  # arg-type
 db.load("item", "item.csv", dates="dmy", header=False)
 db.load("item", "item.csv", delimeter=";")  # call-arg
 print(phantomdb.Databse)  # attr-defined

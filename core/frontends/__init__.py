@@ -44,7 +44,7 @@ def loading(entry: EntryPoint) -> Iterator[None]:
 
 @cache
 def frontend(name: str) -> Any:
-    """A Frontend (interfaces.py). FeatureNotSupported: none of this name is installed, or it is broken."""
+    """A Frontend (interfaces.py). Raises FeatureNotSupported if none of this name is installed, or it is broken."""
     # Our own frontends are found by module name, because reading the entry points of all packages takes longer than
     # loading one. The import is dynamic because core is a lower layer and may not import them.
     package = f"phantomdb.frontends.{name}"

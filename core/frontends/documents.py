@@ -8,28 +8,37 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Protocol, Self, TypedDict, Unpack
 
-from pymongo.operations import IndexModel, SearchIndexModel
+from bson import Timestamp
+from pymongo.collation import Collation
+from pymongo.operations import (
+    IndexModel,
+    SearchIndexModel,
+)
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
 
 Document = dict[str, Any]
-Filter = Mapping[str, Any]
-Pipeline = Sequence[Mapping[str, Any]]
-Projection = Mapping[str, Any] | Sequence[str] | None
-Sort = Any  # a field, pairs or a mapping, as in PyMongo
+Filter = Mapping[str, object]
+Pipeline = Sequence[Mapping[str, object]]
+Projection = Mapping[str, object] | Sequence[str] | None
+IndexKeys = str | Mapping[str, object] | Iterable[str | Sequence[object]]  # a field, a mapping, or fields and pairs
+Sort = IndexKeys | None
+Hint = IndexKeys | None  # the name of an index, or its keys
+CollationArgument = Mapping[str, object] | Collation | None
+UpdateArgument = Mapping[str, object] | Sequence[Any]  # or a pipeline, whose unlike stages mypy takes for objects
 InTransaction = Any  # None, or a transaction of the same open() or connect()
 
 
 class FindOneOptions(TypedDict, total=False):
-    projection: Mapping[str, Any] | Iterable[str] | None
+    projection: Mapping[str, object] | Iterable[str] | None
     skip: int
     limit: int
     sort: Sort
-    hint: Any
+    hint: Hint
     max_time_ms: int | None
     session: InTransaction
-    let: Mapping[str, Any] | None
-    collation: Any
-    comment: Any
+    let: Mapping[str, object] | None
+    collation: CollationArgument
+    comment: object
     batch_size: int
     allow_disk_use: bool | None
     allow_partial_results: bool
@@ -62,15 +71,15 @@ class IndexOptions(TypedDict, total=False):
 
 
 class Cursor(Protocol):
-    def sort(self, key_or_list: Sort, direction: Any = None) -> Self: ...
+    def sort(self, key_or_list: IndexKeys, direction: object = None) -> Self: ...
     def skip(self, skip: int) -> Self: ...
     def limit(self, limit: int) -> Self: ...
-    def hint(self, index: Any) -> Self: ...
-    def collation(self, collation: Any) -> Self: ...
+    def hint(self, index: Hint) -> Self: ...
+    def collation(self, collation: CollationArgument) -> Self: ...
     def max_time_ms(self, max_time_ms: int | None) -> Self: ...
     def max_await_time_ms(self, max_await_time_ms: int | None) -> Self: ...
     def batch_size(self, batch_size: int) -> Self: ...
-    def comment(self, comment: Any) -> Self: ...
+    def comment(self, comment: object) -> Self: ...
     def allow_disk_use(self, allow_disk_use: bool) -> Self: ...
     def __iter__(self) -> Iterator[Document]: ...
     def __next__(self) -> Document: ...
@@ -122,53 +131,55 @@ class Collection(Protocol):
     def full_name(self) -> str: ...
     def insert_one(
         self,
-        document: Mapping[str, Any],
+        document: Mapping[str, object],
         bypass_document_validation: bool | None = None,
         session: InTransaction = None,
-        comment: Any = None,
+        comment: object = None,
     ) -> InsertOneResult: ...
     def insert_many(
         self,
-        documents: Iterable[Mapping[str, Any]],
+        documents: Iterable[Mapping[str, object]],
         ordered: bool = True,
         bypass_document_validation: bool | None = None,
         session: InTransaction = None,
-        comment: Any = None,
+        comment: object = None,
     ) -> InsertManyResult: ...
-    def find(self, *arguments: Any, **named: Unpack[FindOptions]) -> Cursor: ...
-    def find_one(self, filter: Any = None, *arguments: Any, **named: Unpack[FindOneOptions]) -> Document | None: ...
+    def find(self, *arguments: object, **named: Unpack[FindOptions]) -> Cursor: ...
+    def find_one(
+        self, filter: object = None, *arguments: object, **named: Unpack[FindOneOptions]
+    ) -> Document | None: ...
     def count_documents(
         self,
         filter: Filter,
         session: InTransaction = None,
-        comment: Any = None,
+        comment: object = None,
         *,
         skip: int = 0,
         limit: int = 0,
-        hint: Any = None,
-        collation: Any = None,
+        hint: Hint = None,
+        collation: CollationArgument = None,
         maxTimeMS: int | None = None,
     ) -> int: ...
-    def estimated_document_count(self, comment: Any = None, *, maxTimeMS: int | None = None) -> int: ...
+    def estimated_document_count(self, comment: object = None, *, maxTimeMS: int | None = None) -> int: ...
     def distinct(
         self,
         key: str,
         filter: Filter | None = None,
         session: InTransaction = None,
-        comment: Any = None,
-        hint: Any = None,
-        collation: Any = None,
+        comment: object = None,
+        hint: Hint = None,
+        collation: CollationArgument = None,
     ) -> list[Any]: ...
     def aggregate(
         self,
         /,
         pipeline: Pipeline,
         session: InTransaction = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
         *,
-        hint: Any = None,
-        collation: Any = None,
+        hint: Hint = None,
+        collation: CollationArgument = None,
         maxTimeMS: int | None = None,
         **others: Unpack[AggregateOptions],
     ) -> CommandCursor: ...
@@ -176,167 +187,172 @@ class Collection(Protocol):
         self,
         pipeline: Pipeline | None = None,
         full_document: str | None = None,
-        resume_after: Mapping[str, Any] | None = None,
+        resume_after: Mapping[str, object] | None = None,
         max_await_time_ms: int | None = None,
         batch_size: int | None = None,
-        collation: Any = None,
-        start_at_operation_time: Any = None,
+        collation: CollationArgument = None,
+        start_at_operation_time: Timestamp | None = None,
         session: InTransaction = None,
-        start_after: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        start_after: Mapping[str, object] | None = None,
+        comment: object = None,
         full_document_before_change: str | None = None,
         show_expanded_events: bool | None = None,
     ) -> ChangeStream: ...
     def update_one(
         self,
         filter: Filter,
-        update: Any,
+        update: UpdateArgument,
         upsert: bool = False,
         bypass_document_validation: bool | None = None,
-        collation: Any = None,
-        array_filters: Sequence[Mapping[str, Any]] | None = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        array_filters: Sequence[Mapping[str, object]] | None = None,
+        hint: Hint = None,
         session: InTransaction = None,
-        let: Mapping[str, Any] | None = None,
+        let: Mapping[str, object] | None = None,
         sort: Sort = None,
-        comment: Any = None,
+        comment: object = None,
     ) -> UpdateResult: ...
     def update_many(
         self,
         filter: Filter,
-        update: Any,
+        update: UpdateArgument,
         upsert: bool = False,
-        array_filters: Sequence[Mapping[str, Any]] | None = None,
+        array_filters: Sequence[Mapping[str, object]] | None = None,
         bypass_document_validation: bool | None = None,
-        collation: Any = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        hint: Hint = None,
         session: InTransaction = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
     ) -> UpdateResult: ...
     def replace_one(
         self,
         filter: Filter,
-        replacement: Mapping[str, Any],
+        replacement: Mapping[str, object],
         upsert: bool = False,
         bypass_document_validation: bool | None = None,
-        collation: Any = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        hint: Hint = None,
         session: InTransaction = None,
-        let: Mapping[str, Any] | None = None,
+        let: Mapping[str, object] | None = None,
         sort: Sort = None,
-        comment: Any = None,
+        comment: object = None,
     ) -> UpdateResult: ...
     def find_one_and_update(
         self,
         filter: Filter,
-        update: Any,
+        update: UpdateArgument,
         projection: Projection = None,
         sort: Sort = None,
         upsert: bool = False,
         return_document: bool = False,
-        array_filters: Sequence[Mapping[str, Any]] | None = None,
-        hint: Any = None,
+        array_filters: Sequence[Mapping[str, object]] | None = None,
+        hint: Hint = None,
         session: InTransaction = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
         *,
-        collation: Any = None,
+        collation: CollationArgument = None,
     ) -> Document | None: ...
     def find_one_and_replace(
         self,
         filter: Filter,
-        replacement: Mapping[str, Any],
+        replacement: Mapping[str, object],
         projection: Projection = None,
         sort: Sort = None,
         upsert: bool = False,
         return_document: bool = False,
-        hint: Any = None,
+        hint: Hint = None,
         session: InTransaction = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
         *,
-        collation: Any = None,
+        collation: CollationArgument = None,
     ) -> Document | None: ...
     def find_one_and_delete(
         self,
         filter: Filter,
         projection: Projection = None,
         sort: Sort = None,
-        hint: Any = None,
+        hint: Hint = None,
         session: InTransaction = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
         *,
-        collation: Any = None,
+        collation: CollationArgument = None,
     ) -> Document | None: ...
     def bulk_write(
         self,
-        requests: Sequence[Any],
+        requests: Sequence[object],
         ordered: bool = True,
         bypass_document_validation: bool | None = None,
         session: InTransaction = None,
-        comment: Any = None,
-        let: Mapping[str, Any] | None = None,
+        comment: object = None,
+        let: Mapping[str, object] | None = None,
     ) -> BulkWriteResult: ...
     def delete_one(
         self,
         filter: Filter,
-        collation: Any = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        hint: Hint = None,
         session: InTransaction = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
     ) -> DeleteResult: ...
     def delete_many(
         self,
         filter: Filter,
-        collation: Any = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        hint: Hint = None,
         session: InTransaction = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
     ) -> DeleteResult: ...
     def create_index(
-        self, keys: Any, session: InTransaction = None, comment: Any = None, **options: Unpack[IndexOptions]
+        self, keys: IndexKeys, session: InTransaction = None, comment: object = None, **options: Unpack[IndexOptions]
     ) -> str: ...
     def create_indexes(
-        self, /, indexes: Sequence[IndexModel], session: InTransaction = None, comment: Any = None, **others: Any
+        self, /, indexes: Sequence[IndexModel], session: InTransaction = None, comment: object = None, **others: object
     ) -> list[str]: ...
     def drop_index(
-        self, /, index_or_name: Any, session: InTransaction = None, comment: Any = None, **others: Any
+        self, /, index_or_name: IndexKeys, session: InTransaction = None, comment: object = None, **others: object
     ) -> None: ...
-    def drop_indexes(self, /, session: InTransaction = None, comment: Any = None, **others: Any) -> None: ...
-    def list_indexes(self, session: InTransaction = None, comment: Any = None) -> CommandCursor: ...
-    def index_information(self, session: InTransaction = None, comment: Any = None) -> dict[str, Any]: ...
+    def drop_indexes(self, /, session: InTransaction = None, comment: object = None, **others: object) -> None: ...
+    def list_indexes(self, session: InTransaction = None, comment: object = None) -> CommandCursor: ...
+    def index_information(self, session: InTransaction = None, comment: object = None) -> Document: ...
     def create_search_index(
         self,
         /,
-        model: SearchIndexModel | Mapping[str, Any],
+        model: SearchIndexModel | Mapping[str, object],
         session: InTransaction = None,
-        comment: Any = None,
-        **others: Any,
+        comment: object = None,
+        **others: object,
     ) -> str: ...
     def create_search_indexes(
-        self, /, models: Sequence[SearchIndexModel], session: InTransaction = None, comment: Any = None, **others: Any
+        self,
+        /,
+        models: Sequence[SearchIndexModel],
+        session: InTransaction = None,
+        comment: object = None,
+        **others: object,
     ) -> list[str]: ...
     def update_search_index(
         self,
         /,
         name: str,
-        definition: Mapping[str, Any],
+        definition: Mapping[str, object],
         session: InTransaction = None,
-        comment: Any = None,
-        **others: Any,
+        comment: object = None,
+        **others: object,
     ) -> None: ...
     def drop_search_index(
-        self, /, name: str, session: InTransaction = None, comment: Any = None, **others: Any
+        self, /, name: str, session: InTransaction = None, comment: object = None, **others: object
     ) -> None: ...
     def list_search_indexes(
-        self, /, name: str | None = None, session: InTransaction = None, comment: Any = None, **others: Any
+        self, /, name: str | None = None, session: InTransaction = None, comment: object = None, **others: object
     ) -> CommandCursor: ...
-    def options(self, session: InTransaction = None, comment: Any = None) -> dict[str, Any]: ...
+    def options(self, session: InTransaction = None, comment: object = None) -> Document: ...
     def rename(
-        self, new_name: str, session: InTransaction = None, comment: Any = None, *, dropTarget: bool = False
-    ) -> dict[str, Any]: ...
-    def drop(self, session: InTransaction = None, comment: Any = None, encrypted_fields: Any = None) -> None: ...
+        self, new_name: str, session: InTransaction = None, comment: object = None, *, dropTarget: bool = False
+    ) -> Document: ...
+    def drop(self, session: InTransaction = None, comment: object = None, encrypted_fields: object = None) -> None: ...

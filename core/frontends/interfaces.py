@@ -69,7 +69,8 @@ class Host(Protocol):
         """The login of a role with a password, whether or not the server needs keys. None: `user` names none."""
 
     def scram(self, user: str) -> Scram | None:
-        """None: the client may have a key that is older than SCRAM here, and must send it."""
+        """Begins a SCRAM login with a key. None if the client may have a key that is older than SCRAM here, and must
+        send the key itself."""
 
     def log_in(self, key: str | Scram | None, *databases: str) -> Session:
         """The session of that key, in the first of the databases that exists. The host closes it. It refuses with the
@@ -89,7 +90,7 @@ class Host(Protocol):
         run(), and nothing has happened."""
 
     def commit_after(self, change: Callable[[], T | None], done: Callable[[], object]) -> T | None:
-        """The same for a change outside of a transaction, which gives None if it has done nothing."""
+        """Like commit(), for a change outside of a transaction. `change` gives None if it has done nothing."""
 
     def rollback(self) -> bool:
         """Rolls back in answer_at_once(). False as for commit()."""
@@ -148,7 +149,8 @@ class HostedFrontend(Frontend, Protocol):
         there are FIRST_BYTES."""
 
     def greet(self, first: bytes, *, offers_tls: bool) -> Greeting | None:
-        """None: the conversation begins with these bytes. Otherwise they are used up, and it is asked again."""
+        """Answers the first bytes of a client. None if the conversation begins with these bytes. Otherwise they are
+        used up, and greet() is called again."""
 
     def converse(self, host: Host) -> Conversation: ...
 

@@ -58,10 +58,10 @@ class Inliner(Protocol):
 class Validator(Protocol):
     """The compiled validator of a collection."""
 
-    def check(self, document: Mapping[str, Any]) -> None:
-        """PhantomError: the document violates it."""
+    def check(self, document: Mapping[str, object]) -> None:
+        """Raises a PhantomError if the document violates the validator."""
 
-    def enforce(self, table: Table, document: Mapping[str, Any], old: Mapping[str, Any] | None) -> None:
+    def enforce(self, table: Table, document: Mapping[str, object], old: Mapping[str, object] | None) -> None:
         """check() for a write, as the table's level and action of validation want it. `old`: what it replaces."""
 
 
@@ -72,14 +72,14 @@ def service(name: Literal["settings"]) -> Callable[[Any], Configuration]: ...
 @overload
 def service(name: Literal["collections"]) -> Callable[[Any, str], Collection]: ...
 @overload
-def service(name: Literal["validator"]) -> Callable[[Mapping[str, Any]], Validator]: ...
+def service(name: Literal["validator"]) -> Callable[[Mapping[str, object]], Validator]: ...
 @overload
 def service(name: Literal["inliner"]) -> Inliner: ...
 
 
 def service(name: str) -> Any:
-    """What a frontend has registered under this name. The first three kinds take a session. FeatureNotSupported: no
-    installed frontend provides it."""
+    """What a frontend has registered under this name. The first three kinds take a session. Raises FeatureNotSupported
+    if no installed frontend provides it."""
     return _find(name)
 
 

@@ -11,9 +11,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextvars import ContextVar, Token
-from typing import Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from phantomdb.frontends.document.errors import BadValue
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
 
 T = TypeVar("T")
 SIMPLE = "simple"  # MongoDB's name for none
@@ -50,7 +53,7 @@ _current: ContextVar[Collator | None] = ContextVar("collation", default=None)
 current = _current.get
 
 
-def locale_of(argument: Any) -> str | None:
+def locale_of(argument: object) -> str | None:
     """The locale for the argument `collation` of a call: "" for "simple", None if there is no argument. Raises BadValue
     or TypeError if it is no collation."""
     document = getattr(argument, "document", argument)
@@ -85,13 +88,13 @@ def _defaults(language: str) -> dict[str, object]:
     return {name: own.get(name, default) for name, (_, _, default) in _OPTIONS.items()}
 
 
-def document_of(locale: str) -> dict[str, Any]:
+def document_of(locale: str) -> Document:
     """The inverse of locale_of(), with every option."""
     if not locale:
         return {"locale": SIMPLE}
     language, _, rest = locale.partition("@")
     keywords = dict(keyword.partition("=")[::2] for keyword in rest.split(";"))
-    document: dict[str, Any] = {"locale": language, **_defaults(language)}
+    document: Document = {"locale": language, **_defaults(language)}
     if "collation" in keywords:
         document["locale"] += f"@collation={keywords['collation']}"
     for name, (keyword, words, _) in _OPTIONS.items():

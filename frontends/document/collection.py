@@ -64,11 +64,12 @@ from phantomdb.frontends.document.storage.names import check_name, find, find_vi
 from phantomdb.frontends.document.storage.tables import ID, document_table, is_of_id
 from phantomdb.frontends.document.tailing import Batch, read_on
 from phantomdb.frontends.document.updates.compiler import fast_update
-from phantomdb.frontends.document.values import MISSING, Document, order_key
+from phantomdb.frontends.document.values import MISSING, Document, OrderKey, Timestamp, order_key
 from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.frontends.documents import CollationArgument, Hint, IndexKeys, UpdateArgument
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.transactions import Transaction
@@ -86,12 +87,12 @@ class CollectionOwner(Protocol):
     def name(self) -> str: ...
     def collection(self, name: str) -> Collection: ...
     def create_collection(self, name: str, **options: Any) -> Collection: ...
-    def list_collections(self, session: Transaction | None, filter: Mapping[str, Any]) -> Iterator[Document]: ...
+    def list_collections(self, session: Transaction | None, filter: Mapping[str, object]) -> Iterator[Document]: ...
     def _core_session(self, transaction: Transaction | None) -> Session: ...
 
 
 def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Concatenate[Collection, P], T]:
-    """For a method that may take long: its call is shown, counted and logged, and can be cancelled."""
+    """Decorates a method that may take long, so that its call is shown, counted and logged, and can be cancelled."""
 
     @wraps(method)
     def run(self: Collection, /, *arguments: P.args, **named: P.kwargs) -> T:
@@ -106,7 +107,7 @@ def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Conc
 
 
 def _distinct_values(documents: Iterable[Document], path: tuple[str, ...]) -> list[Any]:
-    by_key: dict[Any, Any] = {}
+    by_key: dict[OrderKey, object] = {}
     for document in documents:
         for value in path_values(document, path):
             if value is not MISSING and not isinstance(value, Empty):
@@ -142,12 +143,12 @@ class Collection:
 
     def insert_one(
         self,
-        document: Mapping[str, Any],
+        document: Mapping[str, object],
         bypass_document_validation: bool | None = None,
         session: Transaction | None = None,
-        comment: Any = None,
+        comment: object = None,
     ) -> InsertOneResult:
-        """Inserts a document. Without an _id it gets an ObjectId, which is also set in `document`.
+        """Inserts a document. Without an _id it gets an ObjectId, which is also set in `document`. Raises
         DuplicateKeyError."""
         insert = Insert(document, not bypass_document_validation)
         self._runner.write(session, insert.run, creates=True)
@@ -155,13 +156,14 @@ class Collection:
 
     def insert_many(
         self,
-        documents: Iterable[Mapping[str, Any]],
+        documents: Iterable[Mapping[str, object]],
         ordered: bool = True,
         bypass_document_validation: bool | None = None,
         session: Transaction | None = None,
-        comment: Any = None,
+        comment: object = None,
     ) -> InsertManyResult:
-        """Inserts documents. BulkWriteError: some could not be inserted; bulk.py says what happens to the others."""
+        """Inserts documents. Raises BulkWriteError if some could not be inserted; bulk.py says what happens to the
+        others."""
         added = [] if isinstance(documents, Mapping) else list(documents)
         if not added:
             raise TypeError("documents must be a non-empty list")
@@ -183,11 +185,11 @@ class Collection:
         """A cursor. Arguments as in PyMongo: filter, projection, skip, limit, sort, hint, session, ..."""
         return Cursor(self, *arguments, **named)
 
-    def _read_on(self, query: Mapping[str, Any], place: Sequence[int], count: int, wait_s: float) -> Batch:
+    def _read_on(self, query: Mapping[str, object], place: Sequence[int], count: int, wait_s: float) -> Batch:
         """The next batch of a tailable cursor."""
         return read_on(self._runner, query, place, count, wait_s)
 
-    def find_one(self, filter: Any = None, *arguments: Any, **named: Any) -> Document | None:
+    def find_one(self, filter: object = None, *arguments: object, **named: Any) -> Document | None:
         """The first document that matches, or None. A filter that is not a mapping is an _id."""
         wanted = filter if filter is None or isinstance(filter, (dict, Mapping)) else {ID: filter}
         fast = self._runner.fast
@@ -206,12 +208,12 @@ class Collection:
         self,
         filter: FilterArgument,
         session: Transaction | None = None,
-        comment: Any = None,
+        comment: object = None,
         *,
         skip: int = 0,
         limit: int = 0,
-        hint: Any = None,
-        collation: Any = None,
+        hint: Hint = None,
+        collation: CollationArgument = None,
         maxTimeMS: int | None = None,  # noqa: N803
     ) -> int:
         try:
@@ -225,7 +227,7 @@ class Collection:
         count = max(count - skip, 0)
         return min(count, limit) if limit else count
 
-    def estimated_document_count(self, comment: Any = None, *, maxTimeMS: int | None = None) -> int:  # noqa: N803
+    def estimated_document_count(self, comment: object = None, *, maxTimeMS: int | None = None) -> int:  # noqa: N803
         """The number of documents. For a large collection it is the last count, if few documents have changed since."""
         core = self._runner.session(None)
         if find_view(core, core.catalog, self.name) is not None:
@@ -246,9 +248,9 @@ class Collection:
         key: str,
         filter: FilterArgument | None = None,
         session: Transaction | None = None,
-        comment: Any = None,
-        hint: Any = None,
-        collation: Any = None,
+        comment: object = None,
+        hint: Hint = None,
+        collation: CollationArgument = None,
     ) -> list[Any]:
         """The distinct values of a field. Each element of an array is a value."""
         if not isinstance(key, str):
@@ -275,13 +277,13 @@ class Collection:
         /,
         pipeline: Pipeline,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
         *,
-        hint: Any = None,
-        collation: Any = None,
+        hint: Hint = None,
+        collation: CollationArgument = None,
         maxTimeMS: int | None = None,  # noqa: N803
-        **others: Any,
+        **others: object,
     ) -> CommandCursor:
         """Runs a pipeline. It returns when the first documents are computed, or $out or $merge has written all."""
         refuse_others("aggregate", others)
@@ -306,7 +308,7 @@ class Collection:
         first = list(itertools.islice(documents, FIRST_BATCH))
         return CommandCursor(first if len(first) < FIRST_BATCH else itertools.chain(first, documents), explain)
 
-    def _aggregated(self, session: Transaction | None, aggregation: Aggregation, hint: Any) -> Iterator[Document]:
+    def _aggregated(self, session: Transaction | None, aggregation: Aggregation, hint: Hint) -> Iterator[Document]:
         with self._runner.read_tables(session) as rows:
             for document in aggregation.run(rows, hint):
                 yield unscored(document)
@@ -342,14 +344,14 @@ class Collection:
         self,
         pipeline: Pipeline | None = None,
         full_document: str | None = None,
-        resume_after: Mapping[str, Any] | None = None,
+        resume_after: Mapping[str, object] | None = None,
         max_await_time_ms: int | None = None,
         batch_size: int | None = None,
-        collation: Any = None,
-        start_at_operation_time: Any = None,
+        collation: CollationArgument = None,
+        start_at_operation_time: Timestamp | None = None,
         session: Transaction | None = None,
-        start_after: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        start_after: Mapping[str, object] | None = None,
+        comment: object = None,
         full_document_before_change: str | None = None,
         show_expanded_events: bool | None = None,
     ) -> ChangeStream:
@@ -375,16 +377,16 @@ class Collection:
     def update_one(
         self,
         filter: FilterArgument,
-        update: Any,
+        update: UpdateArgument,
         upsert: bool = False,
         bypass_document_validation: bool | None = None,
-        collation: Any = None,
-        array_filters: Sequence[Mapping[str, Any]] | None = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        array_filters: Sequence[Mapping[str, object]] | None = None,
+        hint: Hint = None,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
+        let: Mapping[str, object] | None = None,
         sort: SortArgument | None = None,
-        comment: Any = None,
+        comment: object = None,
     ) -> UpdateResult:
         fast = self._runner.fast
         if fast is not None and filter and not (upsert or collation or array_filters or hint or session):
@@ -416,15 +418,15 @@ class Collection:
     def update_many(
         self,
         filter: FilterArgument,
-        update: Any,
+        update: UpdateArgument,
         upsert: bool = False,
-        array_filters: Sequence[Mapping[str, Any]] | None = None,
+        array_filters: Sequence[Mapping[str, object]] | None = None,
         bypass_document_validation: bool | None = None,
-        collation: Any = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        hint: Hint = None,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
     ) -> UpdateResult:
         return self._update(
             session,
@@ -444,15 +446,15 @@ class Collection:
     def replace_one(
         self,
         filter: FilterArgument,
-        replacement: Mapping[str, Any],
+        replacement: Mapping[str, object],
         upsert: bool = False,
         bypass_document_validation: bool | None = None,
-        collation: Any = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        hint: Hint = None,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
+        let: Mapping[str, object] | None = None,
         sort: SortArgument | None = None,
-        comment: Any = None,
+        comment: object = None,
     ) -> UpdateResult:
         return self._update(
             session,
@@ -492,18 +494,18 @@ class Collection:
     def find_one_and_update(
         self,
         filter: FilterArgument,
-        update: Any,
+        update: UpdateArgument,
         projection: Projection = None,
         sort: SortArgument | None = None,
         upsert: bool = False,
         return_document: bool = False,
-        array_filters: Sequence[Mapping[str, Any]] | None = None,
-        hint: Any = None,
+        array_filters: Sequence[Mapping[str, object]] | None = None,
+        hint: Hint = None,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
         *,
-        collation: Any = None,
+        collation: CollationArgument = None,
     ) -> Document | None:
         """The document before the update, or with return_document=ReturnDocument.AFTER after it; None: none matches."""
         return self._find_and_modify(
@@ -525,17 +527,17 @@ class Collection:
     def find_one_and_replace(
         self,
         filter: FilterArgument,
-        replacement: Mapping[str, Any],
+        replacement: Mapping[str, object],
         projection: Projection = None,
         sort: SortArgument | None = None,
         upsert: bool = False,
         return_document: bool = False,
-        hint: Any = None,
+        hint: Hint = None,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
         *,
-        collation: Any = None,
+        collation: CollationArgument = None,
     ) -> Document | None:
         return self._find_and_modify(
             session,
@@ -558,12 +560,12 @@ class Collection:
         filter: FilterArgument,
         projection: Projection = None,
         sort: SortArgument | None = None,
-        hint: Any = None,
+        hint: Hint = None,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
         *,
-        collation: Any = None,
+        collation: CollationArgument = None,
     ) -> Document | None:
         return self._find_and_modify(
             session, Delete(filter, let=let, sort=sort, hint=hint, collation=collation, projection=projection)
@@ -576,14 +578,14 @@ class Collection:
     @_statement
     def bulk_write(
         self,
-        requests: Sequence[Any],
+        requests: Sequence[object],
         ordered: bool = True,
         bypass_document_validation: bool | None = None,
         session: Transaction | None = None,
-        comment: Any = None,
-        let: Mapping[str, Any] | None = None,
+        comment: object = None,
+        let: Mapping[str, object] | None = None,
     ) -> BulkWriteResult:
-        """Runs InsertOne, UpdateOne, ... of PyMongo in one call. BulkWriteError: see bulk.py."""
+        """Runs InsertOne, UpdateOne, ... of PyMongo in one call. Raises BulkWriteError as bulk.py says."""
         gathered = bulk.Requests(not bypass_document_validation, let)
         for request in requests:
             if not hasattr(request, "_add_to_bulk"):
@@ -598,11 +600,11 @@ class Collection:
     def delete_one(
         self,
         filter: FilterArgument,
-        collation: Any = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        hint: Hint = None,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
     ) -> DeleteResult:
         fast = self._runner.fast
         if (
@@ -618,11 +620,11 @@ class Collection:
     def delete_many(
         self,
         filter: FilterArgument,
-        collation: Any = None,
-        hint: Any = None,
+        collation: CollationArgument = None,
+        hint: Hint = None,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        let: Mapping[str, object] | None = None,
+        comment: object = None,
     ) -> DeleteResult:
         return self._delete(session, Delete(filter, is_many=True, let=let, hint=hint, collation=collation))
 
@@ -632,17 +634,24 @@ class Collection:
 
     # ---------------------------------------------------------------- indexes
 
-    def create_index(self, keys: Any, session: Transaction | None = None, comment: Any = None, **options: Any) -> str:
+    def create_index(
+        self, keys: Any, session: Transaction | None = None, comment: object = None, **options: Any
+    ) -> str:
         """Creates an index and returns its name. Options: name, unique, sparse, partialFilterExpression,
         expireAfterSeconds, collation, hidden; of a text index also weights, default_language, language_override."""
         return self.create_indexes([IndexModel(keys, **options)], session)[0]
 
     @_statement
     def create_indexes(
-        self, /, indexes: Sequence[IndexModel], session: Transaction | None = None, comment: Any = None, **others: Any
+        self,
+        /,
+        indexes: Sequence[IndexModel],
+        session: Transaction | None = None,
+        comment: object = None,
+        **others: object,
     ) -> list[str]:
-        """Creates indexes and returns their names. Writers need not wait for that. DuplicateKeyError: documents have
-        the same key of a unique index."""
+        """Creates indexes and returns their names. Writers need not wait for that. Raises DuplicateKeyError if
+        documents have the same key of a unique index."""
         refuse_others("createIndexes", others)
         for index in indexes:
             if not isinstance(index, IndexModel):
@@ -668,24 +677,24 @@ class Collection:
 
     @_statement
     def drop_index(
-        self, /, index_or_name: Any, session: Transaction | None = None, comment: Any = None, **others: Any
+        self, /, index_or_name: IndexKeys, session: Transaction | None = None, comment: object = None, **others: object
     ) -> None:
-        """Drops an index, given its name or keys. OperationFailure: there is none."""
+        """Drops an index, given its name or keys. Raises OperationFailure if there is none."""
         refuse_others("dropIndexes", others)
         name = index_or_name if isinstance(index_or_name, str) else generated_name(sort_pairs(index_or_name))
 
         def work(core: Session, rows: RowTransaction, table: Table) -> bool:
-            known = document_table(core.engine, table)
+            documents = document_table(core.engine, table)
             listed = [index for index in table.indexes if not is_search_index(index)]
             if name == "*":
                 doomed = [index.name for index in listed if not (index.is_constraint or is_of_id(index, table))]
             else:
-                doomed = [index.name for index in listed if known.index_name(index) == name]
+                doomed = [index.name for index in listed if documents.index_name(index) == name]
                 if not doomed and not isinstance(index_or_name, str):
                     doomed = [
                         index.name
                         for index in listed
-                        if label_of(index) and known.index_keys(index) == sort_pairs(index_or_name)
+                        if label_of(index) and documents.index_keys(index) == sort_pairs(index_or_name)
                     ]
             if name == ID_INDEX:
                 raise InvalidOptions("cannot drop _id index")
@@ -703,12 +712,12 @@ class Collection:
         if self._runner.define(session, work) is None:
             raise NamespaceNotFound(f"ns not found {self.full_name}")
 
-    def drop_indexes(self, session: Transaction | None = None, comment: Any = None, **others: Any) -> None:
+    def drop_indexes(self, session: Transaction | None = None, comment: object = None, **others: object) -> None:
         """Drops all indexes except that of _id."""
         with suppress(NamespaceNotFound):
             self.drop_index("*", session, **others)
 
-    def list_indexes(self, session: Transaction | None = None, comment: Any = None) -> CommandCursor:
+    def list_indexes(self, session: Transaction | None = None, comment: object = None) -> CommandCursor:
         with self._runner.read_tables(session) as rows:
             core = self._runner.session(session)
             table = table_in(core, rows, self.name)
@@ -716,7 +725,7 @@ class Collection:
                 return CommandCursor([])
             return CommandCursor(described(document_table(core.engine, table)))
 
-    def index_information(self, session: Transaction | None = None, comment: Any = None) -> dict[str, Any]:
+    def index_information(self, session: Transaction | None = None, comment: object = None) -> Document:
         """The indexes by name."""
         return {index.pop("name"): {**index, "key": list(index["key"].items())} for index in self.list_indexes(session)}
 
@@ -727,8 +736,8 @@ class Collection:
         /,
         model: SearchIndexModel | Mapping[str, Any],
         session: Transaction | None = None,
-        comment: Any = None,
-        **others: Any,
+        comment: object = None,
+        **others: object,
     ) -> str:
         """Creates an index for $search or $vectorSearch, and returns its name when it is ready."""
         model = model if isinstance(model, SearchIndexModel) else SearchIndexModel(**model)
@@ -739,8 +748,8 @@ class Collection:
         /,
         models: Sequence[SearchIndexModel],
         session: Transaction | None = None,
-        comment: Any = None,
-        **others: Any,
+        comment: object = None,
+        **others: object,
     ) -> list[str]:
         for model in models:
             if not isinstance(model, SearchIndexModel):
@@ -753,17 +762,17 @@ class Collection:
         self,
         /,
         name: str,
-        definition: Mapping[str, Any],
+        definition: Mapping[str, object],
         session: Transaction | None = None,
-        comment: Any = None,
-        **others: Any,
+        comment: object = None,
+        **others: object,
     ) -> None:
         """Gives a search index another definition. The old one serves searches until the new one is ready."""
         command = {"updateSearchIndex": self.name, "name": name, "definition": definition, **others}
         search_indexes.run_update(self._runner.session(session), command)
 
     def drop_search_index(
-        self, /, name: str, session: Transaction | None = None, comment: Any = None, **others: Any
+        self, /, name: str, session: Transaction | None = None, comment: object = None, **others: object
     ) -> None:
         with suppress(NamespaceNotFound):
             search_indexes.run_drop(
@@ -771,13 +780,13 @@ class Collection:
             )
 
     def list_search_indexes(
-        self, /, name: str | None = None, session: Transaction | None = None, comment: Any = None, **others: Any
+        self, /, name: str | None = None, session: Transaction | None = None, comment: object = None, **others: Any
     ) -> CommandCursor:
         return self.aggregate([{"$listSearchIndexes": {"name": name}}], session=session, **others)
 
     # ---------------------------------------------------------------- the collection itself
 
-    def options(self, session: Transaction | None = None, comment: Any = None) -> dict[str, Any]:
+    def options(self, session: Transaction | None = None, comment: object = None) -> Document:
         """The options of create_collection()."""
         for description in self.database.list_collections(session, {"name": self.name}):
             return dict(description["options"])
@@ -788,11 +797,11 @@ class Collection:
         self,
         new_name: str,
         session: Transaction | None = None,
-        comment: Any = None,
+        comment: object = None,
         *,
         dropTarget: bool = False,  # noqa: N803
-    ) -> dict[str, Any]:
-        """Renames the collection. OperationFailure: it does not exist, or the name is taken."""
+    ) -> Document:
+        """Renames the collection. Raises OperationFailure if it does not exist, or the name is taken."""
         check_name(new_name)
 
         def work(core: Session, rows: RowTransaction, table: Table) -> bool:
@@ -811,7 +820,7 @@ class Collection:
         return {"ok": 1.0}
 
     @_statement
-    def drop(self, session: Transaction | None = None, comment: Any = None, encrypted_fields: Any = None) -> None:
+    def drop(self, session: Transaction | None = None, comment: object = None, encrypted_fields: object = None) -> None:
         """Drops the collection or view; has no effect if it does not exist."""
         core = self._runner.session(session)
 

@@ -35,11 +35,12 @@ from phantomdb.frontends.document.tailing import AWAIT_S, Batch, Tail
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.documents import CollationArgument, Hint
     from phantomdb.core.transactions import Transaction
     from phantomdb.frontends.document.calls.runner import CollectionRunner
     from phantomdb.frontends.document.storage.documents import Documents
 
-SortArgument = str | Sequence[str | tuple[str, Any]] | Mapping[str, Any]
+SortArgument = str | Mapping[str, object] | Iterable[str | Sequence[object]]
 # Arguments without effect: how servers keep and send results, and agree on an index.
 _WITHOUT_EFFECT = {
     "no_cursor_timeout",
@@ -56,8 +57,8 @@ _WITHOUT_EFFECT = {
 
 
 def sort_pairs(key: SortArgument, direction: Any = None) -> list[tuple[str, Any]]:
-    """A sort in any of PyMongo's forms: a name with a direction, names, pairs, a mapping. TypeError: it has another
-    form."""
+    """Turns a sort as PyMongo takes it (a name with a direction, names, pairs or a mapping) into pairs. Raises
+    TypeError for anything else."""
     if isinstance(key, str):
         pairs = [(key, 1 if direction is None else direction)]
     elif isinstance(key, Mapping):
@@ -79,13 +80,13 @@ def sort_pairs(key: SortArgument, direction: Any = None) -> list[tuple[str, Any]
     return pairs
 
 
-def refuse_collation(what: str, collation: Any) -> None:
+def refuse_collation(what: str, collation: CollationArgument) -> None:
     """Refuses every collation except "simple", which compares as PhantomDB does."""
     if locale_of(collation):
         raise CommandNotSupported(f"{what}: collation is not supported; text is compared by code point")
 
 
-def locale_for(collation: Any, documents: Documents | None) -> str:
+def locale_for(collation: CollationArgument, documents: Documents | None) -> str:
     """The collation of a call: that of its argument, or else that of the collection."""
     locale = None if collation is None else locale_of(collation)
     return locale if locale is not None else "" if documents is None else documents.table.locale
@@ -95,13 +96,13 @@ def _compiled(projection: Any) -> Projection | None:
     return compile_projection(projection if projection is None or isinstance(projection, Mapping) else list(projection))
 
 
-def _checked(collation: Any) -> dict[str, Any] | None:
+def _checked(collation: CollationArgument) -> Document | None:
     locale = locale_of(collation)
     return None if locale is None else document_of(locale)
 
 
-def refuse_others(command: str, others: Mapping[str, Any]) -> None:
-    """CommandNotSupported: an argument is set that would have an effect in MongoDB."""
+def refuse_others(command: str, others: Mapping[str, object]) -> None:
+    """Raises CommandNotSupported if one of the arguments is set and would have an effect in MongoDB."""
     for name, value in others.items():
         if value and name not in _WITHOUT_EFFECT:
             raise CommandNotSupported(f"{command}: the argument {name} is not supported")
@@ -113,19 +114,24 @@ class CursorSource(Protocol):
     _runner: CollectionRunner
 
     def distinct(
-        self, key: str, filter: Mapping[str, Any] | None, *, session: Transaction | None, collation: Any
+        self,
+        key: str,
+        filter: Mapping[str, object] | None,
+        *,
+        session: Transaction | None,
+        collation: CollationArgument,
     ) -> list[Any]: ...
     def aggregate(
         self,
         pipeline: list[Document],
         session: Transaction | None,
-        let: Mapping[str, Any] | None,
+        let: Mapping[str, object] | None,
         *,
-        hint: Any,
-        collation: Any,
+        hint: Hint,
+        collation: CollationArgument,
         maxTimeMS: int | None,  # noqa: N803
     ) -> CommandCursor: ...
-    def _read_on(self, query: Mapping[str, Any], place: Sequence[int], count: int, wait_s: float) -> Batch: ...
+    def _read_on(self, query: Mapping[str, object], place: Sequence[int], count: int, wait_s: float) -> Batch: ...
 
 
 class Cursor:
@@ -134,18 +140,18 @@ class Cursor:
     def __init__(
         self,
         collection: CursorSource,
-        filter: Mapping[str, Any] | None = None,
-        projection: Mapping[str, Any] | Iterable[str] | None = None,
+        filter: Mapping[str, object] | None = None,
+        projection: Mapping[str, object] | Iterable[str] | None = None,
         skip: int = 0,
         limit: int = 0,
         sort: SortArgument | None = None,
-        hint: Any = None,
+        hint: Hint = None,
         max_time_ms: int | None = None,
         session: Transaction | None = None,
-        let: Mapping[str, Any] | None = None,
-        collation: Any = None,
+        let: Mapping[str, object] | None = None,
+        collation: CollationArgument = None,
         cursor_type: int = CursorType.NON_TAILABLE,
-        **others: Any,
+        **others: object,
     ) -> None:
         if others:
             refuse_others("find", others)
@@ -174,21 +180,21 @@ class Cursor:
         change()
         return self
 
-    def sort(self, key_or_list: SortArgument, direction: Any = None) -> Self:
+    def sort(self, key_or_list: SortArgument, direction: object = None) -> Self:
         return self._set(lambda: setattr(self, "_sort", sort_pairs(key_or_list, direction)))
 
     def skip(self, skip: int) -> Self:
         return self._set(lambda: setattr(self, "_skip", _count("skip", skip)))
 
     def limit(self, limit: int) -> Self:
-        """0: no limit."""
+        """Limits the number of documents; 0 means no limit."""
         return self._set(lambda: setattr(self, "_limit", abs(_count("limit", limit, -1 << 31))))
 
-    def hint(self, index: Any) -> Self:
+    def hint(self, index: Hint) -> Self:
         """The index to use: its name, or its keys."""
         return self._set(lambda: setattr(self, "_hint", index))
 
-    def collation(self, collation: Any) -> Self:
+    def collation(self, collation: CollationArgument) -> Self:
         """How text is compared in filter and sort: {"locale": "en", "strength": 2} is without case."""
         return self._set(lambda: setattr(self, "_collation", _checked(collation)))
 
@@ -203,7 +209,7 @@ class Cursor:
         """Without effect: nothing is sent."""
         return self._set(lambda: None)
 
-    def comment(self, comment: Any) -> Self:
+    def comment(self, comment: object) -> Self:
         return self._set(lambda: None)
 
     def allow_disk_use(self, allow_disk_use: bool) -> Self:
@@ -233,7 +239,8 @@ class Cursor:
         return compile_filter(self._arguments["filter"], dict(self._arguments["let"] or {}), allows_text=True)
 
     def _few(self) -> list[Document] | None:
-        """As find_few(); None: also when more than the filter matters."""
+        """Returns the documents by CollectionRunner.find_few(). None if that declines, or if the cursor has more
+        options than a filter."""
         if self._projection is None and not (
             self._sort or self._skip or self._limit or self._hint or self._session or (self._collation)
         ):
@@ -411,7 +418,7 @@ class Cursor:
         self.close()
 
 
-def _count(name: str, value: Any, least: int = 0) -> int:
+def _count(name: str, value: object, least: int = 0) -> int:
     if value.__class__ is not int and (not isinstance(value, int) or isinstance(value, bool)):
         raise TypeError(f"{name} must be an instance of int, not {type(value).__name__}")
     if value < least:
@@ -419,7 +426,7 @@ def _count(name: str, value: Any, least: int = 0) -> int:
     return value
 
 
-def _milliseconds(value: Any) -> int | None:
+def _milliseconds(value: object) -> int | None:
     return None if value is None else _count("max_time_ms", value)
 
 
@@ -443,7 +450,7 @@ class CommandCursor(Iterator[Document]):
         return list(itertools.islice(self, length))
 
     def explain(self) -> Document:
-        """For aggregate(): which `stages` run as one `$plan`, and which document by document."""
+        """Tells which `stages` of aggregate() run as one `$plan`, and which document by document."""
         if self._explain is None:
             raise CommandNotSupported("explain() after the command has run is not supported")
         return self._explain()

@@ -6,7 +6,7 @@ Calls run in the session of the thread that makes them, or in the transaction gi
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.commands import dispatch
@@ -17,12 +17,14 @@ from phantomdb.frontends.document.stages.compiler import Pipeline
 from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.documents import CollationArgument
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.transactions import Transaction
+    from phantomdb.frontends.document.values import Document, Timestamp
 
 
 class DocumentDatabase:
-    """`session`: gives the core session of the calling thread."""
+    """The counterpart of PyMongo's Database. `session` returns the core session of the calling thread."""
 
     def __init__(self, session: Callable[[], Session]) -> None:
         self._session = session
@@ -44,14 +46,14 @@ class DocumentDatabase:
     get_collection = __getitem__ = collection
 
     def list_collection_names(
-        self, session: Transaction | None = None, filter: Mapping[str, Any] | None = None, comment: Any = None
+        self, session: Transaction | None = None, filter: Mapping[str, object] | None = None, comment: object = None
     ) -> list[str]:
         """The names of collections, SQL tables and views."""
         return [description["name"] for description in self.list_collections(session, filter)]
 
     def list_collections(
-        self, session: Transaction | None = None, filter: Mapping[str, Any] | None = None, comment: Any = None
-    ) -> Iterator[dict[str, Any]]:
+        self, session: Transaction | None = None, filter: Mapping[str, object] | None = None, comment: object = None
+    ) -> Iterator[Document]:
         core, wanted = self._core_session(session), compile_filter(filter)
         return iter([entry for entry in map(described, listed(core, core.catalog)) if wanted.matches(entry)])
 
@@ -61,10 +63,10 @@ class DocumentDatabase:
         *,
         session: Transaction | None = None,
         check_exists: bool | None = True,
-        validator: Mapping[str, Any] | None = None,
-        shard_key: Mapping[str, Any] | None = None,
-        collation: Any = None,
-        **options: Any,
+        validator: Mapping[str, object] | None = None,
+        shard_key: Mapping[str, object] | None = None,
+        collation: CollationArgument = None,
+        **options: object,
     ) -> Collection:
         """Creates a collection. `validator`: a filter, mostly {"$jsonSchema": ...}, that all documents written from
         then on must match. `shard_key`: {"_id": "hashed"} spreads it over the groups of a cluster. `collation`: of its
@@ -77,14 +79,14 @@ class DocumentDatabase:
         return collection
 
     def command(
-        self, command: str | Mapping[str, Any], value: Any = 1, session: Transaction | None = None, **more: Any
-    ) -> dict[str, Any]:
+        self, command: str | Mapping[str, object], value: object = 1, session: Transaction | None = None, **more: object
+    ) -> Document:
         """Runs one of MongoDB's commands, such as collMod or dbStats. CommandNotSupported lists them."""
         document = {command: value, **more} if isinstance(command, str) else {**command, **more}
         return dispatch.run(self._core_session(session), document)
 
     def drop_collection(
-        self, name_or_collection: str | Collection, session: Transaction | None = None, comment: Any = None
+        self, name_or_collection: str | Collection, session: Transaction | None = None, comment: object = None
     ) -> None:
         """Drops a collection; has no effect if there is none."""
         target = name_or_collection
@@ -94,14 +96,14 @@ class DocumentDatabase:
         self,
         pipeline: Pipeline | None = None,
         full_document: str | None = None,
-        resume_after: Mapping[str, Any] | None = None,
+        resume_after: Mapping[str, object] | None = None,
         max_await_time_ms: int | None = None,
         batch_size: int | None = None,
-        collation: Any = None,
-        start_at_operation_time: Any = None,
+        collation: CollationArgument = None,
+        start_at_operation_time: Timestamp | None = None,
         session: Transaction | None = None,
-        start_after: Mapping[str, Any] | None = None,
-        comment: Any = None,
+        start_after: Mapping[str, object] | None = None,
+        comment: object = None,
         full_document_before_change: str | None = None,
         show_expanded_events: bool | None = None,
         *,

@@ -7,11 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, ClassVar, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, ClassVar, ParamSpec, TypeVar
 
 from pymongo import errors as _pymongo
 
 from phantomdb.core.errors import PhantomError
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
 
 
 class DocumentError(PhantomError, _pymongo.OperationFailure):
@@ -22,7 +25,7 @@ class DocumentError(PhantomError, _pymongo.OperationFailure):
     phantom_code: ClassVar[str] = "document_error"
     advice = "the call cannot be carried out"
 
-    def __init__(self, message: str | None = None, details: dict[str, Any] | None = None) -> None:
+    def __init__(self, message: str | None = None, details: Document | None = None) -> None:
         text = message or self.advice
         _pymongo.OperationFailure.__init__(
             self,
@@ -239,13 +242,14 @@ T = TypeVar("T")
 
 
 def invalid_text(error: UnicodeEncodeError) -> BadValue:
-    """For a str with half a surrogate pair, which UTF-8 cannot encode."""
+    """Returns the error for a str with half a surrogate pair, which UTF-8 cannot encode."""
     near = error.object[max(0, error.start - 20) : error.end + 20]
     return BadValue(f"half a surrogate pair is not a character; remove it from the text {near!a:.200}")
 
 
 def check_text(text: str) -> None:
-    """For a text that is encoded only later, or only for some documents. Raises as invalid_text() says."""
+    """Raises BadValue if UTF-8 cannot encode the text. It is for texts that are encoded only later, or only for some
+    documents."""
     try:
         text.encode()
     except UnicodeEncodeError as error:

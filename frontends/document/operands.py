@@ -35,7 +35,8 @@ def whole(value: Any) -> int | None:
 
 
 def compile_pattern(pattern: str, flags: int) -> RegularExpression:
-    """A regular expression of PCRE, whose search has a time limit. InvalidRegex: it cannot be read."""
+    """A regular expression of PCRE, whose search has a time limit. Raises InvalidRegex if the pattern cannot be
+    read."""
     translated = re.sub(r"\(\?<(?![=!])", "(?P<", pattern)  # a named group
     translated = re.sub(r"(?<!\\)((?:\\\\)*)\\z", r"\1\\Z", translated)
     leading = re.match(r"\(\*[A-Z_]+\)", translated)  # (*UCP) and the like: always so for str
@@ -72,7 +73,7 @@ TYPE_NUMBERS: dict[str, int] = {
 }
 
 
-def type_mask(value: Any, operator: str) -> int:
+def type_mask(value: object, operator: str) -> int:
     """The bits of types, given as a name, a number or a list: 1 << MongoDB's number; 20 and 21 for minKey and
     maxKey."""
     if isinstance(value, list | tuple):

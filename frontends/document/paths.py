@@ -9,16 +9,16 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeAlias
 
 from phantomdb.frontends.document.errors import BadValue, PathNotViable
-from phantomdb.frontends.document.values import MISSING
+from phantomdb.frontends.document.values import MISSING, Document
 
 PADDING_MAX = 1_500_000  # elements that setting one beyond the end may add, as in MongoDB
 
 # The elements of a document that `$[]` and `$[name]` stand for: positions, each with those chosen inside the element.
 ChosenElements: TypeAlias = dict[int, "ChosenElements"]
-Change = Callable[[Any], Any]  # old value or MISSING -> new value, or MISSING to remove it
+Change = Callable[[Any], object]  # old value or MISSING -> new value, or MISSING to remove it
 
 
-def get(document: Any, steps: tuple[str, ...]) -> Any:
+def get(document: object, steps: tuple[str, ...]) -> Any:
     """The value at a path, through objects by name and arrays by position; MISSING: there is none."""
     value = document
     for step in steps:
@@ -38,7 +38,7 @@ class Route:
     def __init__(
         self,
         steps: tuple[str, ...],
-        chosen: Mapping[str, Callable[[Any], bool]],
+        chosen: Mapping[str, Callable[[object], bool]],
         creates: bool,
         is_lenient: bool = False,
     ) -> None:
@@ -46,11 +46,11 @@ class Route:
         # the last step that chooses elements
         self._last = max((index for index, step in enumerate(steps) if step.startswith("$[")), default=-1)
 
-    def picked(self, document: Any) -> ChosenElements:
+    def picked(self, document: object) -> ChosenElements:
         """The elements of a document that the steps choose."""
         return self._picked(document, 0)
 
-    def _picked(self, value: Any, index: int) -> ChosenElements:
+    def _picked(self, value: object, index: int) -> ChosenElements:
         if index > self._last:
             return {}
         step = self.steps[index]
@@ -73,12 +73,12 @@ class Route:
             for position, below in picked.items():
                 yield from ((str(position), *path) for path in self.paths(below, index + 1))
 
-    def change(self, document: Any, change: Change, picked: ChosenElements | None = None) -> Any:
+    def change(self, document: object, change: Change, picked: ChosenElements | None = None) -> Any:
         """A changed copy, or the document itself if nothing changed. `picked`: elements that were chosen before other
-        changes. PathNotViable: a step leads into a value without fields."""
+        changes. Raises PathNotViable if a step leads into a value without fields."""
         return self._change(document, 0, self.picked(document) if picked is None else picked, change)
 
-    def _change(self, value: Any, index: int, picked: ChosenElements, change: Change) -> Any:
+    def _change(self, value: object, index: int, picked: ChosenElements, change: Change) -> object:
         if index == len(self.steps):
             return change(value)
         step = self.steps[index]
@@ -90,7 +90,7 @@ class Route:
             return self._element(value, step, index, picked, change)
         return self._not_viable(value, index)
 
-    def _not_viable(self, value: Any, index: int) -> Any:
+    def _not_viable(self, value: object, index: int) -> object:
         self._require_no_elements(index)
         if self.is_lenient:
             return value
@@ -100,14 +100,14 @@ class Route:
         )
 
     def _require_no_elements(self, missing: int) -> None:
-        """BadValue: a step after the one that finds nothing chooses elements."""
+        """Raises BadValue if a step that chooses array elements follows the step `missing`, which has found nothing."""
         if missing < self._last:
             end = next(index for index in range(missing, self._last + 1) if self.steps[index].startswith("$["))
             raise BadValue(
                 f"The path '{'.'.join(self.steps[:end])}' must exist in the document in order to apply array updates."
             )
 
-    def _member(self, value: dict[str, Any], name: str, index: int, picked: ChosenElements, change: Change) -> Any:
+    def _member(self, value: Document, name: str, index: int, picked: ChosenElements, change: Change) -> object:
         old = value.get(name, MISSING)
         if old is MISSING and index + 1 < len(self.steps):
             self._require_no_elements(index)
@@ -125,7 +125,7 @@ class Route:
             copy[name] = new
         return copy
 
-    def _element(self, value: list[Any], step: str, index: int, picked: ChosenElements, change: Change) -> Any:
+    def _element(self, value: list[object], step: str, index: int, picked: ChosenElements, change: Change) -> object:
         if not step.isdigit():
             return self._not_viable(value, index)
         position = int(step)
@@ -148,13 +148,13 @@ class Route:
         copy[position] = None if new is MISSING else new  # an array keeps its length
         return copy
 
-    def _elements(self, value: Any, index: int, picked: ChosenElements, change: Change) -> Any:
+    def _elements(self, value: object, index: int, picked: ChosenElements, change: Change) -> object:
         if not isinstance(value, list):
             raise BadValue(
                 f"Cannot apply array updates to non-array element {self.steps[index - 1] if index else ''}: "
                 f"{_shown(value)}"
             )
-        copy: list[Any] | None = None
+        copy: list[object] | None = None
         for position, below in picked.items():
             old = value[position]
             new = self._change(old, index + 1, below, change)
@@ -164,5 +164,5 @@ class Route:
         return value if copy is None else copy
 
 
-def _shown(value: Any) -> str:
+def _shown(value: object) -> str:
     return f"{value!r:.80}"

@@ -38,7 +38,7 @@ from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.planning.few import few_of
 from phantomdb.frontends.document.planning.plans import PipelinePlan
 from phantomdb.frontends.document.scores import unscored
-from phantomdb.frontends.document.stages.base import STATISTICS, check_form, is_search
+from phantomdb.frontends.document.stages.base import STATISTICS, check_stages, is_search
 from phantomdb.frontends.document.stages.compiler import (
     Context,
     Pipeline,
@@ -55,6 +55,7 @@ from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.documents import Hint
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -68,7 +69,7 @@ def writes(pipeline: Pipeline) -> bool:
     return bool(pipeline) and next(iter(pipeline[-1]), "") in _WRITERS
 
 
-def find_as_pipeline(filter_: Mapping[str, Any] | None, sort: Sort, skip: int, limit: int) -> list[Document]:
+def find_as_pipeline(filter_: Mapping[str, object] | None, sort: Sort, skip: int, limit: int) -> list[Document]:
     stages = {"$match": filter_, "$sort": dict(sort), "$skip": skip, "$limit": limit}
     return [{name: argument} for name, argument in stages.items() if argument]
 
@@ -89,8 +90,9 @@ class PlainGroup:
     ) -> None:
         self._key_path, self._names, self._paths, self._averages = key_path, names, paths, averages
 
-    def run(self, documents: PlainDocuments, filter_: Filter, hint: Any) -> list[Document]:
-        """ValueError: the values need the stage itself."""
+    def run(self, documents: PlainDocuments, filter_: Filter, hint: Hint) -> list[Document]:
+        """Groups the matching documents during the scan. Raises ValueError if the values need the general $group
+        stage."""
         access = documents.access_path(filter_, (), 0, hint)
         if access.parts:
             raise ValueError("there are several access paths")
@@ -108,8 +110,8 @@ class PlainGroup:
         return results
 
 
-def plain_group(stage: Mapping[str, Any]) -> PlainGroup | None:
-    """None: the stage is something else."""
+def plain_group(stage: Mapping[str, object]) -> PlainGroup | None:
+    """Returns the fast implementation of a simple $group stage; None for any other stage."""
     group = stage.get("$group")
     if not isinstance(group, Mapping) or (key_path := _path(group.get(ID))) is None:
         return None
@@ -132,7 +134,7 @@ def plain_group(stage: Mapping[str, Any]) -> PlainGroup | None:
     return PlainGroup(key_path, names, paths, averages)
 
 
-def _path(expression: Any) -> list[str] | None:
+def _path(expression: object) -> list[str] | None:
     """The steps of "$a.b"; None for _id, which is not stored among the fields."""
     if not isinstance(expression, str) or not expression.startswith("$") or expression.startswith("$$"):
         return None
@@ -148,14 +150,15 @@ class Aggregation:
         session: Session,
         name: str,
         pipeline: Pipeline,
-        let: Mapping[str, Any] | None,
+        let: Mapping[str, object] | None,
         max_time_ms: int | None = None,
         locale: str = "",
         depth: int = 0,
         check: Callable[[], None] | None = None,
     ) -> None:
-        """`locale`: of the collation. Only the stages themselves know it, so with one no plan takes their place.
-        `depth`: the number of views through which it is reached. `check`: the limit of a call that has begun."""
+        """`locale` names the collation. Only the stages implement collations, so with one no plan takes their place.
+        `depth` is the number of views through which the collection is reached. `check` enforces the time limit of a
+        call that has begun."""
         if depth >= VIEW_DEPTH_MAX:
             raise ViewDepthLimitExceeded
         self.session, self.name, self._locale, self._depth = session, name, locale, depth
@@ -176,7 +179,7 @@ class Aggregation:
             self._find,
             self._aggregate,
         )
-        check_form(pipeline)
+        check_stages(pipeline)
         self._statistics = statistics_stage(pipeline[0][STATISTICS]) if pipeline and STATISTICS in pipeline[0] else None
         with collated(locale):
             self._compile(reordered(pipeline if self._statistics is None else pipeline[1:]))
@@ -214,7 +217,7 @@ class Aggregation:
         self._sort, self._limit = first_of_order(pipeline[count:])
         self._few = None if self._locale else few_of(pipeline[count:])
 
-    def run(self, rows: RowTransaction, hint: Any = None) -> Iterator[Document]:
+    def run(self, rows: RowTransaction, hint: Hint = None) -> Iterator[Document]:
         """Runs in the transaction of `rows`, which must stay open until the end."""
         self._rows = rows
         if (below := self._below_view(rows)) is not None:
@@ -230,7 +233,7 @@ class Aggregation:
         return self._through_view(rows, self.name, self._pipeline, self._context.variables)
 
     def _through_view(
-        self, rows: RowTransaction, name: str, pipeline: Pipeline, variables: Mapping[str, Any] | None
+        self, rows: RowTransaction, name: str, pipeline: Pipeline, variables: Mapping[str, object] | None
     ) -> Aggregation | None:
         """A pipeline over the view `name`; None: there is no such view."""
         if (view := find_view(self.session, rows.catalog, name)) is None:
@@ -242,7 +245,7 @@ class Aggregation:
             self.session, view.source, stages, variables, self._max_time_ms, self._locale, self._depth + 1, self._check
         )
 
-    def _documents_of(self, rows: RowTransaction, hint: Any) -> Iterator[Document]:
+    def _documents_of(self, rows: RowTransaction, hint: Hint) -> Iterator[Document]:
         if self._statistics is not None:
             return compile_pipeline(self._pipeline, self._context)([self._statistics(self.session, rows, self.name)])
         if self._search is not None:
@@ -272,9 +275,9 @@ class Aggregation:
             return self._run(self._in_time(items, self._check))
         return self._run(item.document for item in items)
 
-    def _read_few(self, hint: Any) -> tuple[Iterator[Match], Document] | None:
-        """(the few documents that the first stages need, the access path as explain() shows it). None: the stages need
-        all, or it is not known which."""
+    def _read_few(self, hint: Hint) -> tuple[Iterator[Match], Document] | None:
+        """Returns the few documents that the first stages need, and the access path as explain() shows it. None if the
+        stages need all documents, or if it is not known which."""
         if (
             self._few is None
             or hint is not None
@@ -302,7 +305,7 @@ class Aggregation:
             check()
             yield item.document
 
-    def _planned(self, rows: RowTransaction, hint: Any) -> tuple[list[Document], PipelinePlan] | None:
+    def _planned(self, rows: RowTransaction, hint: Hint) -> tuple[list[Document], PipelinePlan] | None:
         """The result of a plan; None: there is a faster path, or no plan."""
         if (
             self._has_source
@@ -330,9 +333,9 @@ class Aggregation:
                 self._check()  # raises MaxTimeMSExpired if that was the limit
             raise
 
-    def explain(self, rows: RowTransaction, hint: Any = None) -> Document:
-        """As in MongoDB: the stages, after the source of their documents. `$plan` has the stages that run as one plan,
-        `$cursor` how find() serves the first ones. A plan is run."""
+    def explain(self, rows: RowTransaction, hint: Hint = None) -> Document:
+        """Lists the source of the documents and then the stages, as MongoDB does. `$plan` has the stages that run as
+        one plan, and `$cursor` tells how find() serves the first ones. A plan is run."""
         self._rows = rows
         if (below := self._below_view(rows)) is not None:
             return below.explain(rows, hint)
@@ -393,8 +396,8 @@ class Aggregation:
     def _find(
         self,
         name: str,
-        filter_: Mapping[str, Any],
-        variables: Mapping[str, Any] | None = None,
+        filter_: Mapping[str, object],
+        variables: Mapping[str, object] | None = None,
         sort: Sort = (),
         limit: int = 0,
     ) -> Iterator[Document]:
@@ -410,7 +413,7 @@ class Aggregation:
             matches = documents.find(compile_filter(filter_, variables), sort, limit)
             yield from (item.document for item in itertools.islice(matches, limit or None))
 
-    def _aggregate(self, name: str, pipeline: Pipeline, variables: Mapping[str, Any]) -> Iterator[Document]:
+    def _aggregate(self, name: str, pipeline: Pipeline, variables: Mapping[str, object]) -> Iterator[Document]:
         assert self._rows is not None
         limit, check = self._max_time_ms, self._check
         return Aggregation(self.session, name, pipeline, variables, limit, self._locale, self._depth, check).run(
@@ -427,7 +430,7 @@ class Aggregation:
         table = table_in(session, rows, target) or create(session, rows, target)
         return documents_to_change(session, rows, table)
 
-    def _out(self, target_name: Any, documents: Iterable[Document]) -> None:
+    def _out(self, target_name: object, documents: Iterable[Document]) -> None:
         kept = list(documents)  # it may read the collection that it replaces
         target = self._target(target_name, "$out")
         assert self._rows is not None

@@ -54,7 +54,7 @@ class Node(Struct):
         return self.action is not None or self.evaluate is not None
 
 
-def include(value: Any, node: Node, document: Document, variables: Variables) -> Any:
+def include(value: object, node: Node, document: Document, variables: Variables) -> Any:
     """The fields that the tree keeps or computes."""
     if isinstance(value, dict):
         kept: Document = {}
@@ -76,7 +76,7 @@ def include(value: Any, node: Node, document: Document, variables: Variables) ->
     return include({}, node, document, variables) if node.is_computing else MISSING
 
 
-def _computed(evaluate: Evaluate, document: Document, variables: Variables) -> Any:
+def _computed(evaluate: Evaluate, document: Document, variables: Variables) -> object:
     """The value of a new field. It is limited, since a document may double with each stage that copies $$ROOT."""
     value = evaluate(document, variables)
     if isinstance(value, dict):
@@ -94,7 +94,7 @@ def _compute(kept: Document, node: Node, value: Document, document: Document, va
             kept[name] = include({}, member, document, variables)
 
 
-def exclude(value: Any, node: Node) -> Any:
+def exclude(value: object, node: Node) -> Any:
     """All fields except those that the tree drops."""
     if isinstance(value, dict):
         kept = {}
@@ -116,7 +116,7 @@ def exclude_with_scores(source: Document, tree: Node, document: Document) -> Doc
     return add_fields(kept, tree, document, {"ROOT": document}) if tree.is_computing else kept
 
 
-def add_fields(value: Any, node: Node, document: Document, variables: Variables) -> Any:
+def add_fields(value: object, node: Node, document: Document, variables: Variables) -> Any:
     """All fields, and those that the tree computes."""
     if isinstance(value, list):
         return [add_fields(item, node, document, variables) for item in value]
@@ -139,7 +139,7 @@ def add_fields(value: Any, node: Node, document: Document, variables: Variables)
 # -------------------------------------------------------------------- compiling
 
 
-def is_switch(value: Any) -> bool:
+def is_switch(value: object) -> bool:
     return isinstance(value, bool) or values.is_number(value)
 
 
@@ -149,13 +149,13 @@ class Reader:
     def __init__(self, names: Iterable[str], is_find: bool) -> None:
         self.names, self.is_find = tuple(names), is_find
         self.kept, self.dropped, self.computed = list[str](), list[str](), list[tuple[str, Evaluate]]()
-        self.arrays: list[tuple[str, Callable[[Any], Any]]] = []  # $slice, $elemMatch of find
+        self.arrays: list[tuple[str, Callable[[object], object]]] = []  # $slice, $elemMatch of find
         self.positional: str | None = None
-        self.id: Any = None  # True, False or unset
+        self.id: bool | None = None  # None: not given
         self.has_match = False
         self.score_count = 0  # of the computed fields, those that are a $meta: an exclusion may have them, too
 
-    def read(self, specification: Mapping[str, Any], prefix: str = "") -> None:
+    def read(self, specification: Mapping[str, object], prefix: str = "") -> None:
         for name, value in specification.items():
             if not isinstance(name, str):
                 raise TypeError(f"a name in a projection must be str, not {type(name).__name__}")
@@ -189,7 +189,7 @@ class Reader:
         self.positional = path[:-2]
         self.kept.append(self.positional)
 
-    def add_array(self, path: str, value: Mapping[str, Any]) -> bool:
+    def add_array(self, path: str, value: Mapping[str, object]) -> bool:
         (operator, argument), *more = value.items()
         if operator == "$elemMatch":
             if "." in path:
@@ -209,14 +209,14 @@ class Reader:
         return False
 
 
-def _first_match(items: Any, test: Filter) -> Any:
+def _first_match(items: object, test: Filter) -> object:
     if not isinstance(items, list):
         return MISSING
     position = test.position({"item": items})
     return MISSING if position is None else [items[position]]
 
 
-def _slice_bounds(argument: Any) -> tuple[int | None, int]:
+def _slice_bounds(argument: object) -> tuple[int | None, int]:
     if isinstance(argument, list | tuple):
         if len(argument) != 2:
             raise fail(
@@ -234,7 +234,7 @@ def _slice_bounds(argument: Any) -> tuple[int | None, int]:
     return None, count
 
 
-def _sliced(items: Any, skip: int | None, limit: int) -> Any:
+def _sliced(items: object, skip: int | None, limit: int) -> object:
     if not isinstance(items, list):
         return items
     if skip is None:
@@ -277,7 +277,7 @@ class Projection(Struct, frozen=True):
 
     tree: Node
     is_inclusive: bool
-    arrays: tuple[tuple[str, Callable[[Any], Any]], ...]
+    arrays: tuple[tuple[str, Callable[[object], object]], ...]
     positional: str | None  # the path before `.$`
     variables: Variables
 
@@ -286,7 +286,8 @@ class Projection(Struct, frozen=True):
         return self.positional is not None
 
     def apply(self, document: Document, position: int | None = None) -> Document:
-        """`position`: Filter.position, of the element the positional projection keeps."""
+        """Projects a document. `position`, from Filter.position, is that of the element that the positional projection
+        keeps."""
         source = document
         if self.positional is not None:
             source = _replace(source, self.positional.split("."), lambda items: _chosen(items, position))
@@ -297,7 +298,7 @@ class Projection(Struct, frozen=True):
         return exclude_with_scores(source, self.tree, document)
 
 
-def _chosen(items: Any, position: int | None) -> Any:
+def _chosen(items: object, position: int | None) -> Any:
     if not isinstance(items, list):
         return items
     if position is None or not 0 <= position < len(items):
@@ -309,7 +310,7 @@ def _chosen(items: Any, position: int | None) -> Any:
     return [items[position]]
 
 
-def _replace(value: Any, steps: list[str], change: Callable[[Any], Any]) -> Any:
+def _replace(value: object, steps: list[str], change: Callable[[object], object]) -> Any:
     """A copy with the value at the steps changed; MISSING removes it."""
     if isinstance(value, list):
         return [_replace(item, steps, change) if isinstance(item, dict) else item for item in value]
@@ -324,9 +325,9 @@ def _replace(value: Any, steps: list[str], change: Callable[[Any], Any]) -> Any:
 
 @of_some_depth
 def compile_projection(
-    specification: Specification | None, variables: Mapping[str, Any] | None = None
+    specification: Specification | None, variables: Mapping[str, object] | None = None
 ) -> Projection | None:
-    """None: the whole document. A list of names includes these fields."""
+    """Compiles a projection; a list of names includes these fields. None if the whole document is kept."""
     if not specification:
         return None
     if not isinstance(specification, Mapping):
@@ -342,7 +343,7 @@ def compile_projection(
     return Projection(tree, is_inclusive, tuple(reader.arrays), reader.positional, constants)
 
 
-def compile_project(specification: Any, names: Iterable[str]) -> tuple[Node, bool]:
+def compile_project(specification: object, names: Iterable[str]) -> tuple[Node, bool]:
     """The tree of the stage $project."""
     if not isinstance(specification, Mapping):
         raise fail(15969, "$project specification must be an object")
@@ -353,7 +354,7 @@ def compile_project(specification: Any, names: Iterable[str]) -> tuple[Node, boo
     return trees(reader)
 
 
-def compile_add_fields(specification: Any, names: Iterable[str], stage: str) -> Node:
+def compile_add_fields(specification: object, names: Iterable[str], stage: str) -> Node:
     if not isinstance(specification, Mapping):
         raise fail(40272, f"{stage} specification stage must be an object, got {values.type_name(specification)}")
     if not specification:
@@ -363,7 +364,7 @@ def compile_add_fields(specification: Any, names: Iterable[str], stage: str) -> 
     return tree
 
 
-def _read_added(specification: Mapping[str, Any], prefix: str, names: tuple[str, ...], tree: Node) -> None:
+def _read_added(specification: Mapping[str, object], prefix: str, names: tuple[str, ...], tree: Node) -> None:
     for name, value in specification.items():
         if name.startswith("$"):
             raise fail(16410, f"FieldPath field names may not start with '$' ({name!r})")
@@ -373,7 +374,7 @@ def _read_added(specification: Mapping[str, Any], prefix: str, names: tuple[str,
             tree.add(prefix + name, Node(evaluate=compile_evaluate(value, names), is_computing=True))
 
 
-def compile_unset(specification: Any) -> Node:
+def compile_unset(specification: object) -> Node:
     paths = [specification] if isinstance(specification, str) else specification
     if not isinstance(paths, list | tuple) or not paths or not all(isinstance(path, str) for path in paths):
         raise fail(31002, "$unset specification must be a string or an array of strings")

@@ -37,7 +37,7 @@ def scored_like(source: Document, document: Document) -> Document:
 
 
 def unscored(document: Document) -> Document:
-    """For a document that becomes a value, or leaves its pipeline."""
+    """Returns the document without its score, for when it becomes a value or leaves its pipeline."""
     return dict(document) if type(document) is Scored else document
 
 

@@ -21,7 +21,8 @@ _WITHOUT_EFFECT = {"numInitialChunks", "presplitHashedZones", "primaryShard", "t
 
 
 def shard(session: Session, rows: RowTransaction, table: Table, key: object) -> None:
-    """`key`: {"_id": "hashed"}; for a table of SQL also columns of its primary key. A 1 is taken as "hashed"."""
+    """Partitions a table by the shard key {"_id": "hashed"}; a table of SQL also by columns of its primary key. A 1 is
+    taken as "hashed"."""
     if not isinstance(key, Mapping) or not key or any(way not in ("hashed", 1) for way in key.values()):
         raise BadValue(f'a shard key is {{"_id": "hashed"}}, not {key!r}')
     names = list(key)

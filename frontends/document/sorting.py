@@ -13,7 +13,7 @@ from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, F
 from phantomdb.frontends.document.expressions.base import fail
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.scores import is_meta, score_reader
-from phantomdb.frontends.document.values import MISSING, Document, order_key
+from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 
 SortSpecification = Mapping[str, Any] | Iterable[tuple[str, Any]]
 _NULL_KEY = order_key(None)
@@ -38,7 +38,7 @@ class Descending:
 
 
 def direction(value: Any) -> int:
-    """1 or -1."""
+    """Returns the direction of a sort, 1 or -1. Raises MongoDB's errors for any other value."""
     if isinstance(value, Mapping):
         if "$meta" in value:
             raise CommandNotSupported("a sort by $meta is not supported here: put the score into a field first")
@@ -80,7 +80,7 @@ def compile_sort_key(specification: SortSpecification) -> Callable[[Document], A
     ]
 
 
-def _score_key(order: Mapping[str, Any]) -> Callable[[Document], float]:
+def _score_key(order: Mapping[str, object]) -> Callable[[Document], float]:
     if len(order) > 1:
         raise FailedToParse("Cannot have additional keys in a $meta sort specification")
     read = score_reader(order["$meta"], 31138)
@@ -92,7 +92,7 @@ def compile_sort(specification: SortSpecification) -> Callable[[Iterable[Documen
     return lambda documents: sorted(documents, key=key)
 
 
-def compile_element_sort(specification: SortSpecification) -> Callable[[list[Any]], list[Any]]:
+def compile_element_sort(specification: SortSpecification) -> Callable[[list[object]], list[object]]:
     """Sorts the elements of an array, for $push and $sortArray: an array at a path is one value."""
     fields = sort_fields(specification)
 
@@ -104,7 +104,7 @@ def compile_element_sort(specification: SortSpecification) -> Callable[[list[Any
     return lambda elements: sorted(elements, key=key)
 
 
-def value_key(document: Any, path: tuple[str, ...], sign: int) -> tuple[Any, ...]:
+def value_key(document: object, path: tuple[str, ...], sign: int) -> OrderKey:
     if len(path) == 1 and isinstance(document, dict):
         value = document.get(path[0])
         if not isinstance(value, list):
@@ -125,7 +125,7 @@ class Empty:
 _EMPTY = Empty()
 
 
-def path_values(value: Any, path: tuple[str, ...], is_in_array: bool = False) -> Iterable[Any]:
+def path_values(value: object, path: tuple[str, ...], is_in_array: bool = False) -> Iterable[object]:
     """All values that a path leads to, through arrays by element or by position. MISSING: an object lacks the field. An
     array at the end gives its elements, or a mark if it has none."""
     if not path:

@@ -51,7 +51,7 @@ Batch = tuple[list[Document], Sequence[int] | None]  # with the Place behind it;
 
 
 def read_on(
-    runner: CollectionRunner, query: Mapping[str, Any], place: Sequence[int], count: int, wait_s: float
+    runner: CollectionRunner, query: Mapping[str, object], place: Sequence[int], count: int, wait_s: float
 ) -> Batch:
     """Up to `count` documents behind a place. If there is none, it waits for the next change, or for `wait_s`.
     `query`: the filter, projection, let and collation."""
@@ -68,7 +68,7 @@ def read_on(
 
 
 def _read(
-    runner: CollectionRunner, query: Mapping[str, Any], place: Place, count: int
+    runner: CollectionRunner, query: Mapping[str, object], place: Place, count: int
 ) -> tuple[list[Document], Place | None]:
     try:
         reading = runner.read()
@@ -118,7 +118,7 @@ class Tail(Iterator[Document]):
     `fetch(place, count, wait_s)` is read_on(); for asyncio its result is awaited."""
 
     def __init__(
-        self, fetch: Callable[[Sequence[int], int, float], Any], skip: int, limit: int, await_s: float
+        self, fetch: Callable[[Sequence[int], int, float], object], skip: int, limit: int, await_s: float
     ) -> None:
         self._fetch, self._await_s = fetch, await_s
         self._place: Sequence[int] | None = list(Place(skip=skip))

@@ -17,7 +17,7 @@ from __future__ import annotations
 import datetime
 import re
 from decimal import Decimal
-from typing import Any
+from typing import Any, TypeGuard
 from uuid import UUID
 
 from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp
@@ -43,7 +43,10 @@ __all__ = [
     "MaxKey",
     "MinKey",
     "Missing",
+    "Number",
     "ObjectId",
+    "OrderKey",
+    "PlainNumber",
     "Regex",
     "Timestamp",
     "decode",
@@ -63,6 +66,9 @@ __all__ = [
 ]
 
 Document = dict[str, Any]
+PlainNumber = int | float | Decimal  # a number of one of Python's own classes
+Number = PlainNumber | Decimal128
+OrderKey = tuple[object, ...]  # what order_key() gives
 
 
 class Missing:
@@ -82,16 +88,16 @@ _UNCHANGED = frozenset({type(None), bool, float, str, bytes})
 
 
 def encode(value: object) -> bytes:
-    """A value as core stores it. InvalidDocument: a document cannot hold its class; OverflowError: an int over 64
-    bits; BadValue: a text is not valid Unicode."""
+    """Encodes a value as the core stores it. Raises InvalidDocument if a document cannot hold its class, OverflowError
+    for an int over 64 bits, and BadValue for a text that is not valid Unicode."""
     try:
         return encode_document(value, True)
     except UnicodeEncodeError as error:
         raise invalid_text(error) from None
 
 
-def pack(document: Document | list[Any]) -> bytes:
-    """A document for decode(), without any loss: moments of SQL tables have microseconds."""
+def pack(document: Document | list[object]) -> bytes:
+    """Encodes a document for decode() without any loss: timestamps of SQL tables have microseconds."""
     try:
         return encode_document(document)
     except UnicodeEncodeError as error:
@@ -102,8 +108,9 @@ def decode_value(data: bytes) -> Any:
     return decode_document(data, True)
 
 
-def stored(value: Any) -> Any:
-    """A value as reading it back will give it. InvalidDocument, OverflowError: it cannot be stored."""
+def stored(value: object) -> Any:
+    """Returns a value as reading it back will give it. Raises InvalidDocument or OverflowError if it cannot be
+    stored."""
     return value if type(value) in _UNCHANGED else decode_value(encode(value))
 
 
@@ -159,7 +166,7 @@ def type_name(value: object) -> str:
     return name
 
 
-def is_number(value: object) -> bool:
+def is_number(value: object) -> TypeGuard[Number]:
     return isinstance(value, int | float | Decimal128 | Decimal) and not isinstance(value, bool)
 
 
@@ -172,17 +179,17 @@ def long(number: int) -> int:
     return Int64(number) if -1 << 31 <= number < 1 << 31 else number
 
 
-def widened(result: Any, *operands: Any) -> Any:
+def widened(result: Number, *operands: object) -> Number:
     """The result of arithmetic: a whole number is a long if an operand is one."""
     return long(result) if type(result) is int and any(map(is_long, operands)) else result
 
 
-def number_of(value: Any) -> Any:
+def number_of(value: Number) -> Any:
     """A number as one of Python's own classes: int, float or Decimal."""
     return value.to_decimal() if isinstance(value, Decimal128) else value
 
 
-def to_decimal(value: Any) -> Decimal:
+def to_decimal(value: Number) -> Decimal:
     """A number as a Decimal with as many digits as in MongoDB: 15 for a float."""
     number = number_of(value)
     if isinstance(number, float):
@@ -207,10 +214,10 @@ _MISSING, _MIN_KEY, _NULL, _NUMBER, _TEXT, _OBJECT, _ARRAY, _BYTES, _BINARY, _UU
     0x6C,
     0x70,
 )
-_DATE, _MOMENT, _TIME, _INTERVAL, _TIMESTAMP, _REGEX, _CODE, _MAX_KEY = 0x78, 0x7A, 0x7B, 0x7C, 0x80, 0x88, 0x90, 0xF0
+_DATE, _DATETIME, _TIME, _INTERVAL, _TIMESTAMP, _REGEX, _CODE, _MAX_KEY = 0x78, 0x7A, 0x7B, 0x7C, 0x80, 0x88, 0x90, 0xF0
 
 
-def order_key(value: Any) -> tuple[Any, ...]:
+def order_key(value: Any) -> OrderKey:
     """A key for sorted() and dict: equal for equal values. Numbers by value, NaN before all others; objects member by
     member in their own order: class, name, value. Texts by code point, or by the current collation."""
     class_ = type(value)
@@ -226,15 +233,15 @@ def order_key(value: Any) -> tuple[Any, ...]:
     return _other_key(value)
 
 
-def _moment(value: datetime.datetime) -> datetime.datetime:
+def _in_utc(value: datetime.datetime) -> datetime.datetime:
     return value if value.tzinfo is None else value.astimezone(datetime.UTC).replace(tzinfo=None)
 
 
-def _regex_key(value: Any) -> tuple[Any, ...]:
+def _regex_key(value: Regex[str] | re.Pattern[str]) -> OrderKey:
     return (_REGEX, *write_regex(value)[1].split(b"\0"))
 
 
-def _other_key(value: Any) -> tuple[Any, ...]:
+def _other_key(value: Any) -> OrderKey:
     match value:
         case dict():
             members = []
@@ -256,7 +263,7 @@ def _other_key(value: Any) -> tuple[Any, ...]:
         case ObjectId():
             return (_OBJECT_ID, value.binary)
         case datetime.datetime():
-            return (_MOMENT, _moment(value))
+            return (_DATETIME, _in_utc(value))
         case Code():
             return (_CODE, str(value))
         case str():
@@ -286,11 +293,11 @@ def _other_key(value: Any) -> tuple[Any, ...]:
         case Interval():
             days = (value.months * 30 + value.days) * 86_400_000_000 + value.microseconds
             return (_INTERVAL, days, value.months, value.days)
-    if type(known := own_value(value)) is not type(value):
-        return order_key(known)
+    if type(converted := own_value(value)) is not type(value):
+        return order_key(converted)
     raise InvalidDocument(f"a document cannot hold {type(value).__name__} ({value!r:.80})")
 
 
-def equal(a: Any, b: Any) -> bool:
+def equal(a: object, b: object) -> bool:
     """Whether two values are equal for MongoDB: 1 equals 1.0, and the order of an object's members counts."""
     return order_key(a) == order_key(b)

@@ -54,7 +54,7 @@ class ChangeStream:
         pipeline: Pipeline | None = None,
         full_document: str | None = None,
         full_document_before_change: str | None = None,
-        token: Mapping[str, Any] | None = None,
+        token: Mapping[str, object] | None = None,
         start: Timestamp | None = None,
         max_await_time_ms: int | None = None,
         is_everywhere: bool = False,
@@ -87,7 +87,7 @@ class ChangeStream:
 
     @property
     def resume_token(self) -> Mapping[str, Any]:
-        """For `resume_after`: the position after the last event."""
+        """The position after the last event, to pass as `resume_after`."""
         return self._token
 
     @property
@@ -95,7 +95,7 @@ class ChangeStream:
         return not self._rows.is_closed
 
     def next(self) -> Document:
-        """Waits for the next event. StopIteration: the stream is closed, or the collection is gone."""
+        """Waits for the next event. Raises StopIteration if the stream is closed, or the collection is gone."""
         while (event := self._poll(None)) is None:
             if not self.alive:
                 raise StopIteration
@@ -162,7 +162,7 @@ class ChangeStream:
                 self._renamed(batch.timestamp, table.name)
 
     def _where(self, timestamp: int, table: Table) -> tuple[str, str] | None:
-        """(database, collection) of a change; None: the stream does not cover it."""
+        """Returns the database and the collection of a change; None if the stream does not cover it."""
         if self._name is not None and table.name != self._name:
             if table.id == self._table:
                 self._renamed(timestamp, table.name)
@@ -267,9 +267,9 @@ def _cluster_time(timestamp: int) -> Timestamp:
     return Timestamp(milliseconds // 1000, (milliseconds % 1000 << LOGICAL_BITS | logical) + 1)
 
 
-def _commit_timestamp(moment: Timestamp) -> int:
-    part = max(0, moment.inc - 1)
-    return (moment.time * 1000 << LOGICAL_BITS) + part
+def _commit_timestamp(operation_time: Timestamp) -> int:
+    part = max(0, operation_time.inc - 1)
+    return (operation_time.time * 1000 << LOGICAL_BITS) + part
 
 
 def token_after(timestamp: int) -> Document:
@@ -281,7 +281,7 @@ def _token(timestamp: int, position: int) -> Document:
     return {"_data": f"{timestamp:016X}{position:08X}"}
 
 
-def _read_token(token: Mapping[str, Any]) -> tuple[int, int]:
+def _read_token(token: Mapping[str, object]) -> tuple[int, int]:
     data = token.get("_data")
     try:
         if not isinstance(data, str) or len(data) != 24:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Hashable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from graphql import GraphQLError
 
@@ -136,14 +136,14 @@ class GraphqlCache:
                 schema = Schema(
                     catalog,
                     audience,
-                    partial(self._known, rights_of(catalog, audience.role), rows),
+                    partial(self._inferred_fields, rights_of(catalog, audience.role), rows),
                     list(self._resolvers.values()),
                     before,
                 )
                 cached = CachedSchema(schema)
             return self._schemas.put(key, cached)
 
-    def _known(self, rights: Rights, rows: RowTransaction | None, table: Table) -> KnownFields:
+    def _inferred_fields(self, rights: Rights, rows: RowTransaction | None, table: Table) -> KnownFields:
         """The fields that were found in documents would tell of hidden ones."""
         if rights.sees_all(table):
             return self._fields.of(table, rows and rows.unguarded)
@@ -158,16 +158,16 @@ class GraphqlCache:
 
     # ---------------------------------------------------------------- persisted texts
 
-    def text_of(self, text: str | None, extensions: Any, limits: Limits, stored: StoredOperations) -> str:
+    def text_of(self, text: str | None, extensions: object, limits: Limits, stored: StoredOperations) -> str:
         """The text of a request; `extensions` may name it by a persistedQuery, as Apollo's clients do. May raise
         RequestError."""
         persisted = extensions.get("persistedQuery") if isinstance(extensions, dict) else None
         digest = persisted.get("sha256Hash") if isinstance(persisted, dict) else None
         if isinstance(digest, str):
-            if (known := stored.text(digest)) is not None:
-                return known
-            if (known := self._announced.get(digest)) is not None:
-                text, digest = known, None
+            if (cached := stored.text(digest)) is not None:
+                return cached
+            if (cached := self._announced.get(digest)) is not None:
+                text, digest = cached, None
         if text is None:
             raise RequestError(
                 [GraphQLError("A request needs a query." if digest is None else "PersistedQueryNotFound")],

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from typing import Any
 
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
@@ -52,7 +51,7 @@ def formatted(error: GraphQLError, code: str) -> GraphQLFormattedError:
 
 def field_error(error: BaseException, nodes: Sequence[FieldNode], path: Sequence[str | int]) -> GraphQLFormattedError:
     """An error while a field was run or written, as the response has it."""
-    extensions: dict[str, Any] = {"code": INTERNAL}
+    extensions: dict[str, object] = {"code": INTERNAL}
     message, error = "internal error", explained(error)
     if isinstance(error, PhantomError):
         message, extensions["code"] = str(error), error.code

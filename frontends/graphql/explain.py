@@ -23,11 +23,11 @@ EXPLAIN = GraphQLDirective("explain", [DirectiveLocation.QUERY], description="Ad
 
 
 def explain_queries(
-    session: Session, queries: Mapping[str, plan.Query], parameters: list[Any], profiles: Sequence[Profile]
-) -> dict[str, Any]:
+    session: Session, queries: Mapping[str, plan.Query], parameters: list[object], profiles: Sequence[Profile]
+) -> dict[str, object]:
     """The extension for the queries of root fields, by response key. Queries that the vector executor has run are run
     again, to measure them."""
-    plans: dict[str, Any] = {}
+    plans: dict[str, object] = {}
     for name, query in queries.items():
         profile = next((profile for profile in profiles if profile.query is query), None)
         if profile is None:
@@ -42,24 +42,24 @@ def explain_queries(
     return {"explain": plans}
 
 
-def _of_rows(shown: NodeSummary) -> dict[str, Any]:
-    node: dict[str, Any] = {"node": shown.name, "estimatedRows": round(shown.estimated_rows)}
+def _of_rows(shown: NodeSummary) -> dict[str, object]:
+    node: dict[str, object] = {"node": shown.name, "estimatedRows": round(shown.estimated_rows)}
     node |= {name.lower(): detail for name, detail in shown.details.items() if isinstance(detail, str)}
     if (operator := shown.operator) is not None:
         node |= {"rows": operator.rows, "loops": operator.loops, "timeMs": round(operator.seconds * 1000, 3)}
     return node | {"inputs": [_of_rows(part) for part in shown.inputs]}
 
 
-def _of_duckdb(profile: Any) -> dict[str, Any]:
+def _of_duckdb(profile: Any) -> dict[str, object]:
     """Names and row counts only, without the texts of DuckDB's own plan."""
     parts = [_of_duckdb(part) for key in ("operator", "children") for part in _objects_in((profile or {}).get(key))]
     name = str((profile or {}).get("type") or (profile or {}).get("operator_type") or "DuckDB")
-    node: dict[str, Any] = {"node": name}
+    node: dict[str, object] = {"node": name}
     for key, shown in (("cardinality", "rows"), ("operator_cardinality", "rows")):
         if isinstance(value := (profile or {}).get(key), int):
             node[shown] = value
     return node | {"inputs": parts}
 
 
-def _objects_in(value: Any) -> list[Any]:
+def _objects_in(value: object) -> list[object]:
     return [part for part in value if isinstance(part, dict)] if isinstance(value, list) else []

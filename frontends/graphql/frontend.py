@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
 import msgspec
-from graphql import GraphQLError
+from graphql import GraphQLError, GraphQLFormattedError
 
 from phantomdb.core._ext.rows.row_reader import STALE
 from phantomdb.core._ext.rows.statement_runs import RunCounter
@@ -186,9 +186,9 @@ class GraphqlSession:
     def begin(
         self,
         text: str | None,
-        variables: Mapping[str, Any] | None = None,
+        variables: Mapping[str, object] | None = None,
         operation_name: str | None = None,
-        extensions: Mapping[str, Any] | None = None,
+        extensions: Mapping[str, object] | None = None,
         *,
         may_change: bool = True,
     ) -> GraphqlResult | GraphqlSubscription:
@@ -217,9 +217,9 @@ class GraphqlSession:
     def _begin(
         self,
         text: str | None,
-        variables: Mapping[str, Any] | None,
+        variables: Mapping[str, object] | None,
         operation_name: str | None,
-        extensions: Mapping[str, Any] | None,
+        extensions: Mapping[str, object] | None,
         may_change: bool,
     ) -> GraphqlResult | GraphqlSubscription:
         is_new = False
@@ -260,7 +260,7 @@ class GraphqlSession:
         own.limits, own.session.settings.statement_timeout_s = self.limits, self.limits.timeout_s
 
         def request() -> tuple[Request, int]:
-            """(request, version of the catalog that it is compiled for)"""
+            """Returns the request, and the version of the catalog that it is compiled for."""
             cached = own._cache.of(own.session, own.limits, is_new=True)
             operation = select_operation(cached.operations(text), operation_name)
             return operation.request(variables), cached.schema.catalog.version
@@ -302,7 +302,7 @@ class GraphqlSession:
     def _explain(
         self, cached: CachedSchema, operation: Operation, request: Request
     ) -> tuple[list[Any], dict[str, Any]]:
-        """(values, extension with the plans)"""
+        """Runs the fields with profiling. Returns their values, and the extension with the plans."""
         executor = self.session.executor
         cached.schema.rights.require_statistics("@explain")
         executor.profiles = []
@@ -315,7 +315,7 @@ class GraphqlSession:
 
     def _values(self, cached: CachedSchema, operation: Operation, request: Request, use: Callable[[list[Any]], T]) -> T:
         """Runs the fields and passes their values, or errors, to `use` before the transaction ends; returns its result.
-        _MutationFailed, StalePlan."""
+        Raises _MutationFailed or StalePlan."""
         session, fields = self.session, request.compiled.fields
         if not operation.is_mutation:
             counter = self._counter_of(operation)
@@ -407,7 +407,7 @@ class GraphqlSession:
 
 
 def _lift(
-    cached: CachedSchema, text: str, variables: Mapping[str, Any], operation_name: str | None
+    cached: CachedSchema, text: str, variables: Mapping[str, object], operation_name: str | None
 ) -> tuple[Operation, Request] | None:
     """The operation and request for a text whose constants are lifted into variables; None: parse the text as it is."""
     key = text, operation_name
@@ -444,14 +444,14 @@ def _with_locations(result: GraphqlResult, text: str) -> GraphqlResult:
 class _MutationFailed(Exception):
     """A field failed: the whole request is rolled back."""
 
-    def __init__(self, errors: list[Any]) -> None:
+    def __init__(self, errors: list[GraphQLFormattedError]) -> None:
         super().__init__()
         self.response = _response(b"null", errors)
 
 
-def _committed_response(compiled: CompiledOperation, values: list[Any]) -> GraphqlResult:
-    """The response of a mutation, written before the commit. _MutationFailed: an error in the selected fields has made
-    a root field null, which would say that it did not happen."""
+def _committed_response(compiled: CompiledOperation, values: list[object]) -> GraphqlResult:
+    """The response of a mutation, written before the commit. Raises _MutationFailed if an error in the selected fields
+    has made a root field null, which would say that it did not happen."""
     response = _response_of(compiled, values, None)
     data = response.data if response.errors else {}
     if data is None or any(data[error["path"][0]] is None for error in response.errors or ()):
@@ -459,11 +459,11 @@ def _committed_response(compiled: CompiledOperation, values: list[Any]) -> Graph
     return response
 
 
-def _unchanged(values: list[Any]) -> list[Any]:
+def _unchanged(values: list[object]) -> list[Any]:
     return values
 
 
-def _failing(compiled: CompiledOperation, values: list[Any]) -> ObjectShape:
+def _failing(compiled: CompiledOperation, values: list[object]) -> ObjectShape:
     """The shape of `data` if the value of some fields is an error."""
 
     def raising(error: Exception) -> str:
@@ -507,7 +507,9 @@ def _refused(message: str, code: str) -> GraphqlResult:
     return _response(None, [formatted(GraphQLError(message), code)])
 
 
-def _response(data: bytes | None, errors: list[Any], extensions: dict[str, Any] | None = None) -> GraphqlResult:
+def _response(
+    data: bytes | None, errors: list[GraphQLFormattedError], extensions: dict[str, object] | None = None
+) -> GraphqlResult:
     parts = [b'"errors":' + msgspec.json.encode(errors)] if errors else []
     parts += [] if data is None else [b'"data":' + data]
     parts += [] if extensions is None else [b'"extensions":' + msgspec.json.encode(extensions)]

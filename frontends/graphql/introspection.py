@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
-from typing import Any
 
 import msgspec
 from graphql import (
@@ -44,7 +43,7 @@ class _Stopped(BaseException):
 
 
 def introspect(
-    compiler: Compiler, operation: OperationDefinitionNode, nodes: Sequence[FieldNode], inputs: Mapping[str, Any]
+    compiler: Compiler, operation: OperationDefinitionNode, nodes: Sequence[FieldNode], inputs: Mapping[str, object]
 ) -> str:
     """The JSON of one root field. Raises RequestError, GraphQLError for a limit, and the errors of a cancellation."""
     root_type = get_named_type(ROOTS[nodes[0].name.value].type)
@@ -53,7 +52,7 @@ def introspect(
         _count_fields(compiler, nodes, root_type)
     check = context.current().check
 
-    def resolve_counted(resolve: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+    def resolve_counted(resolve: Callable[..., object], *arguments: object, **named: object) -> object:
         try:
             check()
             if is_counted:
@@ -83,7 +82,7 @@ def introspect(
 
 
 def _below(compiler: Compiler, nodes: Sequence[FieldNode], type_: object) -> Iterator[tuple[list[FieldNode], object]]:
-    """(nodes, type) of each field that is selected below a field of `type_`."""
+    """Yields the nodes and the type of each field that is selected below a field of `type_`."""
     if isinstance(type_, GraphQLObjectType):
         for fields in compiler.collect_subfields(type_, nodes).values():
             definition = type_.fields.get(fields[0].name.value)  # None: __typename

@@ -23,8 +23,8 @@ if TYPE_CHECKING or version_info >= (3, 3):
 
     def scalar_type(
         name: str,
-        read: Callable[[Any], Any],
-        read_literal: Callable[[ValueNode, Any], Any],
+        read: Callable[[object], object],
+        read_literal: Callable[[ValueNode, Any], object],
         description: str,
         url: str | None = None,
     ) -> GraphQLScalarType:
@@ -40,7 +40,7 @@ if TYPE_CHECKING or version_info >= (3, 3):
     RULES = specified_rules  # for validation
 
     def argument(type_: Any, default: Any = None, description: str | None = None) -> GraphQLArgument:
-        """`default`: as a request would write it; None: no default."""
+        """Declares an argument. `default` is written as in a request; None means that there is no default."""
         return GraphQLArgument(
             type_, default=None if default is None else GraphQLDefaultInput(value=default), description=description
         )
@@ -49,8 +49,8 @@ else:
     from graphql.execution import values
 
     class VariableValues(NamedTuple):
-        sources: Mapping[str, Any]
-        coerced: dict[str, Any]
+        sources: Mapping[str, object]
+        coerced: dict[str, object]
 
     class _KnownTypes(ASTValidationRule):
         """graphql-core's own rule iterates over all types of the schema, which would build them all (lazy.py)."""

@@ -9,7 +9,7 @@ the cost. Which constants become variables, and of which types, is decided once 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import accumulate
 from typing import Any, NamedTuple
 
@@ -78,11 +78,12 @@ class DocumentLifter:
         self._schema = schema
         self._templates: Bounded[str, Template | None] = Bounded(CACHED_SHAPES)  # by shape; None: it came once
         # by shape and fixed constants
-        self._operations: Bounded[Any, dict[str, Operation] | None] = Bounded(CACHED_SHAPES)
+        self._operations: Bounded[Hashable, dict[str, Operation] | None] = Bounded(CACHED_SHAPES)
         self._decisive: frozenset[str] = frozenset()
 
     def lift(self, text: str) -> LiftedDocument | None:
-        """None: parse the text as it is, which also reports its errors."""
+        """Takes the constants out of a text, so that it shares the plans of similar texts. None if the text has to be
+        parsed as it is, which also reports its errors."""
         limits = self._schema.limits
         if limits.text_bytes is not None and len(text) > limits.text_bytes:
             return None
@@ -109,7 +110,8 @@ class DocumentLifter:
             return None
 
     def _template(self, shape: str) -> Template | None:
-        """None: the shape is new. A template is not worth its cost for a document that comes once."""
+        """Returns the template of a shape; None if the shape is new, since a template is not worth its cost for a
+        document that comes once."""
         if len(shape) > SHAPE_CHARACTERS:
             return None
         if shape not in self._templates:
@@ -136,14 +138,14 @@ class Template:
                 if line[0] in '0"' or (line[0] == "[" and len(line) > 2)
             )
         }
-        self.free: dict[int, tuple[str, Callable[[str], Any] | None]] = {}
+        self.free: dict[int, tuple[str, Callable[[str], object] | None]] = {}
         try:
             self._document = parse(shape)
         except GraphQLError:
             return
         self.free = self._chosen(decisive)
 
-    def fixed(self, constants: Sequence[Constant]) -> tuple[Any, ...]:
+    def fixed(self, constants: Sequence[Constant]) -> Hashable:
         """The constants that stay in the text."""
         return tuple(
             [
@@ -155,7 +157,7 @@ class Template:
 
     def variables(self, constants: Sequence[Constant]) -> dict[str, Any] | None:
         """The constants that become variables, by name. None: a number is too long."""
-        by_name: dict[str, Any] = {}
+        by_name: dict[str, object] = {}
         for number, (_, read) in self.free.items():
             constant = constants[number]
             try:
@@ -206,12 +208,12 @@ class Template:
             else lifted
         )
 
-    def _chosen(self, decisive: frozenset[str]) -> dict[int, tuple[str, Callable[[str], Any] | None]]:
+    def _chosen(self, decisive: frozenset[str]) -> dict[int, tuple[str, Callable[[str], object] | None]]:
         info = TypeInfo(self._schema.graphql)
-        variables: dict[int, tuple[str, Callable[[str], Any] | None]] = {}
+        variables: dict[int, tuple[str, Callable[[str], object] | None]] = {}
         in_json: set[str] = set()
 
-        def variable(number: int, node: ValueNode, around: Sequence[Any]) -> ValueNode | None:
+        def variable(number: int, node: ValueNode, around: Sequence[object]) -> ValueNode | None:
             is_list = isinstance(node, ListValueNode)
             type_ = info.get_parent_input_type() if is_list else info.get_input_type()
             scalar = get_named_type(type_)
@@ -245,7 +247,9 @@ class Template:
         numbers = self._numbers
 
         class Replacer(Visitor):
-            def enter(self, node: Node, _key: Any, parent: Any, _path: Any, around: Sequence[Any]) -> Any:
+            def enter(
+                self, node: Node, _key: object, parent: object, _path: object, around: Sequence[object]
+            ) -> object:
                 if not isinstance(node, ValueNode) or node.loc is None or node.loc.start not in numbers:
                     return None
                 return replaced(numbers[node.loc.start], node, [*around, parent]) or self.SKIP
@@ -271,7 +275,7 @@ def with_locations(errors: Sequence[GraphQLFormattedError], text: str) -> list[G
 
 
 def _string(text: str) -> str:
-    """The value of a string with escapes, or of a block string. GraphQLError."""
+    """The value of a string with escapes, or of a block string. Raises GraphQLError."""
     return Lexer(Source(text)).advance().value or ""
 
 
@@ -280,7 +284,7 @@ def _number(text: str) -> int | float:
 
 
 # How numbers of each scalar are read. BigInt and Decimal keep their digits.
-_NUMBERS: dict[Any, Callable[[str], Any] | None] = {
+_NUMBERS: dict[Any, Callable[[str], object] | None] = {
     GraphQLInt: int,
     GraphQLFloat: float,
     JSON_SCALAR: _number,
@@ -290,7 +294,7 @@ _NUMBERS: dict[Any, Callable[[str], Any] | None] = {
 
 
 def _literal(constant: str, node: ValueNode) -> ValueNode:
-    """`node`: the constant's node in the shape."""
+    """Returns the literal for a constant, whose node in the shape is `node`."""
     if isinstance(node, StringValueNode):
         return StringValueNode(value=constant)
     return IntValueNode(value=constant) if constant.lstrip("-").isdecimal() else FloatValueNode(value=constant)

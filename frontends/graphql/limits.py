@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any
 
 from graphql import GraphQLError
 
@@ -31,7 +30,7 @@ WRITE_FEWER = "a mutation answers with each of its rows, so nothing has changed;
 
 
 class Limits(PublicStruct, frozen=True):
-    """Of each request of a session; None: no limit. Set GraphqlSession.limits."""
+    """The limits of each request of a session; None means no limit. Set GraphqlSession.limits."""
 
     text_bytes: int | None = 1 << 20  # of the document                         document_too_large
     tokens: int | None = 20_000  # ... in it                               document_too_large
@@ -54,7 +53,7 @@ class Meter:
         self._rows = 1  # for how many rows the current fields may be written
 
     @contextmanager
-    def field(self, arguments: Mapping[str, Any]) -> Iterator[None]:
+    def field(self, arguments: Mapping[str, object]) -> Iterator[None]:
         """Wraps the compilation of a field and its subfields. GraphQLError with a code: a limit is exceeded."""
         limits, rows = self.limits, self._rows
         self._depth += 1
@@ -67,7 +66,7 @@ class Meter:
         finally:
             self._depth, self._rows = self._depth - 1, rows
 
-    def add_list(self, count: Any) -> None:
+    def add_list(self, count: object) -> None:
         """Counts the fields below once for each row of a list. `count`: the limit in the request, if any."""
         if isinstance(count, int):
             _require(count, self.limits.page_rows, PAGE_TOO_LARGE, "rows in one list")
@@ -75,7 +74,7 @@ class Meter:
             count = ASSUMED_ROWS if self._rows == 1 else ASSUMED_INNER_ROWS
         self._rows *= count
 
-    def add_values(self, count: Any) -> None:
+    def add_values(self, count: object) -> None:
         """Counts a list of values, which has no fields below it."""
         self.add_list(count)
         self.add_cost(self._rows)
@@ -84,13 +83,13 @@ class Meter:
         self._cost += value_count
         _require(self._cost, self.limits.cost, TOO_COSTLY, "values in its response")
 
-    def check_page(self, advice: str) -> Callable[[list[Any]], list[Any]] | None:
+    def check_page(self, advice: str) -> Callable[[list[object]], list[object]] | None:
         """A function that returns a list unchanged, or raises an error if it has too many rows."""
         most = self.limits.page_rows
         if most is None:
             return None
 
-        def check(rows: list[Any]) -> list[Any]:
+        def check(rows: list[object]) -> list[object]:
             if len(rows) > most:
                 raise GraphQLError(
                     f"there are more than {most} rows: {advice}",

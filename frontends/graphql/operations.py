@@ -1,12 +1,12 @@
-"""Operations: a text is parsed and validated once, and compiled once for each form of its variables.
+"""Operations: a text is parsed and validated once, and compiled once for each structure of its variables.
 
     query ($day: Date!, $where: FlightsWhere) { ... }
 
-    {"day": "2013-01-01", "where": {"carrier": {"eq": "UA"}}}  ->  form  day, where{carrier{eq}}     key of the plans
-                                                                   parameters  [date(2013, 1, 1), "UA"]
+    {"day": "2013-01-01", "where": {"carrier": {"eq": "UA"}}}  ->  structure  day, where{carrier{eq}}  key of the plans
+                                                                   parameters [date(2013, 1, 1), "UA"]
 
-Sometimes the plan depends on the value of a variable, not only on its form: in @skip and @include, as an enum, inside a
-JSON literal. The form then contains the value.
+Sometimes the plan depends on the value of a variable, not only on its structure: in @skip and @include, as an enum,
+inside a JSON literal. The structure then contains the value.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ from phantomdb.frontends.graphql.planning.slots import with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.enums import lenient
 
-CACHED_FORMS = 100  # of one operation
+CACHED_STRUCTURES = 100  # of one operation
 NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field
 _RULES = tuple(map(lenient, RULES))
 
@@ -105,7 +105,7 @@ class Operation:
         if self.introspects and not schema.limits.introspection:
             raise RequestError([GraphQLError("Introspection is switched off here.")], INTROSPECTION_DISABLED)
         self._by_value, self._written = uses(schema, nodes)
-        self._forms: Bounded[Any, CompiledOperation] = Bounded(CACHED_FORMS)
+        self._compiled: Bounded[Hashable, CompiledOperation] = Bounded(CACHED_STRUCTURES)
         self.counter: RunCounter | None = None  # of its runs on the fast path
 
     @property
@@ -133,17 +133,18 @@ class Operation:
         new.reads_types = self.definition.operation is OperationType.QUERY
         return new
 
-    def request(self, inputs: Mapping[str, Any]) -> Request:
-        """The request for these variables. RequestError: they do not match their definitions in the text."""
-        variables, slotted, form, parameters = self.variables(inputs)
-        form = form, len(self.schema.untyped)
-        compiled = self._forms.get(form)
+    def request(self, inputs: Mapping[str, object]) -> Request:
+        """The request for these variables. Raises RequestError if they do not match their definitions in the text."""
+        variables, slotted, structure, parameters = self.variables(inputs)
+        structure = structure, len(self.schema.untyped)
+        compiled = self._compiled.get(structure)
         if compiled is None:
-            compiled = self._forms.put(form, self._compile(slotted, len(parameters), inputs))
+            compiled = self._compiled.put(structure, self._compile(slotted, len(parameters), inputs))
         return Request(compiled, parameters, variables)
 
-    def variables(self, inputs: Mapping[str, Any]) -> tuple[VariableValues, VariableValues, Hashable, list[Any]]:
-        """(variables, the same with Slots, their form, parameters). May raise RequestError."""
+    def variables(self, inputs: Mapping[str, object]) -> tuple[VariableValues, VariableValues, Hashable, list[Any]]:
+        """Coerces the inputs. Returns the variables, the variables with Slots in place of values, their structure, and
+        the parameters. May raise RequestError."""
         if not self.definition.variable_definitions:
             return _NO_VARIABLES, _NO_VARIABLES, (), []
         values = get_variable_values(self.schema.graphql, self.definition.variable_definitions, dict(inputs), 10)
@@ -155,20 +156,22 @@ class Operation:
             node.variable.name.value: type_from_ast(self.schema.graphql, node.type)
             for node in self.definition.variable_definitions
         }
-        parameters: list[Any] = []
-        slotted, form = {}, []
+        parameters: list[object] = []
+        slotted, structure = {}, []
         for name, value in values.coerced.items():
-            own: Any = True
+            own: object = True
             if name in self._written:
                 slotted[name] = value
             elif self.introspects or name in self._by_value:
                 slotted[name], own = value, repr(value)
             else:
                 slotted[name], own = with_slots(value, types[name], parameters)
-            form.append((name, own))
-        return values, VariableValues(values.sources, slotted), tuple(form), parameters
+            structure.append((name, own))
+        return values, VariableValues(values.sources, slotted), tuple(structure), parameters
 
-    def _compile(self, slotted: VariableValues, parameter_count: int, inputs: Mapping[str, Any]) -> CompiledOperation:
+    def _compile(
+        self, slotted: VariableValues, parameter_count: int, inputs: Mapping[str, object]
+    ) -> CompiledOperation:
         compiler, root_type = self.compiler(slotted, parameter_count), self.root_type
         fields: list[Any] = []
         members: list[tuple[str, int, int, JsonShape, bool]] = []
@@ -213,7 +216,7 @@ def read_operations(schema: Schema, text: str) -> dict[str, Operation]:
 
 
 def operations_of(schema: Schema, document: DocumentNode) -> dict[str, Operation]:
-    """The same for a parsed document. May raise RequestError."""
+    """Validates a parsed document, and returns its operations as read_operations() does. May raise RequestError."""
     errors = validate(schema.graphql, document, _RULES)
     if errors:
         raise RequestError(errors if schema.limits.introspection else without_suggestions(errors), VALIDATION_FAILED)
@@ -252,7 +255,7 @@ def select_operation(operations: Mapping[str, Operation], name: str | None) -> O
 def _nodes(root: Node) -> list[Node]:
     """A node and all its descendants."""
     below: list[Node] = []
-    waiting: list[Any] = [root]
+    waiting: list[object] = [root]
     while waiting:
         node = waiting.pop()
         if isinstance(node, Node):
@@ -264,14 +267,14 @@ def _nodes(root: Node) -> list[Node]:
 
 
 def uses(schema: Schema, roots: Iterable[Any]) -> tuple[set[str], set[str]]:
-    """(variables on whose value a plan depends, variables on which no plan depends). The first are in directives, in
-    literals of a scalar, or sizes of pages; a mutation writes the second."""
+    """Returns the variables on whose value a plan depends, and those on which no plan depends. The first are in
+    directives, in literals of a scalar, or sizes of pages; a mutation writes the second."""
     info = TypeInfo(schema.graphql)
     by_value: set[str] = set()
     written, used = Counter[str](), Counter[str]()
 
     class Finder(Visitor):
-        def enter(self, node: Node, *_: Any) -> None:
+        def enter(self, node: Node, *_: object) -> None:
             is_by_value = (
                 isinstance(node, DirectiveNode)
                 or (
@@ -298,7 +301,7 @@ def uses(schema: Schema, roots: Iterable[Any]) -> tuple[set[str], set[str]]:
     return by_value, {name for name, count in written.items() if used[name] == count}
 
 
-def _meaning(info: TypeInfo) -> Any:
+def _meaning(info: TypeInfo) -> object:
     """The SchemaField of the field that is visited."""
     field = info.get_field_def()
     return None if field is None else field.extensions.get(SCHEMA_FIELD)

@@ -7,7 +7,6 @@ document with its fragments, lay it out anew and add __typename. So operations a
 from __future__ import annotations
 
 from hashlib import sha256
-from typing import Any
 
 from graphql import (
     REMOVE,
@@ -45,8 +44,8 @@ class StoredOperations:
         return len(self._canonical)
 
     def add(self, text: str, *ids: str) -> str:
-        """Stores a document under its SHA-256, which is returned, and under `ids`. GraphQLError: it cannot be parsed,
-        and is stored by its ids only."""
+        """Stores a document under its SHA-256, which is returned, and under `ids`. Raises GraphQLError if it cannot be
+        parsed, and is stored by its ids only."""
         digest = digest_of(text)
         self._by_id |= dict.fromkeys((digest, *ids), text)
         self._longest = max(self._longest, len(text))
@@ -70,7 +69,7 @@ class StoredOperations:
 
 
 class _WithoutTypename(Visitor):
-    def enter_field(self, node: FieldNode, *_: Any) -> Any:
+    def enter_field(self, node: FieldNode, *_: object) -> object:
         return REMOVE if node.name.value == "__typename" and node.alias is None else None
 
 

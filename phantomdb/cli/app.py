@@ -130,7 +130,7 @@ def restore(
             help="A new folder for the database; or a node of a new cluster, which reads BACKUP on its own machine.",
         ),
     ],
-    moment: Annotated[
+    as_of: Annotated[
         str | None,
         typer.Option(
             "--at", metavar="TIME", help="Restore as of this time: 2026-12-24T18:30:00 (UTC).", show_default=False
@@ -145,13 +145,13 @@ def restore(
     from phantomdb.cli import backups, maintenance
 
     if backups.is_archive(backup):
-        backups.restore(backup, target, None if moment is None else maintenance.time_of(moment), history)
+        backups.restore(backup, target, None if as_of is None else maintenance.time_of(as_of), history)
     elif history is not None:
         raise typer.BadParameter("only scheduled backups have several histories", param_hint="--history")
     elif "://" in target:
-        maintenance.restore_into_cluster(Path(backup), target, moment)
+        maintenance.restore_into_cluster(Path(backup), target, as_of)
     else:
-        maintenance.restore(Path(backup), Path(target), moment)
+        maintenance.restore(Path(backup), Path(target), as_of)
 
 
 @app.command("backups")
@@ -223,7 +223,7 @@ def backup(
 def copy(
     target: Annotated[str, typer.Argument(metavar="DIR|URL", help="The folder of a database, or a server's URL.")],
     folder: Annotated[Path, typer.Argument(metavar="COPY", help="A new folder; for a URL, on the server.")],
-    moment: Annotated[
+    as_of: Annotated[
         str | None,
         typer.Option(
             "--at",
@@ -237,7 +237,7 @@ def copy(
     their files, so this is quick at any size."""
     from phantomdb.cli import maintenance
 
-    maintenance.copy(target, folder, as_of=None if moment is None else maintenance.time_of(moment))
+    maintenance.copy(target, folder, as_of=None if as_of is None else maintenance.time_of(as_of))
 
 
 @app.command()
@@ -361,7 +361,7 @@ def import_(
         raise InvalidArgument("give only one of --create, --append and --replace")
     if table is None and file == "-":
         raise InvalidArgument("standard input has no name: use --table")
-    form = Dialect(
+    dialect = Dialect(
         format_name,
         transfer.mark_of(delimiter),
         transfer.mark_of(quote),
@@ -377,7 +377,7 @@ def import_(
         target,
         Import(
             file,
-            form,
+            dialect,
             Name.parse(table) if table else Name("", transfer.table_name(file)),
             modes[0] if modes else None,
             _names(columns),
@@ -410,7 +410,7 @@ def export(
     """Write a table or the rows of a query to a file."""
     from phantomdb.cli import transfer
 
-    form = transfer.format_of(
+    file_format = transfer.format_of(
         file,
         format_name or ("csv" if file == "-" else None),
         delimiter=delimiter,
@@ -419,7 +419,7 @@ def export(
         header=header,
         encoding=encoding,
     )
-    transfer.export(target, what, file, form)
+    transfer.export(target, what, file, file_format)
 
 
 @app.command(cls=BriefCommand)

@@ -65,11 +65,11 @@ def show(where: str, *, as_json: bool) -> None:
         for history, of_history in contents.items()
     ]
     if as_json:
-        taken = [{"taken": moment, "bytes": count} for moment, count in bases]
+        taken = [{"taken": when, "bytes": count} for when, count in bases]
         print_json({"spans": _spans(spans), "bases": taken, "histories": histories, "warning": warning})
         return
     _print_spans(spans)
-    print_table("\nbase backups", ["taken", "size>"], [[moment, size(count)] for moment, count in bases])
+    print_table("\nbase backups", ["taken", "size>"], [[when, size(count)] for when, count in bases])
     columns = ["history", "database", "role"]
     print_table("\nhistories", columns, [[str(history[column]) for column in columns] for history in histories])
     if warning is not None:
@@ -86,13 +86,13 @@ def verify(where: str, history: str | None, scratch: Path | None, *, as_json: bo
     """Reports each problem on a line of standard error, and then exits with status 1."""
     with progress("verifying:") as report:
         found = verification.verify(_place(where), history, None if scratch is None else str(scratch), report)
-    moment = None if found.moment is None else shown(found.moment)
+    when = None if found.moment is None else shown(found.moment)
     if as_json:
-        facts = {"files": found.files, "restored": moment, "database": found.counts}
+        facts = {"files": found.files, "restored": when, "database": found.counts}
         print_json({**facts, "spans": _spans(found.spans), "problems": found.problems})
     else:
         _print_spans(found.spans)
-        restored = "failed" if moment is None else f"as of {moment}, with sound tables and indexes"
+        restored = "failed" if when is None else f"as of {when}, with sound tables and indexes"
         if unchecked := found.counts.get("unchecked_indexes"):
             restored += f"; indexes over Python functions ({unchecked}) were not compared with their tables"
         print_facts({"files read": found.files, "restore": restored, "problems": len(found.problems) or "none"})
@@ -103,7 +103,7 @@ def verify(where: str, history: str | None, scratch: Path | None, *, as_json: bo
 
 
 def assign(where: str, to: str) -> None:
-    """`to`: a history, or the folder of a database that is not open."""
+    """Gives a place of backups to a history. `to` is its id, or the folder of a database that is not open."""
     place = _place(where)
     if Path(to).is_dir():
         with phantomdb.open(to, create=False) as db:

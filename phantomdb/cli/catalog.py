@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Protocol
 
 from phantomdb.cli.drawing import Rows
 from phantomdb.core.errors.statements import UndefinedTable
@@ -17,7 +17,7 @@ _KINDS = "CASE c.relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' WHEN 'S' THE
 class Query(Protocol):
     """Runs a query and returns its rows."""
 
-    def __call__(self, text: str, parameters: Sequence[Any] = ()) -> Rows: ...
+    def __call__(self, text: str, parameters: Sequence[object] = ()) -> Rows: ...
 
 
 def like(pattern: str) -> str:
@@ -29,7 +29,7 @@ def like(pattern: str) -> str:
 
 
 def _split(pattern: str) -> tuple[str, str]:
-    """(schema, name) as patterns."""
+    """Splits a pattern into one for the schema and one for the name."""
     schema, _, name = pattern.rpartition(".")
     return like(schema), like(name)
 

@@ -3,13 +3,24 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
 from phantomdb.cli.exit_status import EXIT_FAILED
+
+if TYPE_CHECKING:
+    from phantomdb.protocol.cluster_status import (
+        ClusterStatus,
+        GroupStatus,
+        MoveStatus,
+        NodeStatus,
+        ReplicaStatus,
+        ShardingStatus,
+        SplitStatus,
+    )
 
 PAUSE_S = 0.1
 nodes = typer.Typer(
@@ -87,27 +98,28 @@ def status(
             typer.echo(f"The loss of zone {zone} would stop {stopped}.")
 
 
-def _held(node: int, spread: dict[str, Any]) -> list[dict[str, Any]]:
+def _held(node: int, spread: ShardingStatus) -> list[ReplicaStatus]:
     return [replica for group in spread["groups"] for replica in group["replicas"] if replica["node"] == node]
 
 
-def _stopped_without(zone: str, cluster: dict[str, Any]) -> str:
-    def loses_majority(holders: list[dict[str, Any]], without_vote: str) -> bool:
+def _stopped_without(zone: str, cluster: ClusterStatus) -> str:
+    def loses_majority(holders: Sequence[NodeStatus | ReplicaStatus], without_vote: str) -> bool:
         voters = {one["node"] for one in holders if one["role"] != without_vote}
         return 2 * len(voters - lost) <= len(voters)
 
     lost = {node["node"] for node in cluster["nodes"] if node.get("zone") == zone}
     if loses_majority(cluster["nodes"], "learner"):
         return "the whole cluster"
+    sharding = cluster.get("spread")
     groups = [
         str(group["group"])
-        for group in (cluster.get("spread") or {}).get("groups", ())
+        for group in (sharding["groups"] if sharding else ())
         if loses_majority(group["replicas"], "joining")
     ]
     return f"group{'s' if len(groups) > 1 else ''} {', '.join(groups)}" if groups else ""
 
 
-def _share(node: int, spread: dict[str, Any]) -> list[str]:
+def _share(node: int, spread: ShardingStatus) -> list[str]:
     from phantomdb.cli.output import size
 
     held = _held(node, spread)
@@ -119,7 +131,7 @@ def _share(node: int, spread: dict[str, Any]) -> list[str]:
     ]
 
 
-def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
+def _print_groups(spread: ShardingStatus, members: list[int]) -> None:
     from phantomdb.cli.output import print_table, size
 
     numbers = sorted({*members, *(replica["node"] for group in spread["groups"] for replica in group["replicas"])})
@@ -127,7 +139,7 @@ def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
     for group in spread["groups"]:
         replicas = group["replicas"]
         marks = {
-            replica["node"]: REPLICA_PROBLEMS.get(replica["problem"]) or REPLICA_MARKS[replica["role"]]
+            replica["node"]: REPLICA_PROBLEMS.get(replica["problem"] or "") or REPLICA_MARKS[replica["role"]]
             for replica in sorted(replicas, key=lambda replica: replica["role"] != "leaving")
         }
         rows.append(
@@ -151,8 +163,8 @@ def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
         )
     for one in balance["moves"]:
         typer.echo(f"{_upper_first(_move_text(one))}.")
-    for one in balance["splits"]:
-        typer.echo(f"{_upper_first(_split_text(one))}.")
+    for split in balance["splits"]:
+        typer.echo(f"{_upper_first(_split_text(split))}.")
     for reason in balance["waits"]:
         typer.echo(f"Held up: {reason}.")
     if balance["is_paused"]:
@@ -163,7 +175,7 @@ def _upper_first(text: str) -> str:
     return text[:1].upper() + text[1:]
 
 
-def _move_text(move: dict[str, Any]) -> str:
+def _move_text(move: MoveStatus) -> str:
     from phantomdb.cli.output import size
 
     return (
@@ -173,13 +185,13 @@ def _move_text(move: dict[str, Any]) -> str:
     )
 
 
-def _split_text(split: dict[str, Any]) -> str:
+def _split_text(split: SplitStatus) -> str:
     return f"splitting group {split['group']} into {split['group']} and {split['new_group']}" + (
         ", which elects its leader" if split["step"] == "electing" else ""
     )
 
 
-def _sharding_verdict(spread: dict[str, Any]) -> str:
+def _sharding_verdict(spread: ShardingStatus) -> str:
     survives = spread["survives"]
     if spread["phase"] != "spread":
         return "The tables are being spread: phantomdb cluster spread shows how far that is."
@@ -199,17 +211,17 @@ def _nodes(count: int) -> str:
     return f"{count} node{'s' if count > 1 else ''}"
 
 
-def _answers(node: dict[str, Any]) -> str:
+def _answers(node: NodeStatus) -> str:
     if node["is_alive"]:
         return "yes"
     return "no" if node["silent_s"] is None else f"not for {node['silent_s']:g} s"
 
 
-def _behind(node: dict[str, Any]) -> str:
+def _behind(node: NodeStatus) -> str:
     return "?" if node["lag_s"] is None else f"{node['lag_s']:g} s"
 
 
-def _verdict(cluster: dict[str, Any]) -> str:
+def _verdict(cluster: ClusterStatus) -> str:
     """What the table means."""
     survives, voters = cluster["survives"], sum(node["role"] != "learner" for node in cluster["nodes"])
     if survives is None:
@@ -272,7 +284,7 @@ def drain(
 
     The cluster finishes by itself, also if this command is interrupted; run it again to see how far it is."""
 
-    def left(spread: dict[str, Any]) -> int:
+    def left(spread: ShardingStatus) -> int:
         held = len(_held(node, spread))
         if held and node not in spread["balance"]["draining"]:
             _fail(f"The drain of node {node} was cancelled.")
@@ -295,7 +307,7 @@ def move(
 ) -> None:
     """Move one replica of a group. Unless balancing is paused, the cluster may move it back."""
 
-    def left(spread: dict[str, Any]) -> int:
+    def left(spread: ShardingStatus) -> int:
         roles = {replica["node"]: replica["role"] for replica in _group(group, spread)["replicas"]}
         if target not in roles:
             _fail(f"The move was given up, since node {target} went silent or is being drained.")
@@ -329,6 +341,7 @@ def balance(
     _ask(url, "balance", pause, replace_after_s)
     if pause is None and replace_after_s is None:
         found = _follow(url, lambda spread: spread["balance"]["steps"] or not spread["balance"]["is_at_rest"])
+        assert found is not None  # the server has refused the question above unless tables are sharded
         if any(len(group["replicas"]) < found["copies"] for group in found["groups"]):
             _fail(f"Some groups have fewer than {found['copies']} replicas, and no node is free to take one.")
         typer.echo(
@@ -344,14 +357,13 @@ def balance(
         )
 
 
-def _group(number: int, spread: dict[str, Any]) -> dict[str, Any]:
-    groups: list[dict[str, Any]] = spread["groups"]
-    return next(group for group in groups if group["group"] == number)
+def _group(number: int, spread: ShardingStatus) -> GroupStatus:
+    return next(group for group in spread["groups"] if group["group"] == number)
 
 
-def _say_placed(text: str, spread: dict[str, Any]) -> None:
+def _say_placed(text: str, spread: ShardingStatus | None) -> None:
     typer.echo(text)
-    if not spread["balance"]["is_paused"]:
+    if spread and not spread["balance"]["is_paused"]:
         typer.echo("The cluster may change that to even out, unless you run phantomdb cluster balance --pause.")
 
 
@@ -360,7 +372,7 @@ def _fail(text: str) -> None:
     raise typer.Exit(EXIT_FAILED)
 
 
-def _follow(url: str, left: Callable[[dict[str, Any]], int]) -> dict[str, Any]:
+def _follow(url: str, left: Callable[[ShardingStatus], int]) -> ShardingStatus | None:
     """Show what moves until no steps are `left`, and return the last status of the groups. Any node may die."""
     from phantomdb.cli.output import step_progress
     from phantomdb.client.cluster import statuses
@@ -368,7 +380,7 @@ def _follow(url: str, left: Callable[[dict[str, Any]], int]) -> dict[str, Any]:
     most, told = 0, set[str]()
     with step_progress() as report:
         for cluster in statuses(url, PATIENCE_S):
-            spread: dict[str, Any] = cluster["spread"] or {}
+            spread = cluster["spread"]
             if not spread or not (steps := left(spread)):
                 break
             most = max(most, steps)
@@ -388,7 +400,7 @@ def remove(url: Url, node: Node) -> None:
     from phantomdb.client.cluster import ask, nodes_at
     from phantomdb.core.errors import InvalidArgument
 
-    def has_node(status: dict[str, Any]) -> bool:
+    def has_node(status: ClusterStatus) -> bool:
         return any(one["node"] == node for one in status["nodes"])
 
     # A leader that removes itself may end before it has answered, and the URL may name only that node.
@@ -405,7 +417,7 @@ def remove(url: Url, node: Node) -> None:
         _warn_after_removal(node, len(before["nodes"]) - 1, spread)
 
 
-def _warn_after_removal(node: int, left: int, spread: dict[str, Any]) -> None:
+def _warn_after_removal(node: int, left: int, spread: ShardingStatus) -> None:
     if left < spread["copies"]:
         typer.echo(
             f"Each group should have {spread['copies']} replicas, and the cluster is down to {_nodes(left)}: "
@@ -443,7 +455,7 @@ def transfer(
     if node is None:
         raise typer.BadParameter("name the node that should lead the group", param_hint="NODE")
 
-    def left(spread: dict[str, Any]) -> int:
+    def left(spread: ShardingStatus) -> int:
         found = _group(group, spread)
         if node not in (found["leader"], found["planned_leader"]):
             _fail(
@@ -615,7 +627,7 @@ def _numbers(text: str, rule: str) -> set[int]:
         raise InvalidArgument(f"{rule}, with commas between them") from None
 
 
-def _ask(url: str, what: str, *arguments: Any) -> Any:
+def _ask(url: str, what: str, *arguments: object) -> Any:
     from phantomdb.client.cluster import ask, nodes_at
 
     return ask(nodes_at(url), what, *arguments)

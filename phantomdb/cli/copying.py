@@ -22,7 +22,8 @@ class StandardCopy(NamedTuple):
 
 
 def standard_copy(text: str) -> StandardCopy | None:
-    """None for any other statement, and for an unreadable one, whose error appears when it runs."""
+    """Recognizes a COPY from STDIN or to STDOUT. None for any other statement, and for an unreadable one, whose error
+    appears when it runs."""
     if "std" not in text.lower():
         return None
     from phantomdb.core._ext.text import sql_text

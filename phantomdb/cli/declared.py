@@ -73,7 +73,7 @@ def with_options(brief: Collection[str] = (), **declared: type[Declared]) -> Cal
     return decorated
 
 
-def _value(item: dataclasses.Field[Any], value: Any) -> Any:
+def _value(item: dataclasses.Field[Any], value: Any) -> object:
     if value is None and "source" in item.metadata:  # it was not named
         return item.default
     return tuple(value or ()) if item.metadata["kind"] is tuple else value

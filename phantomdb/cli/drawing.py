@@ -62,7 +62,7 @@ PLAIN = Frame("", " -+ ", "", " | ")
 BOXED = Frame("┌─┬┐", "├─┼┤", "└─┴┘", "│││")
 
 
-def _short_vector(value: Any, type_: Type) -> str:
+def _short_vector(value: object, type_: Type) -> str:
     text = output_text(value, type_)
     if len(elements := text.split(",")) <= DIMENSIONS_MAX:
         return text

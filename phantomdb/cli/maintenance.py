@@ -121,16 +121,16 @@ def _open_backup(folder: Path) -> phantomdb.Database:
     return phantomdb.open(folder, read_only=True, retention_s=KEPT_S)
 
 
-def time_of(moment: str) -> datetime:
+def time_of(text: str) -> datetime:
     try:
-        return datetime.fromisoformat(moment)
+        return datetime.fromisoformat(text)
     except ValueError:
-        raise InvalidArgument(f"{moment!r} is not a time: 2026-12-24T18:30:00, or 2026-12-24T18:30:00+01:00") from None
+        raise InvalidArgument(f"{text!r} is not a time: 2026-12-24T18:30:00, or 2026-12-24T18:30:00+01:00") from None
 
 
-def restore(backup: Path, folder: Path, moment: str | None) -> None:
-    """`moment` is an ISO date and time, in UTC unless it has a zone. Raises InvalidArgument."""
-    if moment is None:
+def restore(backup: Path, folder: Path, time_text: str | None) -> None:
+    """`time_text` is an ISO date and time, in UTC unless it has a zone. Raises InvalidArgument."""
+    if time_text is None:
         with _open_backup(backup) as db:
             db.checkpoint(folder.absolute())
         _open_backup(folder).close()
@@ -138,20 +138,20 @@ def restore(backup: Path, folder: Path, moment: str | None) -> None:
         return
     from phantomdb.core.backups.point_in_time import restore_as_of
 
-    as_of = time_of(moment)
+    as_of = time_of(time_text)
     with _open_backup(backup) as db:
         restore_as_of(db, folder.absolute(), as_of)
-    console().print(f"{folder} has what {backup} had at {moment}", markup=False)
+    console().print(f"{folder} has what {backup} had at {time_text}", markup=False)
 
 
-def restore_into_cluster(backup: Path, url: str, moment: str | None) -> None:
+def restore_into_cluster(backup: Path, url: str, time_text: str | None) -> None:
     """Raises InvalidArgument, and the node's errors."""
     from concurrent.futures import ThreadPoolExecutor, wait
 
     from phantomdb.client.cluster import ask, ask_once, nodes_at
     from phantomdb.protocol.servers import without_key
 
-    if moment is not None:
+    if time_text is not None:
         raise InvalidArgument("--at needs a folder: restore into one, and then that folder into the cluster")
     ask(nodes_at(url), "restored")
     with ThreadPoolExecutor(1) as pool, progress("restoring") as report:

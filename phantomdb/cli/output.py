@@ -62,18 +62,18 @@ def time_of(timestamp: int) -> str:
     if not timestamp:
         return "-"
     try:
-        moment = moment_of(timestamp)
+        when = moment_of(timestamp)
     except OverflowError:
         return str(timestamp)
     counter = timestamp & ((1 << COUNTER_BITS) - 1)
-    return moment.strftime("%Y-%m-%d %H:%M:%S.%f") + (f"+{counter}" if counter else "")
+    return when.strftime("%Y-%m-%d %H:%M:%S.%f") + (f"+{counter}" if counter else "")
 
 
 def is_timestamp(column: str) -> bool:
     return column == "ts" or column.endswith("_ts")
 
 
-def cell(column: str, value: Any) -> str:
+def cell(column: str, value: object) -> str:
     """A value as a table cell, formatted according to its column's name."""
     if isinstance(value, bytes):
         return short(value)
@@ -92,7 +92,7 @@ def folder_bytes(folder: Path) -> int:
     return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
 
 
-def print_json(value: Any) -> None:
+def print_json(value: object) -> None:
     json.dump(value, sys.stdout, indent=2, default=lambda item: text_of(bytes(item)))
     sys.stdout.write("\n")
 
@@ -118,7 +118,7 @@ def print_table(title: str, columns: list[str], rows: list[list[str]], *, note: 
     console().print(table)
 
 
-def print_facts(facts: dict[str, Any]) -> None:
+def print_facts(facts: Facts) -> None:
     width = max(map(len, facts), default=0)
     for name, value in facts.items():
         console().print(f"{name.replace('_', ' '):{width}}  {value}", markup=False)

@@ -14,7 +14,7 @@ GRANT_OPTION = re.compile(r"\s+WITH\s+GRANT\s+OPTION(?=\s*;?\s*$)", re.IGNORECAS
 
 def grantees_of(text: str) -> list[str]:
     """The roles to which a statement gives objects, privileges or a policy, or from which it takes them. The owner
-    "postgres" is left out, since it stands for the admin. SyntaxFailure."""
+    "postgres" is left out, since it stands for the admin. Raises SyntaxFailure."""
     from phantomdb.frontends.sql.syntax.parse import Statement
 
     node = Statement(text).node

@@ -244,7 +244,7 @@ def _piped(file: IO[bytes], spooled: Callable[[IO[bytes]], AbstractContextManage
 # -------------------------------------------------------------------- export
 
 
-def export(source: str, what: str, target: str, form: FileFormat) -> None:
+def export(source: str, what: str, target: str, file_format: FileFormat) -> None:
     """Export a table, given by name, or a query."""
     started = time.perf_counter()
     is_file = target != "-"
@@ -255,11 +255,11 @@ def export(source: str, what: str, target: str, form: FileFormat) -> None:
         packing(target, plain) as file,
     ):
         if isinstance(db, phantomdb.Database):
-            count = write_named(db.frontend("sql"), what, file, form, progress.set_rows)
+            count = write_named(db.frontend("sql"), what, file, file_format, progress.set_rows)
         else:
             from phantomdb.client.files import export as export_from
 
-            count = db._source.run(export_from, what, file, form)
+            count = db._source.run(export_from, what, file, file_format)
         file.flush()
     if is_file:
         seconds = time.perf_counter() - started

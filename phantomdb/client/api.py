@@ -30,7 +30,7 @@ INSTEAD = {
 
 
 class QueryMethods(Api, Resource):
-    """Of a database and of a transaction."""
+    """The methods that a database and a transaction share."""
 
     _pool: Pool
     __iter__ = None  # or Python would iterate by db[0], db[1], ...
@@ -62,7 +62,7 @@ class TransactionMethods(QueryMethods):
 
     @property
     def commit_timestamp(self) -> int | None:
-        """None before the commit."""
+        """The timestamp of the commit; None before the commit."""
         return self._source.commit_timestamp
 
 

@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.errors import ConnectionLost, NotLeader
 from phantomdb.protocol.questions import ask, ask_once, nodes_at
 from phantomdb.protocol.servers import split_url, with_address
+
+if TYPE_CHECKING:
+    from phantomdb.protocol.cluster_status import ClusterStatus
 
 __all__ = ["ask", "ask_once", "compared", "compared_groups", "follower_of", "nodes_at", "statuses"]
 
@@ -33,7 +36,7 @@ def follower_of(url: str) -> tuple[int, str] | None:
     return best["node"], with_address(parts._replace(query=query), best["address"])
 
 
-def statuses(url: str, timeout_s: float) -> Iterator[dict[str, Any]]:
+def statuses(url: str, timeout_s: float) -> Iterator[ClusterStatus]:
     """The cluster's status again and again, also after the node of `url` has died."""
     parts, target = split_url(url if "://" in url else f"phantomdb://{url}"), nodes_at(url)
     addresses: list[str] = []
@@ -48,12 +51,12 @@ def statuses(url: str, timeout_s: float) -> Iterator[dict[str, Any]]:
 def compared(url: str) -> dict[int, str | None]:
     """Each node's digest of its data at one common timestamp; None for a node that does not answer."""
     text = url if "://" in url else f"phantomdb://{url}"
-    nodes, moment = ask(nodes_at(text), "status")["nodes"], ask(nodes_at(text), "moment")
+    nodes, position = ask(nodes_at(text), "status")["nodes"], ask(nodes_at(text), "moment")
     parts = split_url(text)
 
     def digest(node: dict[str, Any]) -> str | None:
         try:
-            return str(ask_once(nodes_at(with_address(parts, node["address"])), "digest", moment, is_patient=True))
+            return str(ask_once(nodes_at(with_address(parts, node["address"])), "digest", position, is_patient=True))
         except (ConnectionLost, NotLeader):
             return None
 
@@ -62,12 +65,12 @@ def compared(url: str) -> dict[int, str | None]:
 
 
 def compared_groups(url: str) -> dict[int, dict[int, str | None]]:
-    """The same for the groups of spread tables: by group, the digest of each node that holds it."""
+    """Like compared() for the groups of sharded tables: by group, the digest of each node that holds it."""
     text = url if "://" in url else f"phantomdb://{url}"
     status, parts = ask(nodes_at(text), "status"), split_url(text)
     if not status.get("spread"):
         return {}
-    moments = ask(nodes_at(text), "group_moments")
+    positions = ask(nodes_at(text), "group_moments")
     found: dict[int, dict[int, str | None]] = {
         group["group"]: {replica["node"]: None for replica in group["replicas"]} for group in status["spread"]["groups"]
     }
@@ -75,7 +78,7 @@ def compared_groups(url: str) -> dict[int, dict[int, str | None]]:
     def add_digests(node: dict[str, Any]) -> None:
         with suppress(ConnectionLost, NotLeader):
             for group, digest in ask_once(
-                nodes_at(with_address(parts, node["address"])), "group_digests", moments, is_patient=True
+                nodes_at(with_address(parts, node["address"])), "group_digests", positions, is_patient=True
             ):
                 found[group][node["node"]] = digest
 

@@ -19,7 +19,7 @@ from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionSt
 from phantomdb.client.texts import Effect, may_write
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
 from phantomdb.core.values import Type
-from phantomdb.protocol.answers import Documents, Done, Failure, Rows, State
+from phantomdb.protocol.answers import Documents, Done, Failure, Message, Rows, State
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import (
     STATE_LOST,
@@ -41,7 +41,6 @@ STOP_TIMEOUT_S = 1.0  # the wait for a cancelled call to stop; then the next cal
 SESSION_BYTES = 16
 
 IDLE, CALLING, CLOSED, FORKED = ConnectionState  # a global is quicker than a member
-Message = list[Any]  # an answer with its call's number; protocol/answers.py names the fields
 _FAILURE, _NEW_ROUTES = Failure.status, int(State.NEW_ROUTES)
 _OF_THE_SOCKET = frozenset(("next", "item", "snapshot"))  # these name what has ended with it
 _READING = frozenset(
@@ -95,7 +94,7 @@ class Connection:
     call."""
 
     def __init__(self, dialer: Dialer, driver: Driver, routes: Routing, *, is_routed: bool = False) -> None:
-        """`is_routed`: its calls were sent to it by their route."""
+        """`is_routed`: calls come to this connection by their route, and are not routed again."""
         self._routes, self.routes = routes, None if is_routed else routes
         self.delegate: Connection | None = None  # runs this session's call at another node
         self._dialer, self.driver, self.turn = dialer, driver, driver.new_turn()
@@ -130,7 +129,7 @@ class Connection:
 
     @property
     def address(self) -> str | None:
-        """Of its node, as the cluster names it."""
+        """The address of the connection's node, as the cluster names it."""
         return None if self.transport is None else self._welcome.address
 
     @property
@@ -147,7 +146,7 @@ class Connection:
         return self._interrupted == self.number
 
     def use(self, driver: Driver) -> None:
-        """From now on this driver waits."""
+        """Lets this driver do the waiting from now on."""
         self.driver, self.turn = driver, driver.new_turn()
         if self.transport is not None:
             self.transport.use(driver)
@@ -156,8 +155,8 @@ class Connection:
     # ---------------------------------------------------------------- the socket
 
     async def open(self, *, resumes: bool = False) -> Transport:
-        """`resumes`: a server may have got a call that is sent again. Raises ConnectionLost, and the server's errors
-        such as Unauthorized."""
+        """Connects and logs in. `resumes`: a server may have got a call that is sent again. Raises ConnectionLost, and
+        the server's errors such as Unauthorized."""
         session = self.session
         resumes, self._is_in_doubt = resumes or self._is_in_doubt, False
         self.statements.clear()
@@ -200,7 +199,7 @@ class Connection:
 
     # ---------------------------------------------------------------- calls
 
-    async def call(self, *call: Any, number: int = 0) -> Message:
+    async def call(self, *call: object, number: int = 0) -> Message:
         """Takes a call's name and arguments, and returns the answer. Raises the server's errors. `number` repeats an
         earlier call.
 
@@ -234,8 +233,9 @@ class Connection:
         if self.state is IDLE and self.session.transaction is NONE:
             await self.driver.in_turn(self.turn, self.call, "timestamp")
 
-    async def call_briefly(self, *call: Any) -> Message:
-        """For a caller that has been told to stop: a server that is silent for a moment counts as lost."""
+    async def call_briefly(self, *call: object) -> Message:
+        """Like call(), for a caller that has been told to stop: a server that is silent for STOP_TIMEOUT_S counts as
+        lost."""
         patience, self._patience = self._patience, within(STOP_TIMEOUT_S)
         try:
             return await self.call(*call)
@@ -251,7 +251,7 @@ class Connection:
             "a signal handler has interrupted a call, and cannot make another one in the same transaction or session"
         )
 
-    async def _ask(self, transport: Transport, number: int, call: tuple[Any, ...]) -> Message:
+    async def _ask(self, transport: Transport, number: int, call: tuple[object, ...]) -> Message:
         """One attempt."""
         try:
             while self._forgotten:
@@ -300,7 +300,7 @@ class Connection:
 
     # ---------------------------------------------------------------- when the caller stops waiting
 
-    async def _stop(self, transport: Transport, error: BaseException, number: int, call: tuple[Any, ...]) -> None:
+    async def _stop(self, transport: Transport, error: BaseException, number: int, call: tuple[object, ...]) -> None:
         """Stops a call whose caller was interrupted. All that matters is done before the first await, which a cancel
         scope would cancel again."""
         self._interrupted = self.number
@@ -352,7 +352,7 @@ class Connection:
                 self._forgotten.append(rest)
             del self._abandoned[0]
 
-    def post(self, *call: Any) -> None:
+    def post(self, *call: object) -> None:
         """Sends a call without waiting. It runs before any later one, or the connection is lost."""
         if self.transport is not None and self.is_open:
             if self.running and not self.was_interrupted:  # another task waits, and skips this answer
@@ -390,12 +390,12 @@ class Connection:
                 await self._ask(self.transport, self.number, ("timestamp",))
         return self.transport is None
 
-    def _as_text(self, call: tuple[Any, ...]) -> tuple[Any, ...]:
-        """The same call without a statement's number, which only its socket knows."""
+    def _as_text(self, call: tuple[object, ...]) -> tuple[Any, ...]:
+        """Returns the call with the statement's text in place of its number, which is valid only on one socket."""
         if call[0] != "run":
             return call
         _, number, parameters = call
-        return "sql", next(text for text, known in self.statements.items() if known.number == number), parameters
+        return "sql", next(text for text, prepared in self.statements.items() if prepared.number == number), parameters
 
     async def _retry(self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, is_sent: bool) -> Message:
         """Makes a call for which there is no socket, if that is safe. `is_sent`: a server may have got it."""
@@ -437,7 +437,7 @@ class Connection:
         return await self._again(lost, number, call, only_reads=only_reads, is_sent=is_sent)
 
     async def _again(
-        self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, only_reads: bool, is_sent: bool = False
+        self, lost: ConnectionLost, number: int, call: tuple[object, ...], *, only_reads: bool, is_sent: bool = False
     ) -> Message:
         """Connects and sends the call until there is an answer, or the time or the retries run out."""
         deadline, pause_s, losses = time.monotonic() + RETRY_TIMEOUT_S, PAUSE_S, 0
@@ -491,7 +491,8 @@ class Connection:
     # ---------------------------------------------------------------- the end
 
     def close(self) -> None:
-        """Any thread may call this; a waiting call gets ConnectionLost. The server rolls back what is open."""
+        """Closes the connection. Any thread may call this; a waiting call gets ConnectionLost. The server rolls back
+        what is open."""
         if self.state is not FORKED:
             self.state = CLOSED
         transport, self.transport = self.transport, None

@@ -82,7 +82,7 @@ class RemoteTransaction(api.TransactionMethods, _Collections):
         return RemoteKeyValue(self._source)
 
     def commit(self) -> int:
-        """Applies all writes at once; returns the commit timestamp. RetryableConflict: nothing was applied."""
+        """Applies all writes at once; returns the commit timestamp. After RetryableConflict nothing was applied."""
         return BLOCKING.finish(self._source.commit())
 
     def rollback(self) -> None:
@@ -171,7 +171,7 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """The notifications of these channels from now on, like Database.listen()."""
         return RemoteSubscription(self._pool, NotificationFeed(channels, timeout_s))
 
-    def create_collection(self, name: str, **options: Any) -> Collection:
+    def create_collection(self, name: str, **options: object) -> Collection:
         collection: Collection = self.documents.create_collection(name, **options)
         return collection
 

@@ -50,7 +50,7 @@ class SharedConnection(Connection):
     def _register(self, name: str, *_: object) -> NoReturn:
         raise NotSupportedError("the database is open in another process, and code is never sent there")
 
-    def _read(self, function: Callable[..., Any]) -> NoReturn:
+    def _read(self, function: Callable[..., object]) -> NoReturn:
         """Raises NotSupportedError, like `database`."""
         raise NotSupportedError("the catalog is in another process: ask information_schema")
 

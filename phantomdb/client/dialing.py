@@ -19,7 +19,7 @@ import struct
 import termios
 import time
 from collections import defaultdict
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from phantomdb.client.servers import FolderServer
 from phantomdb.core.errors import PhantomError
@@ -83,7 +83,7 @@ class Dialer:
         self.is_cluster = False
         self.health: defaultdict[Address, _Health] = defaultdict(_Health)
 
-    async def dial(self, driver: Driver, greeting: dict[str, Any]) -> tuple[Transport, Welcome]:
+    async def dial(self, driver: Driver, greeting: dict[str, object]) -> tuple[Transport, Welcome]:
         """A connection whose `hello`, with these further fields, was answered. Raises ConnectionLost, and a server's
         errors such as Unauthorized."""
         servers, greeting = self.target.servers, {**greeting, **self.target.options}
@@ -106,7 +106,7 @@ class Dialer:
                 await driver.sleep(HINT_PAUSE_S)
         raise AssertionError
 
-    async def _dial_any(self, driver: Driver, greeting: dict[str, Any]) -> tuple[Transport, Welcome]:
+    async def _dial_any(self, driver: Driver, greeting: dict[str, object]) -> tuple[Transport, Welcome]:
         """Tries each server once, until one answers."""
         servers = self.target.servers
         errors: dict[Server, ConnectionLost] = {}
@@ -131,7 +131,7 @@ class Dialer:
         raise ConnectionLost("; ".join(map(str, errors.values())))
 
     async def _greet(
-        self, server: Server, driver: Driver, greeting: dict[str, Any], patience: Patience
+        self, server: Server, driver: Driver, greeting: dict[str, object], patience: Patience
     ) -> tuple[Transport, Welcome]:
         transport = Transport(server.address, server.key, driver)
         await transport.open(patience)
@@ -194,7 +194,7 @@ class Dialer:
                 search.is_running, search.ended_s = False, time.monotonic()
         return search.found
 
-    async def _ask_others(self, driver: Driver, silent: Address, greeting: dict[str, Any]) -> _Found | None:
+    async def _ask_others(self, driver: Driver, silent: Address, greeting: dict[str, object]) -> _Found | None:
         waiting = [server for server in self.target.servers.in_order() if server.address != silent]
         waiting.sort(key=lambda server: self.health[server.address].timeout_s)  # others may be silent, too
         while waiting:

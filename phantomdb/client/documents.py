@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from bson import ObjectId
 from pymongo import InsertOne
 from pymongo.errors import BulkWriteError
 
-from phantomdb.client.connection import Connection, Message
+from phantomdb.client.connection import Connection
 from phantomdb.client.files import call_in_bulk
 from phantomdb.client.pages import Paged
 from phantomdb.client.pool import Pool
@@ -29,9 +29,12 @@ from phantomdb.frontends.document.values import Document, InvalidDocument
 from phantomdb.protocol import answers
 from phantomdb.protocol.errors import NotSendable
 
+if TYPE_CHECKING:
+    from phantomdb.protocol.answers import Message
+    from phantomdb.protocol.drivers import Arguments, Keywords
+
 C = TypeVar("C", bound="Collection")
 Pipeline = Sequence[Mapping[str, Any]]
-Arguments = tuple[Any, ...]
 _BULK = ("insert_many", "bulk_write")
 # The methods whose first argument may have the _id of their one document.
 _OF_ONE = frozenset(
@@ -51,7 +54,7 @@ _OF_ONE = frozenset(
 # -------------------------------------------------------------------- operations
 
 
-async def _sent(connection: Connection, *call: Any, is_bulk: bool = False) -> Message:
+async def _sent(connection: Connection, *call: object, is_bulk: bool = False) -> Message:
     try:
         return await (call_in_bulk(connection, *call) if is_bulk else connection.call(*call))
     except NotSendable as error:
@@ -63,7 +66,7 @@ async def _call(
     collection: str | None,
     method: str,
     arguments: Arguments,
-    named: dict[str, Any],
+    named: Keywords,
     explain: Callable[[], Document] | None = None,
 ) -> Any:
     if "collation" in named:  # PyMongo's class, or a dict
@@ -85,7 +88,7 @@ async def _call(
 
 
 async def _insert(
-    connection: Connection, tables: set[str], documents: Iterable[Any], collection: str, *call: Any
+    connection: Connection, tables: set[str], documents: Iterable[object], collection: str, *call: Any
 ) -> Any:
     """A call that inserts documents. As in PyMongo they get their _id here, so that it is known even if the call fails.
     Rows of a table get none."""
@@ -115,19 +118,19 @@ def _is_refused_by_table(error: BulkWriteError) -> bool:
     )
 
 
-async def _create(connection: Connection, collection: C, options: dict[str, Any]) -> C:
+async def _create(connection: Connection, collection: C, options: Keywords) -> C:
     await _call(connection, None, "create_collection", (collection.name,), options)
     return collection
 
 
 async def _index_information(
-    connection: Connection, collection: str, arguments: Arguments, named: dict[str, Any]
-) -> dict[str, Any]:
+    connection: Connection, collection: str, arguments: Arguments, named: Keywords
+) -> Document:
     indexes = await _call(connection, collection, "index_information", arguments, named)
     return {name: {**index, "key": list(map(tuple, index["key"]))} for name, index in indexes.items()}
 
 
-async def _find(connection: Connection, collection: str, specification: dict[str, Any]) -> Paged[Document]:
+async def _find(connection: Connection, collection: str, specification: Keywords) -> Paged[Document]:
     return Paged.of(connection, await _sent(connection, "find", collection, specification))
 
 
@@ -157,7 +160,7 @@ class Documents(Api, Generic[C]):
             raise TypeError("session must be a transaction: with db.transaction() as txn: ...(..., session=txn)")
         return session._source
 
-    def _call(self, collection: str | None, method: str, arguments: Arguments, named: dict[str, Any]) -> Any:
+    def _call(self, collection: str | None, method: str, arguments: Arguments, named: Keywords) -> Any:
         source = self._source_of(named.pop("session")) if "session" in named else self._source
         return source.apply(_call, (collection, method, arguments, named), {})
 
@@ -166,25 +169,25 @@ class Documents(Api, Generic[C]):
 
     get_collection = __getitem__ = collection
 
-    def create_collection(self, name: str, **options: Any) -> Any:
+    def create_collection(self, name: str, **options: object) -> Any:
         return self._source_of(options.pop("session", None)).run(_create, self.collection(name), options)
 
-    def list_collection_names(self, **named: Any) -> Any:
+    def list_collection_names(self, **named: object) -> Any:
         return self._call(None, "list_collection_names", (), named)
 
-    def list_collections(self, **named: Any) -> Any:
+    def list_collections(self, **named: object) -> Any:
         return self._call(None, "list_collections", (), named)
 
-    def drop_collection(self, name_or_collection: str | Collection, **named: Any) -> Any:
+    def drop_collection(self, name_or_collection: str | Collection, **named: object) -> Any:
         name = name_or_collection if isinstance(name_or_collection, str) else name_or_collection.name
         return self._call(None, "drop_collection", (name,), named)
 
-    def command(self, command: str | Mapping[str, Any], value: Any = 1, **more: Any) -> Any:
+    def command(self, command: str | Mapping[str, object], value: object = 1, **more: object) -> Any:
         return self._call(None, "command", (command, value), more)
 
 
 def _method(name: str) -> Callable[..., Any]:
-    def call(self: Collection, *arguments: Any, **named: Any) -> Any:
+    def call(self: Collection, *arguments: object, **named: object) -> Any:
         return self.database._call(self.name, name, arguments, named)
 
     call.__name__ = name
@@ -215,29 +218,29 @@ class Collection:
     def full_name(self) -> str:
         return f"main.{self.name}"
 
-    def _insert(self, method: str, documents: Iterable[Any], arguments: Arguments, named: dict[str, Any]) -> Any:
+    def _insert(self, method: str, documents: Iterable[object], arguments: Arguments, named: Keywords) -> Any:
         source = self.database._source_of(named.pop("session", None))
         return source.run(_insert, self.database._pool.tables, documents, self.name, method, arguments, named)
 
-    def insert_one(self, document: Mapping[str, Any], *arguments: Any, **named: Any) -> Any:
+    def insert_one(self, document: Mapping[str, object], *arguments: object, **named: object) -> Any:
         """Like insert_one() of phantomdb.open(): a document without _id gets one, also in the caller's object."""
         return self._insert("insert_one", [document], (document, *arguments), named)
 
-    def insert_many(self, documents: Iterable[Mapping[str, Any]], *arguments: Any, **named: Any) -> Any:
+    def insert_many(self, documents: Iterable[Mapping[str, object]], *arguments: object, **named: object) -> Any:
         items = documents if isinstance(documents, Mapping) else list(documents)
         return self._insert("insert_many", items, (items, *arguments), named)
 
-    def bulk_write(self, requests: Sequence[Any], *arguments: Any, **named: Any) -> Any:
+    def bulk_write(self, requests: Sequence[object], *arguments: object, **named: object) -> Any:
         added = [request._doc for request in requests if isinstance(request, InsertOne)]
         return self._insert("bulk_write", added, (requests, *arguments), named)
 
-    def aggregate(self, pipeline: Pipeline, session: Any = None, **named: Any) -> Any:
+    def aggregate(self, pipeline: Pipeline, session: object = None, **named: object) -> Any:
         """A cursor, like aggregate() of phantomdb.open(); a list if it is awaited."""
         source, arguments = self.database._source_of(session), {**named, "pipeline": pipeline}
         explain = partial(source.run, value_of, "explain", self.name, arguments)
         return source.run(_call, self.name, "aggregate", (), arguments, explain)
 
-    def index_information(self, *arguments: Any, **named: Any) -> Any:
+    def index_information(self, *arguments: object, **named: object) -> Any:
         """Like index_information() of phantomdb.open(): keys are pairs."""
         return self.database._source_of(named.pop("session", None)).run(_index_information, self.name, arguments, named)
 
@@ -272,7 +275,7 @@ class Collection:
 class RemoteCursor(Cursor):
     """Like PyMongo's cursor: iterate over it once."""
 
-    def _ask(self, operation: Callable[..., Any], *call: str) -> Any:
+    def _ask(self, operation: Callable[..., object], *call: str) -> Any:
         collection: Any = self.collection
         return collection.database._source_of(self._session).run(
             operation,
@@ -305,7 +308,7 @@ class RemoteCursor(Cursor):
 
 
 class RemoteCollection(Collection):
-    def find(self, *arguments: Any, **named: Any) -> RemoteCursor:
+    def find(self, *arguments: object, **named: object) -> RemoteCursor:
         """A cursor; the arguments are PyMongo's: filter, projection, skip, limit, sort, hint, session, ..."""
         return RemoteCursor(self, *arguments, **named)  # type: ignore[arg-type]
 

@@ -16,17 +16,18 @@ from typing import IO, TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from msgspec.structs import asdict
 
-from phantomdb.client.connection import Connection, Message
+from phantomdb.client.connection import Connection
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors import CorruptionError
-from phantomdb.protocol.answers import Copied, Done, Imported, Rows, Written
+from phantomdb.protocol.answers import Copied, Done, Imported, Message, Rows, Written
 from phantomdb.protocol.errors import AnswerLost, CallTooLarge, ConnectionLost, FileLost
 from phantomdb.protocol.values import packed
 
 if TYPE_CHECKING:
     from phantomdb.core.files import importing
     from phantomdb.core.files.files import FileFormat
+    from phantomdb.core.values.parameters import Parameters
 
 T = TypeVar("T")
 PIECE_BYTES = 4 << 20
@@ -44,13 +45,13 @@ class Copy(NamedTuple):
     """One COPY. The file is the parameter `key`, or was a path in the text, now replaced by STDIN or STDOUT."""
 
     text: str
-    parameters: Any
+    parameters: Parameters
     key: int | str | None
     file: Any  # a path or an open file
     is_read: bool
 
 
-async def copy(connection: Connection, text: str, parameters: Any) -> Rows | None:
+async def copy(connection: Connection, text: str, parameters: Parameters) -> Rows | None:
     """Runs a text that has a COPY with a file of the program. None for any other, and for a malformed COPY, which the
     server will report."""
     if _COPY.search(text) is None or Effect.COPIES not in (effects := effects_of(text)):
@@ -63,7 +64,7 @@ async def copy(connection: Connection, text: str, parameters: Any) -> Rows | Non
     return Rows(None, None, None, "COPY", await _run_copy(connection, one), state=connection.session.reported)
 
 
-def _copy_of(text: str, parameters: Any) -> Copy | None:
+def _copy_of(text: str, parameters: Parameters) -> Copy | None:
     data, tokens = text.encode(), sql_text.tokens(text)
     words = [data[start:stop].upper() for _, start, stop in tokens]
     position = next(
@@ -131,8 +132,8 @@ def names_reader(text: str) -> bool:
     return _READER.search(text) is not None
 
 
-def refuse_readers(text: str, rows: Iterable[Any], way: str, instead: str) -> None:
-    """FeatureNotSupported: with one of these rows of parameters, read_file() names a file of the program."""
+def refuse_readers(text: str, rows: Iterable[object], way: str, instead: str) -> None:
+    """Raises FeatureNotSupported if, with one of these rows of parameters, read_file() names a file of the program."""
     if names_reader(text):
         from phantomdb.frontends.sql.given_files import not_sent, read_paths
 
@@ -140,22 +141,22 @@ def refuse_readers(text: str, rows: Iterable[Any], way: str, instead: str) -> No
             raise not_sent(way, instead)
 
 
-def _paths_of(text: str, parameters: Any) -> list[tuple[str, bool]]:
-    """(path, whether it is read) of each file that a text with COPY names. Raises SyntaxFailure."""
+def _paths_of(text: str, parameters: Parameters) -> list[tuple[str, bool]]:
+    """Returns the path of each file that a text with COPY names, and whether the file is read. Raises SyntaxFailure."""
     from phantomdb.frontends.sql.utility.copy import paths_of
 
     return paths_of(text, parameters)
 
 
 async def _run_script(
-    connection: Connection, text: str, parameters: Any, paths: list[tuple[str, bool]], *, is_alone: bool
+    connection: Connection, text: str, parameters: Parameters, paths: list[tuple[str, bool]], *, is_alone: bool
 ) -> Rows:
     """The files that the text reads are sent before it runs, and those that it writes are fetched afterwards."""
     first_uses = dict(reversed(paths))
     read = [path for path, is_read in reversed(first_uses.items()) if is_read]
     written = list({path for path, is_read in paths if not is_read})
 
-    def run(number: int | None, sizes: list[int]) -> Awaitable[list[Any]]:
+    def run(number: int | None, sizes: list[int]) -> Awaitable[Message]:
         return connection.call("script", text, parameters, number, list(zip(read, sizes, strict=True)), written)
 
     answer = Rows.of(await (with_upload(connection, read, run) if read else run(None, [])))
@@ -188,7 +189,7 @@ async def _fetch_written(connection: Connection, paths: list[str]) -> None:
 # -------------------------------------------------------------------- pieces
 
 
-async def call_in_bulk(connection: Connection, *call: Any) -> Message:
+async def call_in_bulk(connection: Connection, *call: object) -> Message:
     """Connection.call() for many rows or documents, which are uploaded if they do not fit into a message."""
     try:
         return await connection.call(*call)
@@ -274,9 +275,9 @@ async def import_(
     from phantomdb.core.files import importing
 
     started = time.perf_counter()
-    form = asdict(job.form)
+    dialect = asdict(job.form)
     schema = job.name.schema or ("" if connection.version >= SEARCH_PATH_VERSION else OLD_SCHEMA)
-    sent = asdict(job) | {"path": "", "form": form, "name": [schema, job.name.name]}
+    sent = asdict(job) | {"path": "", "form": dialect, "name": [schema, job.name.name]}
     answer: Any = Imported.of(
         await with_upload(connection, [file], lambda number, _: connection.call("import", number, sent), report)
     )
@@ -292,9 +293,9 @@ async def import_(
     )
 
 
-async def export(connection: Connection, what: str, file: IO[bytes], form: FileFormat) -> int:
+async def export(connection: Connection, what: str, file: IO[bytes], file_format: FileFormat) -> int:
     """Writes the rows of a table or a query, and returns their number."""
     refuse_readers(what, [()], "an export", "use COPY (query) TO 'path'")
-    copied = Copied.of(await connection.call("export", what, asdict(form)))
+    copied = Copied.of(await connection.call("export", what, asdict(file_format)))
     await _download(connection, copied.file, file)
     return copied.row_count

@@ -56,7 +56,8 @@ class SharedFolder:
         self._is_found = False
 
     def server(self) -> str:
-        """As server_of(). Only the first call creates a database: one that was removed later stays removed."""
+        """Returns server_of() the folder. Only the first call creates a database: one that was removed later stays
+        removed."""
         path = server_of(self._folder, creates=not self._is_found)
         self._is_found = True
         return path

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import io
 from collections.abc import Awaitable, Mapping
-from typing import Any
+from typing import TYPE_CHECKING
 
 from phantomdb.client import files
 from phantomdb.client.connection import Connection
-from phantomdb.protocol.answers import Rows
+from phantomdb.protocol.answers import Message, Rows
+
+if TYPE_CHECKING:
+    from phantomdb.core.values.parameters import Parameters
 
 
-def may_upload(text: str, parameters: Any) -> bool:
+def may_upload(text: str, parameters: Parameters) -> bool:
     """Whether the text may read a file or a frame; this needs no parser."""
     if not isinstance(parameters, list | tuple | Mapping):
         return False
@@ -19,7 +22,7 @@ def may_upload(text: str, parameters: Any) -> bool:
     return files.names_reader(text) or any(hasattr(type(value), "__arrow_c_stream__") for value in values)
 
 
-async def query(connection: Connection, text: str, parameters: Any) -> Rows | None:
+async def query(connection: Connection, text: str, parameters: Parameters) -> Rows | None:
     """Runs such a text; None for any other."""
     if not may_upload(text, parameters):
         return None
@@ -33,7 +36,7 @@ async def query(connection: Connection, text: str, parameters: Any) -> Rows | No
         await connection.driver.slowly(_arrow_stream, frames[path]) if path in frames else path for path in paths
     ]
 
-    def run(number: int, sizes: list[int]) -> Awaitable[list[Any]]:
+    def run(number: int, sizes: list[int]) -> Awaitable[Message]:
         return connection.call("script", text, parameters, number, list(zip(paths, sizes, strict=True)), [])
 
     return Rows.of(await files.with_upload(connection, sent, run))

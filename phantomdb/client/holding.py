@@ -48,9 +48,9 @@ def hold(folder: str) -> Hold:
         if held.is_lost and _holds.pop(password, None) is not None:
             held.connection.close()
     new = _ask(folder, None)  # each time, since the folder may have been replaced
-    if (known := _holds.setdefault(new.password, new)) is not new:
+    if (existing := _holds.setdefault(new.password, new)) is not new:
         new.connection.close()
-    return known
+    return existing
 
 
 def hold_through_exec(folder: str) -> Hold:

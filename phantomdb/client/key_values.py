@@ -15,7 +15,7 @@ from phantomdb.core.errors import SnapshotClosed
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.protocol.answers import Done
-from phantomdb.protocol.drivers import BLOCKING
+from phantomdb.protocol.drivers import BLOCKING, Arguments, Keywords
 
 Pair = tuple[bytes, bytes]
 
@@ -25,7 +25,7 @@ def _bytes(value: Any) -> bytes:
     return value if value.__class__ is bytes else memoryview(value).tobytes()
 
 
-def _bound(value: Any) -> bytes | None:
+def _bound(value: object) -> bytes | None:
     return None if value is None else _bytes(value)
 
 
@@ -53,7 +53,7 @@ async def scan(
     reverse: bool = False,
     limit: int | None = None,
 ) -> Any:
-    """(key, value) in order, of one snapshot: an iterator, or a list if it is awaited."""
+    """The pairs of key and value in order, of one snapshot: an iterator, or a list if it is awaited."""
     return await (await _pairs(connection, start, stop, reverse, limit)).as_suits(connection)
 
 
@@ -124,7 +124,7 @@ class Snapshot(Only):
         connection.keys = "snapshot", number
         return self
 
-    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         if not self.connection.is_open:
             raise SnapshotClosed
         return super().apply(operation, arguments, named)
@@ -143,7 +143,7 @@ class _Container(KeyReader):
 
 class RemoteKeyValue(KeyValue, _Container):
     def snapshot(self, as_of: AsOf = None) -> RemoteSnapshot:
-        """The keyspace as of now, or as of an earlier moment inside the retention window."""
+        """The keyspace as of now, or as of an earlier time inside the retention window."""
         return RemoteSnapshot(BLOCKING.finish(self._snapshot(as_of).open()))
 
 

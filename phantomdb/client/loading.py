@@ -24,12 +24,12 @@ async def load(
     connection: Connection,
     /,
     table: str,
-    data: Any,
+    data: object,
     columns: Sequence[str] | None = None,
     *,
     schema: str | None = None,
     create: bool = False,
-    **form: Unpack[DialectArguments],
+    **dialect: Unpack[DialectArguments],
 ) -> int:
     """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file, like Database.load()."""
     if isinstance(data, str | os.PathLike):
@@ -37,7 +37,7 @@ async def load(
         from phantomdb.core.files.importing import load_job, loaded_rows
 
         with opened(os.fspath(data)) as source:
-            job = load_job(table, os.fspath(data), columns, schema or "", create, form)
+            job = load_job(table, os.fspath(data), columns, schema or "", create, dialect)
             return loaded_rows(await files.import_(connection, source, job))
     import tempfile
 
@@ -46,7 +46,7 @@ async def load(
     from phantomdb.core.files.loading.load import column_definitions
     from phantomdb.core.files.names import Name
 
-    check_load(columns, form, is_file=False)
+    check_load(columns, dialect, is_file=False)
     reader = await connection.driver.slowly(reader_of, data)
     named = None if columns is None else list(columns)
     where: tuple[str | bool, ...] = (schema or "", create)

@@ -150,7 +150,9 @@ class MongoClient(pymongo.MongoClient[dict[str, Any]]):
     """PyMongo's client of the database in a folder, which any number of programs share, or of a server. Other arguments
     are PyMongo's."""
 
-    def __init__(self, host: Target | Sequence[Target] | None = None, port: int | None = None, **options: Any) -> None:
+    def __init__(
+        self, host: Target | Sequence[Target] | None = None, port: int | None = None, **options: object
+    ) -> None:
         super().__init__(**_arguments(host, port, options))
 
     def close(self) -> None:
@@ -161,7 +163,9 @@ class MongoClient(pymongo.MongoClient[dict[str, Any]]):
 class AsyncMongoClient(pymongo.AsyncMongoClient[dict[str, Any]]):
     """MongoClient, for asyncio."""
 
-    def __init__(self, host: Target | Sequence[Target] | None = None, port: int | None = None, **options: Any) -> None:
+    def __init__(
+        self, host: Target | Sequence[Target] | None = None, port: int | None = None, **options: object
+    ) -> None:
         super().__init__(**_arguments(host, port, options))
 
     async def close(self) -> None:

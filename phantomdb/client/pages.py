@@ -7,11 +7,11 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Any, Generic, Self, TypeVar
 
-from phantomdb.client.connection import FORKED, Connection, Message
+from phantomdb.client.connection import FORKED, Connection
 from phantomdb.client.sources import Only
 from phantomdb.client.states import BEGUN, BLOCK, FAILED_BLOCK
 from phantomdb.core.errors import ForkedProcess
-from phantomdb.protocol.answers import Documents, Page
+from phantomdb.protocol.answers import Documents, Message, Page
 from phantomdb.protocol.errors import AnswerLost, ConnectionLost, TransactionLost
 
 T = TypeVar("T")
@@ -70,7 +70,7 @@ class Rest:
 
 
 async def fetch_unread(connection: Connection) -> None:
-    """Before a connection is closed: lets the results that are to outlive it fetch their rest."""
+    """Lets the results that are to outlive a connection fetch their rest, before the connection is closed."""
     for reference in list(connection.results.values()):
         if (rest := reference()) is not None and rest.fetch_all is not None and (fetch := rest.fetch_all()) is not None:
             await fetch(connection)
@@ -84,7 +84,7 @@ class Paged(Generic[T]):
 
     @classmethod
     def of(cls, connection: Connection, answer: Message, read: Callable[[Any], Sequence[T]] = list) -> Self:
-        """Of a "documents" answer."""
+        """Returns the pages of a "documents" answer."""
         first = Documents.of(answer)
         return cls(first.documents, None if first.rest is None else Rest(connection, first.rest), read)
 

@@ -28,7 +28,7 @@ class Pool:
     """Thread-safe without a lock, so that signal handlers and finalizers may use it."""
 
     def __init__(self, target: Target, driver: Driver, routes: Routes | None = None) -> None:
-        """`routes`: those of the pool for which this one has the connections to one node."""
+        """`routes` are given if this pool has the connections to one node for another pool: they are that pool's."""
         self.target, self.driver, self._dialer = target, driver, Dialer(target)
         self._is_routed = routes is not None
         self._routes = routes or Routes(target, lambda target, routes: Pool(target, driver, routes))

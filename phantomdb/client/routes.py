@@ -51,7 +51,8 @@ class _Route:
 
 
 class Routes:
-    """Of one pool, whose threads or tasks share it without a lock. `new_pool` makes one for another target."""
+    """The routes of one pool, whose threads or tasks share them without a lock. `new_pool` makes a pool for another
+    target."""
 
     def __init__(self, target: Target, new_pool: Callable[[Target, Routes], Pool]) -> None:
         self._target, self._new_pool = target, new_pool
@@ -95,8 +96,8 @@ class Routes:
                 if not connection.results:
                     connection.close()
 
-    async def _node_for(self, home: Connection, subject: Subject, values: Sequence[Any]) -> str | None:
-        """None: no node is better than that of `home`."""
+    async def _node_for(self, home: Connection, subject: Subject, values: Sequence[object]) -> str | None:
+        """Returns the address of the best node for these values; None if no node is better than that of `home`."""
         if not (home.session.is_plain and home.is_open) or home.has_unanswered:
             return None
         route, leaders, now_s = self._routes.get(subject), self._leaders, time.monotonic()
@@ -113,7 +114,7 @@ class Routes:
         return None if address in (None, home.address) or self._avoided_until.get(address or "", 0) > now_s else address
 
     async def _ask(
-        self, home: Connection, subject: Subject, values: Sequence[Any], before: _Route | None
+        self, home: Connection, subject: Subject, values: Sequence[object], before: _Route | None
     ) -> tuple[_Route, Sequence[str | None]]:
         call = ("route", subject, values) if isinstance(subject, str) else ("collection_route", *subject)
         try:
@@ -131,11 +132,11 @@ class Routes:
 
     def _pool_of(self, address: str) -> Pool:
         if (pool := self.pools.get(address)) is None:
-            target, known = self._target, self._target.servers.in_order()
+            target, in_order = self._target, self._target.servers.in_order()
             servers = Servers(
                 [
-                    Server(host_of(address), known[0].key),
-                    *(server for server in known if server.address != host_of(address)),
+                    Server(host_of(address), in_order[0].key),
+                    *(server for server in in_order if server.address != host_of(address)),
                 ]
             )
             pool = self.pools.setdefault(

@@ -113,7 +113,7 @@ class RemoteRows:
         return data if page.is_arrow else unpacked(data)
 
     def page(self, index: int) -> Items | None:
-        """None after the last."""
+        """Returns a page, which is fetched if need be; None after the last."""
         self._again = None
         while index >= len(self._pages) and (connection := self._waiting()) is not None:
             Only(connection).run(self._fetch, spills=True)

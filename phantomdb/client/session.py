@@ -18,7 +18,8 @@ from phantomdb.core.storage.transactions import Isolation
 
 
 class RemoteSession(QueryMethods):
-    """It has its own connection until close(), which also closes the pool. The pool's driver must give results."""
+    """A session that has its own connection until close(), which also closes the pool. The pool's driver must give
+    results, not coroutines."""
 
     def __init__(self, pool: Pool, isolation: Isolation) -> None:
         self._pool, self.name = pool, pool.target.database

@@ -13,15 +13,16 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 
 from phantomdb.client.connection import Connection
+from phantomdb.protocol.drivers import Arguments, Keywords, Steps
 
 P = ParamSpec("P")
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
-Operation = Callable[..., Coroutine[Any, Any, Any]]
+Operation = Callable[..., Steps[Any]]
 
 
 class Source:
-    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         """Runs operation(connection, ...) in the connection's turn; returns as Driver.finish() does."""
         raise NotImplementedError
 
@@ -35,7 +36,7 @@ class Only(Source):
     def __init__(self, connection: Connection) -> None:
         self.connection = connection
 
-    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         connection = self.connection
         return connection.driver.run(connection.turn, operation, connection, arguments, named)
 
@@ -57,11 +58,11 @@ class Method(Protocol[P, T_co]):
     def __get__(self, instance: object, owner: type) -> Callable[P, T_co]: ...
 
 
-def method(operation: Callable[Concatenate[Connection, P], Coroutine[Any, Any, T]]) -> Method[P, T]:
+def method(operation: Callable[Concatenate[Connection, P], Steps[T]]) -> Method[P, T]:
     """The operation as a method of an Api."""
 
     @functools.wraps(operation)
-    def call(self: Api, /, *arguments: Any, **named: Any) -> Any:
+    def call(self: Api, /, *arguments: object, **named: object) -> Any:
         return self._source.apply(operation, arguments, named)
 
     return cast("Method[P, T]", call)

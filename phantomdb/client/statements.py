@@ -22,7 +22,7 @@ from phantomdb.protocol.types import type_of_wire
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlResult
 
-Parameters = Sequence[Any] | Mapping[str, Any]
+Parameters = Sequence[object] | Mapping[str, object]
 _CHANGES = ("INSERT", "UPDATE", "DELETE", "MERGE")  # tags
 
 
@@ -77,8 +77,8 @@ async def _first_run(connection: Connection, text: str, parameters: Parameters) 
 
 def _described(connection: Connection, text: str, answer: Rows) -> Statement:
     """The columns that an answer has sent, which are kept if the server knows the text by a number."""
-    known = connection.statements.get(text)
-    number = answer.statement if known is None or answer.statement is not None else known.number
+    cached = connection.statements.get(text)
+    number = answer.statement if cached is None or answer.statement is not None else cached.number
     statement = Statement(number or 0, tuple(answer.names or ()), tuple(map(type_of_wire, answer.types or ())))
     if number is not None:
         connection.statements[text] = statement
@@ -145,7 +145,7 @@ async def executemany(connection: Connection, text: str, rows: Iterable[Paramete
 
 
 async def graphql(
-    connection: Connection, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
+    connection: Connection, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
 ) -> GraphqlResult:
     """Runs a GraphQL operation, like Database.graphql()."""
     import msgspec

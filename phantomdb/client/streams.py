@@ -47,7 +47,7 @@ class Feed(Generic[T]):
         """Begins at the server, after `position`; returns the subscription's number."""
         raise NotImplementedError
 
-    def read(self, item: Any) -> T:
+    def read(self, item: object) -> T:
         """Decodes an item, and moves `position` past it."""
         raise NotImplementedError
 
@@ -100,15 +100,15 @@ class Feed(Generic[T]):
         raise AssertionError
 
     def close(self) -> None:
-        """Any thread may call this; a waiting next() returns None."""
+        """Ends the subscription. Any thread may call this; a waiting next() returns None."""
         self.is_closed = True
         self.connection.close()
 
 
 class LiveFeed(Feed[LiveUpdate]):
-    """It has no position: it starts over with the whole result."""
+    """The updates of a live query. It has no position: after a lost connection it starts over with the whole result."""
 
-    def __init__(self, text: str, parameters: Sequence[Any] | Mapping[str, Any]) -> None:
+    def __init__(self, text: str, parameters: Sequence[object] | Mapping[str, object]) -> None:
         super().__init__()
         self._arguments = text, parameters
 
@@ -126,7 +126,7 @@ class CommitFeed(Feed[T]):
     """Its position is the timestamp of a commit, and the last of its arguments."""
 
     def __init__(
-        self, call: tuple[Any, ...], since: int | None, batch_of: Callable[[Any], T], timeout_s: float | None
+        self, call: tuple[object, ...], since: int | None, batch_of: Callable[[Any], T], timeout_s: float | None
     ) -> None:
         super().__init__(timeout_s)
         self._call, self.position, self._batch_of = call, since, batch_of
@@ -142,7 +142,8 @@ class CommitFeed(Feed[T]):
 
 
 class RowFeed(CommitFeed[RowBatch]):
-    """It names a position only to resume: under row security, any position takes the right to read the past."""
+    """The changes of rows. It names a position only to resume: under row security, any position takes the right to read
+    the past."""
 
     async def subscribe(self, connection: Connection) -> int:
         if self.position is not None:
@@ -180,7 +181,7 @@ class EventFeed(Feed[dict[str, Any]]):
     """PyMongo's change events of a collection, or of all. Its position is a resume token."""
 
     def __init__(
-        self, collection: str | None, *, session: object = None, max_await_time_ms: int | None = None, **named: Any
+        self, collection: str | None, *, session: object = None, max_await_time_ms: int | None = None, **named: object
     ) -> None:
         super().__init__()
         self.await_s = AWAIT_S if max_await_time_ms is None else max_await_time_ms / 1000
@@ -221,7 +222,7 @@ class _Blocking(Resource, Generic[T]):
         return item
 
     def close(self) -> None:
-        """Any thread may call this; it ends a wait."""
+        """Closes the stream, which ends a wait. Any thread may call this."""
         self._feed.close()
 
     def __enter__(self) -> Self:
@@ -236,7 +237,7 @@ class RemoteSubscription(_Blocking[T]):
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Of a live query's columns."""
+        """The names of a live query's columns."""
         return self._feed.names
 
     @property

@@ -17,7 +17,7 @@ _BEFORE_BRACKETS = frozenset(
 
 
 class Effect(Enum):
-    """Of one statement."""
+    """What one statement does, as far as the client must know."""
 
     READS = "reads"  # as far as its first word tells
     BEGINS = "begins"
@@ -28,7 +28,7 @@ class Effect(Enum):
 
 
 def effects_of(text: str) -> list[Effect]:
-    """Of each statement, and two of COMMIT AND CHAIN; never empty."""
+    """Returns the effect of each statement of a text, and two for COMMIT AND CHAIN. The list is never empty."""
     try:
         data, spans = text.encode(), sql_text.statements(text)
     except (AttributeError, UnicodeError):  # the server refuses it

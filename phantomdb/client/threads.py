@@ -9,7 +9,7 @@ from phantomdb.client.connection import CALLING, IDLE, Connection
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Operation, Source
 from phantomdb.protocol._ext.coroutines import finish_in_turn
-from phantomdb.protocol.drivers import BLOCKING
+from phantomdb.protocol.drivers import BLOCKING, Arguments, Keywords
 
 
 class _Lease:
@@ -26,7 +26,7 @@ class Threads(Source):
     def __init__(self, pool: Pool) -> None:
         self._pool, self._local = pool, threading.local()
 
-    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         connection: Connection | None = getattr(self._local, "connection", None)
         if connection is None or connection.state is not IDLE:
             connection = self.connection()

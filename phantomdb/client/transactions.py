@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine
-from typing import Any
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.client.connection import Connection
 from phantomdb.client.sources import Operation, Source
@@ -12,6 +12,9 @@ from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.protocol.answers import Done
 from phantomdb.protocol.errors import TransactionLost
+
+if TYPE_CHECKING:
+    from phantomdb.protocol.drivers import Arguments, Keywords, Steps
 
 
 class Transaction(Source):
@@ -28,13 +31,13 @@ class Transaction(Source):
             raise TransactionClosed
         return self.connection
 
-    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         if self._driver.gives_coroutines:
             return self._awaited(operation, arguments, named)
         connection = self.connection or self.own()
         return self._driver.run(connection.turn, operation, connection, arguments, named)
 
-    async def _awaited(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    async def _awaited(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         connection = self.own()  # not earlier: a coroutine may start after the end
         return await self._driver.run(connection.turn, operation, connection, arguments, named)
 
@@ -61,7 +64,8 @@ class Transaction(Source):
         return timestamp
 
     async def rollback(self, error: BaseException | None = None) -> None:
-        """After an `error` that has cancelled or timed out the work, it does not wait long for the server."""
+        """Rolls back. After an `error` that has cancelled or timed out the work, it does not wait long for the
+        server."""
         connection = self.connection
         if connection is None or not connection.is_open or isinstance(error, GeneratorExit):
             self.abandon()  # a generator that is being closed may be unable to await
@@ -70,7 +74,7 @@ class Transaction(Source):
         else:
             await self._end(connection, connection.call_briefly, "rollback")
 
-    def end(self, error: BaseException | None) -> Coroutine[Any, Any, object]:
+    def end(self, error: BaseException | None) -> Steps[object]:
         """At the end of a `with` block."""
         connection = self.connection
         if error is None and connection is not None:

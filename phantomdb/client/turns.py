@@ -11,7 +11,6 @@ import hashlib
 import time
 from collections.abc import Callable
 from math import inf
-from typing import Any
 
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.transactions import HOLD_MAX_S, name_of
@@ -31,14 +30,15 @@ class Turns:
 
 
 class Attempts:
-    """Of one call of run(). As a context manager around an attempt, it swallows a conflict while there is time."""
+    """The attempts of one call of run(). As a context manager around an attempt, it swallows a conflict while there is
+    time."""
 
-    def __init__(self, turns: Turns, function: Callable[..., Any], timeout_s: float) -> None:
+    def __init__(self, turns: Turns, function: Callable[..., object], timeout_s: float) -> None:
         self._turns, self._name, self._deadline_s = turns, name_of(function), time.monotonic() + timeout_s
         self._has_failed = False
 
     def turn(self) -> tuple[int | None, bool]:
-        """For the next "begin": the number of the lock that it must take, if any, and whether others may have to wait
+        """Returns the number of the lock that the next "begin" must take, if any, and whether others may have to wait
         for the end of its transaction."""
         left = TURNS if self._has_failed else self._turns.left.get(self._name, 0)
         if not left:

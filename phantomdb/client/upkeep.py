@@ -18,8 +18,8 @@ class EmbeddedOnly(PhantomError, AttributeError):
     code = "embedded_only"
 
 
-async def value_of(connection: Connection, *call: Any) -> Any:
-    """Of a call whose answer is "done"."""
+async def value_of(connection: Connection, *call: object) -> Any:
+    """Makes a call whose answer is "done", and returns the answer's value."""
     return Done.value_of(await connection.call(*call))
 
 
@@ -31,9 +31,9 @@ async def outcome(connection: Connection, identity: str) -> bool:
 
 
 async def stats(connection: Connection) -> dict[str, Any]:
-    """Figures of the server's database."""
-    figures: dict[str, Any] = await value_of(connection, "database", "stats")
-    return figures
+    """Statistics of the server's database."""
+    statistics: dict[str, Any] = await value_of(connection, "database", "stats")
+    return statistics
 
 
 async def sync(connection: Connection) -> None:

@@ -118,7 +118,7 @@ def TimeFromTicks(ticks: float) -> datetime.time:  # noqa: N802
 
 
 def TimestampFromTicks(ticks: float) -> datetime.datetime:  # noqa: N802
-    """The moment `ticks` seconds after 1970, in the local zone."""
+    """The timestamp `ticks` seconds after 1970, in the local zone."""
     return datetime.datetime(*time.localtime(ticks)[:6])
 
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     import polars
     import pyarrow as pa
 
-    from phantomdb.core.query.result import Result
+    from phantomdb.core.query.result import Result, Row
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import Isolation
     from phantomdb.core.tables.rows import RowTransaction
@@ -154,7 +154,7 @@ class Connection(Resource, ConnectionFields):
             raise translated(error) from error
 
     def create_function(
-        self, name: str, narg: int, func: Callable[..., Any] | None, *, deterministic: bool = False
+        self, name: str, narg: int, func: Callable[..., object] | None, *, deterministic: bool = False
     ) -> None:
         """As in sqlite3, but for all connections to the database: SQL may call `func` with `narg` arguments (-1: any
         number). None removes the function. An index needs a `deterministic` one."""
@@ -166,7 +166,7 @@ class Connection(Resource, ConnectionFields):
 
     create_window_function = create_aggregate
 
-    def _register(self, name: str, count: int, target: Any, volatility: str | None) -> None:
+    def _register(self, name: str, count: int, target: object, volatility: str | None) -> None:
         from phantomdb.dbapi.functions import register
 
         try:
@@ -291,14 +291,14 @@ class Cursor(ResultCursor):
         if isinstance(error, TRANSLATED):
             raise translated(error) from error
 
-    def fetchone(self) -> tuple[Any, ...] | None:
+    def fetchone(self) -> Row | None:
         """The next row; None when there is none."""
         try:
             return self._rows().fetchone()
         except PhantomError as error:  # a large result of a server is fetched as it is read
             raise translated(error) from error
 
-    def fetchmany(self, size: int | None = None) -> list[tuple[Any, ...]]:
+    def fetchmany(self, size: int | None = None) -> list[Row]:
         """The next `size` rows (None: `arraysize`), or fewer at the end."""
         try:
             return self._rows().fetchmany(self.arraysize if size is None else size)
@@ -326,10 +326,10 @@ class Cursor(ResultCursor):
         except PhantomError as error:
             raise translated(error) from error
 
-    def __iter__(self) -> Iterator[tuple[Any, ...]]:
+    def __iter__(self) -> Iterator[Row]:
         return self
 
-    def __next__(self) -> tuple[Any, ...]:
+    def __next__(self) -> Row:
         row = self.fetchone()
         if row is None:
             raise StopIteration
@@ -341,7 +341,7 @@ class Cursor(ResultCursor):
     def setoutputsize(self, size: object, column: object = None) -> None:
         """Does nothing, as PEP 249 allows."""
 
-    def callproc(self, name: str, parameters: Sequence[Any] = ()) -> NoReturn:
+    def callproc(self, name: str, parameters: Sequence[object] = ()) -> NoReturn:
         """Raises NotSupportedError: there are no stored procedures."""
         raise NotSupportedError("there are no stored procedures")
 

@@ -24,7 +24,7 @@ ANY_COUNT = -1
 MAX_COUNT = 100  # as in PostgreSQL
 
 
-def register(engine: QueryEngine, name: str, count: int, target: Any, volatility: str | None) -> None:
+def register(engine: QueryEngine, name: str, count: int, target: object, volatility: str | None) -> None:
     """`target` None removes the function. `volatility` None: it is an aggregate. May raise InvalidArgument."""
     if count not in range(ANY_COUNT, MAX_COUNT + 1):
         raise InvalidArgument(f"the number of arguments is -1 for any, or up to {MAX_COUNT}, not {count!r}")

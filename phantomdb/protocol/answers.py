@@ -18,11 +18,12 @@ from msgspec.structs import astuple
 VERSION = 3  # of the protocol
 MESSAGE_BYTES_MAX = 256 << 20  # of a call
 
+Message = list[Any]  # a call or an answer as it is sent, beginning with the number of the call
 Wire = tuple[Any, ...]  # an answer without the number of its call: the status and the fields
 
 
 class State(IntFlag):
-    """Of a connection's session, after a call."""
+    """The state of a connection's session, after a call."""
 
     IDLE = 0
     IN_TRANSACTION = 1  # in one that BEGIN started
@@ -44,8 +45,8 @@ class Answer(Struct):
         return self.status, *astuple(self)
 
     @classmethod
-    def of(cls, message: Sequence[Any]) -> Self:
-        """Of a whole message with this status. Fields that a newer server has appended are left out."""
+    def of(cls, message: Sequence[object]) -> Self:
+        """Reads a whole message with this status. Fields that a newer server has appended are left out."""
         return cls(*message[2 : 2 + len(cls.__struct_fields__)])
 
 
@@ -130,7 +131,8 @@ class Subscribed(Answer):
 
 
 class Item(Answer):
-    """Of a subscription. `item` is None if none came in time; `position` is then where to resume without a gap."""
+    """The next item of a subscription. `item` is None if none came in time; `position` is then where to resume without
+    a gap."""
 
     status = "item"
     item: Any
@@ -143,7 +145,7 @@ class Item(Answer):
 
 
 class Copied(Answer):
-    """Of "copy" and "export". `file` is to be downloaded."""
+    """The answer to "copy" and "export". `file` is to be downloaded."""
 
     status = "done"
     row_count: int

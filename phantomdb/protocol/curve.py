@@ -93,7 +93,8 @@ class Channel:
         )
 
     def opened(self, frame: bytes) -> tuple[bool, bytes]:
-        """(whether it is a command, the body). Raises CorruptionError if the frame is forged or replayed."""
+        """Decrypts a frame. Returns whether it is a command, and its body. Raises CorruptionError if the frame is
+        forged or replayed."""
         nonce = frame[8:16]
         count = int.from_bytes(nonce, "big")
         if not frame.startswith(_MESSAGE) or len(nonce) < 8 or count <= self._received_count:

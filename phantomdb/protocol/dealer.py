@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.zmtp import Frames, framed
@@ -16,6 +16,7 @@ from phantomdb.protocol.errors import Unauthorized
 from phantomdb.protocol.values import codec, packed
 
 if TYPE_CHECKING:
+    from phantomdb.protocol.answers import Message
     from phantomdb.protocol.curve import Channel
 
 ANSWER_BYTES_MAX = 1 << 32
@@ -32,8 +33,8 @@ class Dealer:
 
     def __init__(self) -> None:
         self.received = Frames(ANSWER_BYTES_MAX)
-        self.encoded: Callable[[list[Any]], bytes] = partial(framed, codec)
-        self.answer: Callable[[int], list[Any] | None] = partial(self.received.answer, codec)
+        self.encoded: Callable[[Message], bytes] = partial(framed, codec)
+        self.answer: Callable[[int], Message | None] = partial(self.received.answer, codec)
 
     def handshake(self) -> Iterator[bytes]:
         """Yields bytes to send, or none when it has to receive more. Raises Unauthorized or CorruptionError."""
@@ -82,11 +83,11 @@ class SealedDealer(Dealer):
         return self.channel.sealed(_PING, is_command=True)
 
 
-def _sealed(channel: Channel, message: list[Any]) -> bytes:
+def _sealed(channel: Channel, message: Message) -> bytes:
     return channel.sealed(packed(message))
 
 
-def _opened_answer(channel: Channel, received: Frames, opened: Frames, number: int) -> list[Any] | None:
+def _opened_answer(channel: Channel, received: Frames, opened: Frames, number: int) -> Message | None:
     for _, body in received.bodies():
         is_command, message = channel.opened(body)
         if not is_command:

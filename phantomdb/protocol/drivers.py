@@ -16,6 +16,9 @@ from typing import Any, Protocol, TypeVar
 from phantomdb.protocol._ext.coroutines import finish, finish_in_turn
 
 T = TypeVar("T")
+Steps = Coroutine[object, None, T]  # a coroutine of the client, which awaits nothing but its driver
+Arguments = tuple[object, ...]
+Keywords = dict[str, object]
 
 
 class Driver(Protocol):
@@ -23,37 +26,35 @@ class Driver(Protocol):
     gives_coroutines: bool  # finish() leaves the waiting to the program
 
     async def wait(self, connection: socket.socket, timeout_s: float | None, *, to_write: bool) -> bool:
-        """Until the socket can be read, or written. False: the time is up."""
+        """Waits until the socket can be read, or written. Returns False if the time is up."""
 
     async def sleep(self, seconds: float) -> None: ...
 
-    async def slowly(self, function: Callable[..., T], *arguments: Any) -> T:
+    async def slowly(self, function: Callable[..., T], *arguments: object) -> T:
         """The result of a function that cannot be told not to block: it reads a file, or resolves a name."""
 
     def new_turn(self) -> Any:
         """A lock for in_turn()."""
 
-    async def in_turn(
-        self, turn: Any, function: Callable[..., Coroutine[Any, Any, T]], /, *arguments: Any, **named: Any
-    ) -> T:
+    async def in_turn(self, turn: Any, function: Callable[..., Steps[T]], /, *arguments: object, **named: object) -> T:
         """Awaits the function while it holds the lock."""
 
-    def finish(self, coroutine: Coroutine[Any, Any, T]) -> Any:
+    def finish(self, coroutine: Steps[T]) -> Any:
         """What a method gives the program: the coroutine's result, or the coroutine."""
 
     def run(
         self,
         turn: Any,
-        operation: Callable[..., Coroutine[Any, Any, T]],
+        operation: Callable[..., Steps[T]],
         connection: Any,
-        arguments: tuple[Any, ...],
-        named: dict[str, Any],
+        arguments: Arguments,
+        named: Keywords,
     ) -> Any:
         """finish(in_turn(turn, operation, connection, ...))"""
 
 
 class BlockingDriver:
-    """For threads, and for greenlets: it looks up all that gevent replaces when it needs it."""
+    """The driver for threads, and for greenlets: it looks up all that gevent replaces only when it needs it."""
 
     blocks, gives_coroutines = True, False
 
@@ -65,15 +66,13 @@ class BlockingDriver:
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
 
-    async def slowly(self, function: Callable[..., T], *arguments: Any) -> T:
+    async def slowly(self, function: Callable[..., T], *arguments: object) -> T:
         return function(*arguments)
 
     def new_turn(self) -> Any:
         return threading.RLock()  # a signal handler may make a call, and must not hang
 
-    async def in_turn(
-        self, turn: Any, function: Callable[..., Coroutine[Any, Any, T]], /, *arguments: Any, **named: Any
-    ) -> T:
+    async def in_turn(self, turn: Any, function: Callable[..., Steps[T]], /, *arguments: object, **named: object) -> T:
         with turn:
             return await function(*arguments, **named)
 

@@ -126,7 +126,7 @@ class FileLost(PhantomError):
 def described(error: BaseException) -> dict[str, Any]:
     """The error as a message for the other side."""
     # PyMongo appends the details to its messages.
-    message: dict[str, Any] = {"message": str(error).partition(", full error: ")[0]}
+    message: dict[str, object] = {"message": str(error).partition(", full error: ")[0]}
     if isinstance(error, PhantomError):
         message |= {"code": getattr(error, "phantom_code", error.code), "retry": error.retry}
         if sqlstate := getattr(error, "sqlstate", None):

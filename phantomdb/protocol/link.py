@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.sockets import Address
 from phantomdb.protocol.transport import Transport, within
+
+if TYPE_CHECKING:
+    from phantomdb.protocol.answers import Message
 
 CONNECT_TIMEOUT_S = 10.0
 
@@ -21,11 +24,11 @@ class Link:
         BLOCKING.finish(self.transport.open(self._patience))
         self.socket = self.transport.socket
 
-    def send(self, message: list[Any]) -> None:
+    def send(self, message: Message) -> None:
         """Raises TypeError or ValueError if the message has a value that cannot be sent."""
         self.transport.send(message)
 
-    def answer(self, number: int) -> list[Any]:
+    def answer(self, number: int) -> Message:
         """The answer to the call with this number."""
         return self.transport.poll(number) or BLOCKING.finish(self.transport.answer(number, self._patience))
 

@@ -17,7 +17,7 @@ def nodes_at(text: str) -> Target:
     return target_of_url(text if "://" in text else f"phantomdb://{text}")
 
 
-def ask(target: Target, what: str, *arguments: Any, timeout_s: float = 10.0) -> Any:
+def ask(target: Target, what: str, *arguments: object, timeout_s: float = 10.0) -> Any:
     """The answer of the first node that answers, or of the leader if the request needs it. Raises the node's errors,
     and NotLeader or ConnectionLost if no node could answer in time."""
     deadline = time.monotonic() + timeout_s
@@ -35,7 +35,7 @@ def ask(target: Target, what: str, *arguments: Any, timeout_s: float = 10.0) -> 
             time.sleep(PAUSE_S)
 
 
-def ask_once(target: Target, what: str, *arguments: Any, is_patient: bool = False) -> Any:
+def ask_once(target: Target, what: str, *arguments: object, is_patient: bool = False) -> Any:
     """One attempt. With `is_patient` there is no timeout for the answer."""
     link = target.servers.link()
     if is_patient:

@@ -112,8 +112,8 @@ class Target(Struct, frozen=True):
     options: dict[str, Any] = field(default_factory=dict)
     identity: dict[str, str] = field(default_factory=dict)  # the role and claims of its sessions, for `hello`
 
-    def acting(self, role: AnyRole | None, claims: Mapping[str, Any] | str | None) -> Target:
-        """The same database for sessions with that role and those claims; None: as they are."""
+    def acting(self, role: AnyRole | None, claims: Mapping[str, object] | str | None) -> Target:
+        """Returns the target for sessions with this role and these claims; None leaves either as it is."""
         identity = {
             "role": None if role is None else str(role_named(role)),
             "claims": None if claims is None else claims_text(claims),
@@ -165,7 +165,7 @@ def without_key(url: str) -> str:
 
 
 def with_address(url: SplitResult, address: str) -> str:
-    """The same URL with another host:port."""
+    """Returns the URL with another host:port."""
     user, mark, _ = url.netloc.rpartition("@")
     return url._replace(netloc=f"{user}{mark}{address}").geturl()
 
@@ -188,9 +188,9 @@ def _key(text: str) -> bytes:
     return curve.read(text)
 
 
-def _options(query: str) -> tuple[dict[str, Any], list[bytes]]:
+def _options(query: str) -> tuple[dict[str, object], list[bytes]]:
     """A URL's options, and the keys of its servers. Raises InvalidArgument."""
-    options: dict[str, Any] = {}
+    options: dict[str, object] = {}
     keys: list[bytes] = []
     for name, value in parse_qsl(query, keep_blank_values=True):
         if name == "server":

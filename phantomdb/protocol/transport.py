@@ -15,7 +15,7 @@ from typing import Any
 
 from phantomdb.core.support.system import IS_PORTABLE
 from phantomdb.protocol._ext.line import Line
-from phantomdb.protocol.answers import MESSAGE_BYTES_MAX
+from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Message
 from phantomdb.protocol.dealer import FAR, Dealer, SealedDealer
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import CallTooLarge, ConnectionLost, Unauthorized
@@ -116,7 +116,7 @@ class Transport(Line):
             raise OSError(code, os.strerror(code))
 
     def use(self, driver: Driver) -> None:
-        """From now on this driver waits. A socket of gevent never blocks, whatever it is told."""
+        """Lets this driver do the waiting from now on. A socket of gevent never blocks, whatever it is told."""
         self._driver, self.blocks = driver, driver.blocks
         self.socket.setblocking(driver.blocks)
         if driver.blocks:
@@ -142,7 +142,7 @@ class Transport(Line):
             with self._sealing or contextlib.nullcontext():
                 self.put(self.dealer.ping())
 
-    async def answer(self, number: int, patience: Patience) -> list[Any]:
+    async def answer(self, number: int, patience: Patience) -> Message:
         """The answer to the call with this number; earlier ones are skipped."""
         while not self.has_unread or (answer := self.poll(number)) is None:
             await self._receive(patience)
@@ -158,7 +158,7 @@ class Transport(Line):
                 return
 
     def becomes_ready(self, timeout_s: float | None) -> Awaitable[bool]:
-        """For a Patience: whether the socket is ready for its next step within this time."""
+        """Tells a Patience whether the socket becomes ready for its next step within this time."""
         return self._driver.wait(self.socket, timeout_s, to_write=self._is_connecting or bool(self.unsent))
 
     # ---------------------------------------------------------------- the end
@@ -172,18 +172,19 @@ class Transport(Line):
         return lost
 
     def hang_up(self) -> None:
-        """Any thread may call this; one that waits gets ConnectionLost."""
+        """Shuts the connection down. Any thread may call this; a thread that waits gets ConnectionLost."""
         if self.is_own:
             self.shut()
 
     @property
     def is_own(self) -> bool:
-        """False for a finalizer in a child made by fork, which may run before the child has let go of its sockets."""
+        """Whether this process has made the socket. False for a finalizer in a child made by fork, which may run before
+        the child has let go of its sockets."""
         return os.getpid() == self._process
 
     def close(self) -> None:
-        """Only for the reader: another file may get the descriptor at once, and the reader would read from that. The
-        last reference closes it, too."""
+        """Closes the socket, as dropping the last reference does. Only the reader may call this: another file may get
+        the descriptor at once, and the reader would read from that."""
         if self.handle >= 0:
             self.handle = -1
             self.socket.close()

@@ -1,4 +1,4 @@
-"""Column types in messages: [kind, bits, precision, scale, length, is_padded, element, form], without trailing
+"""Column types in messages: [kind, bits, precision, scale, length, is_padded, element, name], without trailing
 defaults."""
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from typing import Any
 from phantomdb.core.types import UserRange
 from phantomdb.core.values import Kind, Type
 
-_DEFAULTS: list[Any] = [0, 0, None, None, None, False, None, ""]
+_DEFAULTS: list[object] = [0, 0, None, None, None, False, None, ""]
 
 
 def type_to_wire(type_: Type) -> list[Any]:
@@ -30,10 +30,10 @@ def type_to_wire(type_: Type) -> list[Any]:
 
 
 def type_of_wire(parts: list[Any]) -> Type:
-    kind, bits, precision, scale, length, is_padded, element, form = parts + _DEFAULTS[len(parts) :]
-    if element is not None and form in ("range", "multirange"):  # of CREATE TYPE: `element` is the type of its bounds
+    kind, bits, precision, scale, length, is_padded, element, name = parts + _DEFAULTS[len(parts) :]
+    if element is not None and name in ("range", "multirange"):  # of CREATE TYPE: `element` is the type of its bounds
         subtype = type_of_wire(element)
         pair = UserRange(0, 0, "range", subtype, 0), UserRange(0, 0, "multirange", subtype, 0, True)
-        return Type(Kind(kind), name=form, user_ranges=pair)
+        return Type(Kind(kind), name=name, user_ranges=pair)
     inner = None if element is None else type_of_wire(element)
-    return Type(Kind(kind), bits, precision, scale, length, element=inner, name="bpchar" if is_padded else form)
+    return Type(Kind(kind), bits, precision, scale, length, element=inner, name="bpchar" if is_padded else name)

@@ -22,7 +22,7 @@ import datetime
 import struct
 from collections.abc import Callable, Set
 from decimal import Decimal
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from phantomdb.core.errors import CorruptionError
@@ -33,6 +33,9 @@ from phantomdb.core.values.infinite import infinite
 from phantomdb.core.values.parameters import foreign, own_value
 from phantomdb.protocol._ext.messagepack import Codec, Extension
 from phantomdb.protocol.errors import NotSendable
+
+if TYPE_CHECKING:
+    from bson import ObjectId
 
 DECIMAL, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID_BYTES, NULL_OF_JSON, LARGE_INT, OBJECT_ID, BSON, OBJECT = (
     range(1, 13)
@@ -66,7 +69,7 @@ _OBJECTS: dict[str, tuple[str, dict[str, str]]] = {
 }
 
 
-def _extension(value: Any) -> Any:
+def _extension(value: Any) -> object:
     """Converts a value that MessagePack has no type for. Raises NotSendable if we have none either."""
     if value.__class__ is int:
         return Extension(LARGE_INT, str(value).encode())
@@ -99,7 +102,7 @@ def _extension(value: Any) -> Any:
     raise NotSendable(foreign(value))
 
 
-def _bson(value: Any) -> Extension:
+def _bson(value: object) -> Extension:
     import bson
 
     if isinstance(value, bson.ObjectId):
@@ -132,13 +135,13 @@ def _read_date(data: bytes) -> datetime.date:
     return datetime.date.fromordinal(days + _FIRST_DAY)
 
 
-def _read_moment(data: bytes, epoch: datetime.datetime) -> datetime.datetime:
+def _read_timestamp(data: bytes, epoch: datetime.datetime) -> datetime.datetime:
     (number,) = struct.unpack(">q", data)
     if abs(number) == _LAST_64:
         infinity: datetime.datetime = infinite(True, epoch.tzinfo is not None, 1 if number > 0 else -1)
         return infinity
-    moment: datetime.datetime = epoch + number * _MICROSECOND
-    return moment
+    timestamp: datetime.datetime = epoch + number * _MICROSECOND
+    return timestamp
 
 
 def _time(value: datetime.time) -> tuple[int, bytes]:
@@ -163,7 +166,7 @@ _PACKED: dict[type, Callable[[Any], tuple[int, bytes]]] = {
 }
 
 
-def _value(code: int, data: bytes) -> Any:
+def _value(code: int, data: bytes) -> object:
     """Decodes an extension type. Raises CorruptionError."""
     read = _READ.get(code)
     if read is None:
@@ -175,7 +178,7 @@ def _value(code: int, data: bytes) -> Any:
 
 
 def _read_standard_timestamp(data: bytes) -> datetime.datetime:
-    """MessagePack's own type, which the libraries of many languages send for a moment."""
+    """MessagePack's own type, which the libraries of many languages send for a timestamp."""
     if len(data) == 12:
         nanoseconds, seconds = struct.unpack(">Iq", data)
     else:
@@ -185,19 +188,19 @@ def _read_standard_timestamp(data: bytes) -> datetime.datetime:
     return _EPOCH_UTC + datetime.timedelta(seconds=seconds, microseconds=nanoseconds // 1000)
 
 
-def _read_bson(data: bytes) -> Any:
+def _read_bson(data: bytes) -> object:
     import bson
 
     return bson.decode(data)[""]
 
 
-def _read_object_id(data: bytes) -> Any:
+def _read_object_id(data: bytes) -> ObjectId:
     from bson import ObjectId
 
     return ObjectId(data)
 
 
-def _read_object(data: bytes) -> Any:
+def _read_object(data: bytes) -> object:
     from importlib import import_module
 
     name, arguments = _of_object.unpack(data)
@@ -210,12 +213,12 @@ def _read_object(data: bytes) -> Any:
     return class_(**arguments["model"] if name == "SearchIndexModel" else arguments)
 
 
-_READ: dict[int, Callable[[bytes], Any]] = {
+_READ: dict[int, Callable[[bytes], object]] = {
     DECIMAL: lambda data: Decimal(data.decode("ascii")),
     DATE: _read_date,
     TIME: lambda data: (_EPOCH + struct.unpack(">q", data)[0] * _MICROSECOND).time(),
-    TIMESTAMP: lambda data: _read_moment(data, _EPOCH),
-    TIMESTAMPTZ: lambda data: _read_moment(data, _EPOCH_UTC),
+    TIMESTAMP: lambda data: _read_timestamp(data, _EPOCH),
+    TIMESTAMPTZ: lambda data: _read_timestamp(data, _EPOCH_UTC),
     INTERVAL: lambda data: Interval(*struct.unpack(">iiq", data)),
     UUID_BYTES: lambda data: UUID(bytes=data),
     NULL_OF_JSON: lambda _: JSON_NULL,
@@ -227,7 +230,7 @@ _READ: dict[int, Callable[[bytes], Any]] = {
 }
 
 
-def _value_of_object(code: int, data: bytes) -> Any:
+def _value_of_object(code: int, data: bytes) -> object:
     """Objects must not nest: each would restart the count of a message's depth, until the stack overflows."""
     if code == OBJECT:
         raise CorruptionError("a message has nested PyMongo objects")

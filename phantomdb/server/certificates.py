@@ -20,8 +20,8 @@ log = logging.getLogger("phantomdb.server")
 
 
 def tls_context(certificate: Path | None, key: Path | None) -> ssl.SSLContext | None:
-    """None without a certificate. The certificate's file may hold the key, too. Raises OSError if a file cannot be
-    read, and InvalidArgument."""
+    """Returns the TLS settings of a listener; None without a certificate. The certificate's file may hold the key, too.
+    Raises OSError if a file cannot be read, and InvalidArgument."""
     if certificate is None:
         if key is not None:
             raise InvalidArgument("--certificate-key needs --certificate")

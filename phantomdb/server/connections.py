@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import time
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, cast
 
 import uvicorn
 from starlette.responses import PlainTextResponse
@@ -133,7 +133,7 @@ class TimedHttpProtocol(asyncio.Protocol):
         self._heads = RequestHeads()
         self._head_timer: asyncio.TimerHandle | None = None
         self._read_timer: asyncio.TimerHandle | None = None
-        self._state: dict[str, Any] | None = None  # of the latest request
+        self._state: dict[str, object] | None = None  # of the latest request
         self._ended_count = 0  # of requests
         self.idle_since_s = time.monotonic()
 

@@ -157,7 +157,7 @@ class Server(HttpServer):
         self._ending, self._leave = ending, leave
 
     def stop(self) -> None:
-        """Any thread may call this."""
+        """Asks the server to end. Any thread may call this."""
         self.should_exit = True
 
     def handle_exit(self, sig: int, frame: FrameType | None) -> None:
@@ -174,7 +174,8 @@ class Server(HttpServer):
             await self._hand_over()
 
     async def _hand_over(self) -> None:
-        """It shares the timeout with the running requests. A second Ctrl-C does not wait for it."""
+        """Lets the node leave before the server ends. This shares the timeout with the running requests, and a second
+        Ctrl-C does not wait for it."""
         timeout_s = self.config.timeout_graceful_shutdown or 0
         began = time.monotonic()
         leaving = threading.Thread(

@@ -135,7 +135,7 @@ def described(error: PhantomError) -> dict[str, Any]:
     """The value of "error" in an answer."""
     details = getattr(error, "details", None)  # PyMongo's errors repeat them in their text
     message = details.get("errmsg") if isinstance(details, dict) else None
-    description: dict[str, Any] = {"code": code_of(error), "message": message or str(error)}
+    description: dict[str, object] = {"code": code_of(error), "message": message or str(error)}
     if isinstance(error, QueryError):
         description |= {"sqlstate": error.sqlstate, "position": error.position, "detail": error.detail}
     elif isinstance(error, RequestError):

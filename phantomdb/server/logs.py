@@ -89,9 +89,9 @@ class JsonLines(logging.Formatter):
     """A record as a line."""
 
     def format(self, record: logging.LogRecord) -> str:
-        moment = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
+        timestamp = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
         line = {
-            "time": moment.replace("+00:00", "Z"),
+            "time": timestamp.replace("+00:00", "Z"),
             "level": record.levelname.lower(),
             "event": record.getMessage().partition("\n")[0],  # asyncio's further lines may quote data
             **getattr(record, "facts", {}),
@@ -102,7 +102,7 @@ class JsonLines(logging.Formatter):
 
 
 class PlainLines(JsonLines):
-    """The same for a terminal, in local time."""
+    """Formats records as lines of text for a terminal, in local time."""
 
     def format(self, record: logging.LogRecord) -> str:
         line = msgspec.json.decode(super().format(record))

@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.database_host import DatabaseHost
 
 T = TypeVar("T")
-Work = Callable[["Session"], T]
+SessionFunction = Callable[["Session"], T]
 Left = Callable[[], Coroutine[Any, Any, None]]  # returns when the client is gone
 THREADS_MAX = 1_000_000  # each request may need one to wait in; turns limit those that run
 PATIENCE_S = 0.05  # after this, start watching whether the client is still there
@@ -220,7 +220,7 @@ class Service:
         future.add_done_callback(lambda _: account())
         return await self.result_of(future, cancellation, _never, self.timeout_s(caller))
 
-    async def run(self, request: Request, work: Work[T], limit_s: float | None = None) -> T:
+    async def run(self, request: Request, work: SessionFunction[T], limit_s: float | None = None) -> T:
         """Run work(session) in a thread, for the caller of a request whose body has been read. `limit_s` overrides the
         request timeout. Raises the errors of `work`, Unauthorized, Forbidden, Overloaded, StatementTimeout, and
         StatementCancelled if the client has left."""
@@ -230,7 +230,7 @@ class Service:
     async def run_for(
         self,
         caller: Caller,
-        work: Work[T],
+        work: SessionFunction[T],
         left: Left = _never,
         lease: Lease | None = None,
         limit_s: float | None = None,
@@ -392,13 +392,13 @@ class RequestSession:
             if lease is None:
                 session.close()
 
-    def run(self, work: Work[T]) -> T:
+    def run(self, work: SessionFunction[T]) -> T:
         """work(session) within the request's budgets, in a thread of the pool."""
         with self._session() as session:
             watchdog = self._service.admission.watchdog
             return run_budgeted(watchdog, self._budget, self._cancellation, partial(work, session))
 
-    def work(self, work: Work[T], turn: Turn | None) -> T:
+    def work(self, work: SessionFunction[T], turn: Turn | None) -> T:
         thread.on_wait = None if turn is None else turn.set_blocked
         try:
             return self.run(work)

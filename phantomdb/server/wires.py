@@ -26,7 +26,7 @@ def wire_frontend(name: str) -> WireFrontend | HostedFrontend:
 
 
 def scheme_of(name: str, *, has_tls: bool) -> str:
-    """Of the URL of HTTP or of a frontend. A protocol that asks for TLS itself has only one."""
+    """Returns the scheme in the URL of HTTP or of a frontend. A protocol that asks for TLS itself has only one."""
     return f"{name}s" if has_tls and (name == "http" or isinstance(frontend(name), WireFrontend)) else name
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -21,11 +21,14 @@ from sqlalchemy.util import await_only
 
 from phantomdb import dbapi
 from phantomdb.client.awaited.driver import ASYNCIO, AsyncioDriver, Turn
-from phantomdb.protocol.drivers import BLOCKING, Driver
+from phantomdb.protocol.drivers import BLOCKING, Driver, Steps
 from phantomdb.sqlalchemy.base import BaseDialect, PhantomExecutionContext
 
 if TYPE_CHECKING:
     from sqlalchemy.engine import URL
+
+    from phantomdb.core.query.result import Row
+    from phantomdb.dbapi.connection import Parameters
 
 __all__ = ["AsyncPhantomDialect"]
 
@@ -39,7 +42,7 @@ class _GreenletDriver(AsyncioDriver):
     gives_coroutines = False
 
     @staticmethod
-    def _done(step: Callable[[Driver], Coroutine[Any, Any, T]]) -> T:
+    def _done(step: Callable[[Driver], Steps[T]]) -> T:
         try:
             return await_only(step(ASYNCIO))
         except MissingGreenlet:
@@ -51,13 +54,13 @@ class _GreenletDriver(AsyncioDriver):
     async def sleep(self, seconds: float) -> None:
         self._done(lambda driver: driver.sleep(seconds))
 
-    async def slowly(self, function: Callable[..., T], *arguments: Any) -> T:
+    async def slowly(self, function: Callable[..., T], *arguments: object) -> T:
         return self._done(lambda driver: driver.slowly(function, *arguments))
 
     async def wait_for(self, turn: Turn) -> None:
         await_only(turn.wait())
 
-    def finish(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def finish(self, coroutine: Steps[T]) -> T:
         return BLOCKING.finish(coroutine)
 
 
@@ -125,7 +128,7 @@ class _Connection(AdaptedConnection):
     def cursor(self, is_streaming: bool = False) -> _Cursor:
         return (_StreamingCursor if is_streaming else _Cursor)(self, self._connection.cursor())
 
-    def execute(self, operation: str, parameters: Any = ()) -> _Cursor:
+    def execute(self, operation: str, parameters: Parameters = ()) -> _Cursor:
         return self.cursor().execute(operation, parameters)
 
     def _read(self, function: Callable[..., T]) -> T:
@@ -168,7 +171,7 @@ class _Cursor:
 
     def __init__(self, connection: _Connection, cursor: dbapi.Cursor) -> None:
         self._connection, self._cursor = connection, cursor
-        self._rows: deque[tuple[Any, ...]] = deque()
+        self._rows: deque[Row] = deque()
 
     @property
     def description(self) -> Any:
@@ -190,28 +193,28 @@ class _Cursor:
     def arraysize(self, value: int) -> None:
         self._cursor.arraysize = value
 
-    def _execute(self, operation: str, parameters: Any) -> None:
+    def _execute(self, operation: str, parameters: Parameters) -> None:
         self._cursor.execute(operation, parameters)
         self._rows = deque(self._cursor.fetchall() if self._cursor.description else ())
 
-    def execute(self, operation: str, parameters: Any = ()) -> _Cursor:
+    def execute(self, operation: str, parameters: Parameters = ()) -> _Cursor:
         self._connection.run(self._execute, operation, parameters)
         return self
 
-    def executemany(self, operation: str, rows: Any) -> None:
+    def executemany(self, operation: str, rows: Iterable[Parameters]) -> None:
         self._connection.run(self._cursor.executemany, operation, rows)
 
-    def fetchone(self) -> tuple[Any, ...] | None:
+    def fetchone(self) -> Row | None:
         return self._rows.popleft() if self._rows else None
 
-    def fetchmany(self, size: int | None = None) -> Sequence[tuple[Any, ...]]:
+    def fetchmany(self, size: int | None = None) -> Sequence[Row]:
         return [self._rows.popleft() for _ in range(min(self.arraysize if size is None else size, len(self._rows)))]
 
-    def fetchall(self) -> Sequence[tuple[Any, ...]]:
+    def fetchall(self) -> Sequence[Row]:
         rows, self._rows = self._rows, deque()
         return list(rows)
 
-    def __iter__(self) -> Iterator[tuple[Any, ...]]:
+    def __iter__(self) -> Iterator[Row]:
         while (row := self.fetchone()) is not None:
             yield row
 
@@ -227,18 +230,18 @@ class _Cursor:
 
 
 class _StreamingCursor(_Cursor):
-    """For AsyncConnection.stream(): rows are read as they are asked for."""
+    """The cursor of AsyncConnection.stream(), which reads rows as they are asked for."""
 
-    def _execute(self, operation: str, parameters: Any) -> None:
+    def _execute(self, operation: str, parameters: Parameters) -> None:
         self._cursor.execute(operation, parameters)
 
-    def fetchone(self) -> tuple[Any, ...] | None:
+    def fetchone(self) -> Row | None:
         return self._connection.run(self._cursor.fetchone)
 
-    def fetchmany(self, size: int | None = None) -> Sequence[tuple[Any, ...]]:
+    def fetchmany(self, size: int | None = None) -> Sequence[Row]:
         return self._connection.run(self._cursor.fetchmany, size)
 
-    def fetchall(self) -> Sequence[tuple[Any, ...]]:
+    def fetchall(self) -> Sequence[Row]:
         return self._connection.run(self._cursor.fetchall)
 
     def close(self) -> None:
@@ -281,7 +284,7 @@ class AsyncPhantomDialect(BaseDialect):
     def get_pool_class(cls, _url: URL) -> type[AsyncAdaptedQueuePool]:
         return AsyncAdaptedQueuePool
 
-    def connect(self, *arguments: Any, **options: Any) -> Any:
+    def connect(self, *arguments: object, **options: object) -> Any:
         database = options.get("database")
         if options.get("shared") or (isinstance(database, str) and "://" in database):
             return _Connection(super().connect(*arguments, _driver=_GreenletDriver(), **options), _InLoop())

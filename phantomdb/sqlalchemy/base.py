@@ -15,7 +15,7 @@ import weakref
 from collections.abc import Callable, Sequence
 from copy import copy
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 from urllib.parse import quote, urlencode, urlunsplit
 
 from sqlalchemy import event, exc, types, util
@@ -31,9 +31,12 @@ from phantomdb.sqlalchemy.reflection import ReflectingDialect
 if TYPE_CHECKING:
     from types import ModuleType
 
-    from sqlalchemy.engine import URL, Engine
+    from sqlalchemy import Computed
+    from sqlalchemy.engine import URL, Dialect, Engine
 
     from phantomdb import dbapi
+
+Processor = Callable[[Any], Any]  # converts a value on its way to or from the driver
 
 _DAYS_PER_MONTH = 30  # as in the ordering of intervals, and in psycopg
 _CONNECTION_STATES = ("08003", "08006")  # SQLSTATE: closed; this process is a fork
@@ -46,7 +49,7 @@ _OF_CLIENTS = "server", "read", "max_staleness_s"
 # -------------------------------------------------------------------- types
 
 
-def _json(value: Any) -> Any:
+def _json(value: object) -> Any:
     """A stored value as json.loads() would return it, so that json.dumps() accepts it: fractions are floats."""
     match value:
         case Decimal():
@@ -58,7 +61,7 @@ def _json(value: Any) -> Any:
     return None if value is JSON_NULL else value
 
 
-def _json_processor(dialect: Any) -> Callable[[Any], Any]:
+def _json_processor(dialect: Any) -> Processor:
     """The driver returns Python objects. A user's deserializer gets them as text from json.dumps()."""
     deserialize = dialect._json_deserializer
     if deserialize is None:
@@ -67,19 +70,19 @@ def _json_processor(dialect: Any) -> Callable[[Any], Any]:
 
 
 class _Json(JSON[Any]):
-    def result_processor(self, dialect: Any, _coltype: object) -> Callable[[Any], Any]:
+    def result_processor(self, dialect: Dialect, _coltype: object) -> Processor:
         return _json_processor(dialect)
 
 
 class _Jsonb(JSONB[Any]):
-    def result_processor(self, dialect: Any, _coltype: object) -> Callable[[Any], Any]:
+    def result_processor(self, dialect: Dialect, _coltype: object) -> Processor:
         return _json_processor(dialect)
 
 
 class _Hstore(HSTORE):
-    """It arrives as a dict."""
+    """An hstore, which arrives as a dict."""
 
-    def result_processor(self, _dialect: Any, _coltype: object) -> None:
+    def result_processor(self, _dialect: Dialect, _coltype: object) -> None:
         return None
 
 
@@ -96,21 +99,21 @@ def _interval(value: datetime.timedelta | None) -> Interval | None:
 
 
 class _Interval(INTERVAL):
-    """As timedelta: a month counts 30 days."""
+    """An interval as a timedelta, where a month counts 30 days."""
 
-    def bind_processor(self, _dialect: Any) -> Callable[[Any], Any]:
+    def bind_processor(self, _dialect: Dialect) -> Processor:
         return _interval
 
-    def result_processor(self, _dialect: Any, _coltype: object) -> Callable[[Any], Any]:
+    def result_processor(self, _dialect: Dialect, _coltype: object) -> Processor:
         return _timedelta
 
     @classmethod
-    def adapt_emulated_to_native(cls, interval: Any, **_options: Any) -> Any:  # type: ignore[override]
+    def adapt_emulated_to_native(cls, interval: types.Interval, **_options: object) -> Self:  # type: ignore[override]
         return cls(precision=interval.second_precision)
 
 
-def _array_text(value: Any) -> str:
-    """As PostgreSQL writes it: {"a","b",NULL}."""
+def _array_text(value: object) -> str:
+    """Writes an array as PostgreSQL does: {"a","b",NULL}."""
     match value:
         case None:
             return "NULL"
@@ -126,7 +129,7 @@ def _array_text(value: Any) -> str:
 class _Time(types.Time):
     """A time with a zone arrives as text."""
 
-    def result_processor(self, _dialect: Any, _coltype: object) -> Callable[[Any], Any] | None:
+    def result_processor(self, _dialect: Dialect, _coltype: object) -> Processor | None:
         if not self.timezone:
             return None
         return lambda value: datetime.time.fromisoformat(value) if isinstance(value, str) else value
@@ -144,15 +147,15 @@ _SINGLE_RANGE_IMPL: Any = getattr(pg_ranges, "AbstractSingleRangeImpl", None) or
 
 
 class _Range(_SINGLE_RANGE_IMPL):  # type: ignore[misc]
-    def result_processor(self, _dialect: Any, _coltype: object) -> Callable[[Any], Any]:
+    def result_processor(self, _dialect: Dialect, _coltype: object) -> Processor:
         return _range
 
 
 class _Multirange(pg_ranges.AbstractMultiRangeImpl[Any]):
-    def bind_processor(self, _dialect: Any) -> Callable[[Any], Any]:
+    def bind_processor(self, _dialect: Dialect) -> Processor:
         return lambda value: multirange_text(value) if isinstance(value, list) else value
 
-    def result_processor(self, _dialect: Any, _coltype: object) -> Callable[[Any], Any]:
+    def result_processor(self, _dialect: Dialect, _coltype: object) -> Processor:
         as_list = getattr(pg_ranges, "MultiRange", list)
         return lambda value: None if value is None else as_list(map(_range, value))
 
@@ -162,7 +165,7 @@ class _Array(ARRAY[Any]):
 
     render_bind_cast = True
 
-    def bind_processor(self, dialect: Any) -> Callable[[Any], Any]:
+    def bind_processor(self, dialect: Dialect) -> Processor:
         convert = super().bind_processor(dialect)
 
         def process(value: Any) -> str | None:
@@ -172,12 +175,12 @@ class _Array(ARRAY[Any]):
 
         return process
 
-    def result_processor(self, dialect: Any, coltype: object) -> Callable[[Any], Any]:
+    def result_processor(self, dialect: Dialect, coltype: object) -> Processor:
         """SQLAlchemy's own processor would take an Interval, which is a tuple, for a nested array."""
         convert = self.item_type.dialect_impl(dialect).result_processor(dialect, coltype)
         collect: type[list[Any]] | type[tuple[Any, ...]] = tuple if self.as_tuple else list
 
-        def process(value: Any) -> Any:
+        def process(value: object) -> Any:
             if isinstance(value, list):
                 return collect(map(process, value))
             return value if convert is None or value is None else convert(value)
@@ -191,7 +194,7 @@ class _Array(ARRAY[Any]):
 class PhantomExecutionContext(PGExecutionContext):
     """The context of one statement."""
 
-    def get_result_processor(self, type_: Any, name: str, kind: Any) -> Callable[[Any], Any] | None:
+    def get_result_processor(self, type_: Any, name: str, kind: Any) -> Processor | None:
         """Columns whose type SQLAlchemy does not know, as in textual SQL or a function's result, get the values that
         PostgreSQL's drivers return."""
         if (
@@ -200,7 +203,7 @@ class PhantomExecutionContext(PGExecutionContext):
             and (of := _UNTYPED.get(with_documents(kind).innermost.kind))
         ):
             type_ = of if kind.element is None else _Array(of)
-        processor: Callable[[Any], Any] | None = super().get_result_processor(type_, name, kind)
+        processor: Processor | None = super().get_result_processor(type_, name, kind)
         return processor
 
 
@@ -213,7 +216,7 @@ class _DefinitionCompiler(PGDDLCompiler):
         dialect.supports_native_enum = False  # so that a generic Enum gets its CHECK
         super().__init__(dialect, *arguments, **options)
 
-    def visit_computed_column(self, generated: Any, **_options: Any) -> str:
+    def visit_computed_column(self, generated: Computed, **_options: object) -> str:
         """Raises CompileError for `persisted=False`: generated columns are always stored."""
         if generated.persisted is False:
             raise exc.CompileError("computed columns are stored: `persisted` must be None or True")
@@ -224,20 +227,20 @@ class _DefinitionCompiler(PGDDLCompiler):
 class _TypeCompiler(PGTypeCompiler):
     """Names types as they are reflected, so that Alembic sees no change."""
 
-    def visit_VARCHAR(self, type_: Any, **options: Any) -> str:  # noqa: N802
+    def visit_VARCHAR(self, type_: types.String, **options: object) -> str:  # noqa: N802
         return "TEXT" if type_.length is None else str(super().visit_VARCHAR(type_, **options))
 
-    def visit_INTERVAL(self, type_: Any, **options: Any) -> str:  # noqa: N802
+    def visit_INTERVAL(self, type_: INTERVAL, **options: object) -> str:  # noqa: N802
         """All intervals have microseconds, so a precision of 6 or more is left out."""
         if type_.precision is not None and type_.precision >= 6:
             type_ = INTERVAL(fields=type_.fields)
         return str(super().visit_INTERVAL(type_, **options))  # type: ignore[no-untyped-call]
 
-    def visit_enum(self, type_: Any, **options: Any) -> str:
+    def visit_enum(self, type_: types.Enum, **options: object) -> str:
         """A generic Enum is text, so that Alembic can add a column of one; postgresql.ENUM is a type of its own."""
         return str(self.visit_VARCHAR(type_, **options))
 
-    def visit_JSON(self, type_: Any, **options: Any) -> str:  # noqa: N802
+    def visit_JSON(self, type_: types.JSON, **options: object) -> str:  # noqa: N802
         return str(self.visit_JSONB(type_, **options))  # type: ignore[no-untyped-call]
 
 
@@ -272,8 +275,8 @@ class BaseDialect(ReflectingDialect):
     def __init__(
         self,
         json_serializer: Callable[[Any], str] | None = None,
-        json_deserializer: Callable[[str], Any] | None = None,
-        **options: Any,
+        json_deserializer: Callable[[str], object] | None = None,
+        **options: object,
     ) -> None:
         super().__init__(  # type: ignore[no-untyped-call]
             json_serializer=json_serializer, json_deserializer=json_deserializer, **options
@@ -306,7 +309,7 @@ class BaseDialect(ReflectingDialect):
             options["database"] = url.database
         return [], options
 
-    def connect(self, *arguments: Any, **options: Any) -> Any:
+    def connect(self, *arguments: object, **options: object) -> Any:
         """An in-memory database is shared by the connections of one engine until it is disposed of. Raises
         ArgumentError if neither the URL nor `connect_args` names a database."""
         options.pop("check_same_thread", None)  # left over from SQLite; any thread is accepted here
@@ -338,10 +341,10 @@ class BaseDialect(ReflectingDialect):
 
     # ---- transactions
 
-    def get_isolation_level_values(self, _connection: Any) -> Any:
+    def get_isolation_level_values(self, _connection: object) -> Any:
         return ("SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED", "AUTOCOMMIT")
 
-    def set_isolation_level(self, connection: Any, level: Any) -> None:
+    def set_isolation_level(self, connection: Any, level: str) -> None:
         connection.autocommit = level == "AUTOCOMMIT"
         if level != "AUTOCOMMIT":
             _set_characteristics(connection, f"ISOLATION LEVEL {level}")
@@ -354,13 +357,13 @@ class BaseDialect(ReflectingDialect):
     def detect_autocommit_setting(self, connection: Any) -> bool:
         return bool(connection.autocommit)
 
-    def set_readonly(self, connection: Any, value: bool) -> None:
+    def set_readonly(self, connection: dbapi.Connection, value: bool) -> None:
         _set_characteristics(connection, "READ ONLY" if value else "READ WRITE")
 
-    def get_readonly(self, connection: Any) -> bool:
+    def get_readonly(self, connection: dbapi.Connection) -> bool:
         return bool(_show(connection, "default_transaction_read_only") == "on")
 
-    def do_begin_twophase(self, _connection: Any, _xid: Any) -> None:
+    def do_begin_twophase(self, _connection: object, _xid: object) -> None:
         raise NotImplementedError("there is no two-phase commit")
 
     # ---- connections
@@ -372,12 +375,12 @@ class BaseDialect(ReflectingDialect):
         connection.rollback()
         return True
 
-    def is_disconnect(self, error: Exception, _connection: Any, _cursor: Any) -> bool:
+    def is_disconnect(self, error: Exception, _connection: object, _cursor: object) -> bool:
         return getattr(error, "sqlstate", None) in _CONNECTION_STATES or "the connection is closed" in str(error)
 
 
 def _address_of(url: URL) -> tuple[str | None, dict[str, str | tuple[str, ...]]]:
-    """(the address of the servers, or None for a folder; the other options). Several hosts are written as in
+    """Returns the address of the servers, or None for a folder, and the other options. Several hosts are written as in
     PostgreSQL's dialects: phantomdb://KEY@/main?host=a:8643&host=b:8643."""
     query = dict(url.query)
     hosts = query.pop("host", ())
@@ -402,7 +405,7 @@ def _option(name: str, value: str | Sequence[str]) -> Any:
 
     from phantomdb.core.options import Options
 
-    kinds: dict[str, Any] = {item.name: item.metadata["kind"] for item in dataclasses.fields(Options)}
+    kinds: dict[str, type] = {item.name: item.metadata["kind"] for item in dataclasses.fields(Options)}
     kind = (kinds | {"name": str, "isolation": str, "shared": bool}).get(name, object)
     if kind is object:
         raise exc.ArgumentError(f"there is no option {name!r}")

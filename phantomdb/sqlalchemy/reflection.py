@@ -33,11 +33,14 @@ from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.values import Kind, Type
 
 if TYPE_CHECKING:
+    from sqlalchemy.engine import Connection
+
     from phantomdb.core.catalog.catalog import Catalog, Relation
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
+Description = dict[str, object]  # of a column, an index or a constraint, with the keys that an Inspector documents
 Described = Iterable[tuple[tuple[str | None, str], T]]
 
 
@@ -115,7 +118,7 @@ class _Reader:
 # -------------------------------------------------------------------- descriptions
 
 
-def _columns(reader: _Reader, of: Relation, schema: str | None) -> list[dict[str, Any]]:
+def _columns(reader: _Reader, of: Relation, schema: str | None) -> list[Description]:
     if isinstance(of, Table):
         return [_column(reader, column, schema) for column in reader.columns(of)]
     assert isinstance(of, View)
@@ -125,7 +128,7 @@ def _columns(reader: _Reader, of: Relation, schema: str | None) -> list[dict[str
     ]
 
 
-def _column(reader: _Reader, column: Column, schema: str | None) -> dict[str, Any]:
+def _column(reader: _Reader, column: Column, schema: str | None) -> Description:
     type_, default = reader.type(column.type), written.default_of(reader.catalog, column)
     is_serial = default is not None and column.sequence is not None
     if is_serial and schema is not None:  # qualify the name if the caller gave a schema
@@ -158,18 +161,18 @@ def _names(table: Table, columns: Iterable[int]) -> list[str]:
     return [table.column_by_id(number).name for number in columns]
 
 
-def _primary_key(_reader: _Reader, of: Relation, _schema: str | None) -> dict[str, Any]:
+def _primary_key(_reader: _Reader, of: Relation, _schema: str | None) -> Description:
     if not isinstance(of, Table) or of.has_hidden_key:
         return {"constrained_columns": [], "name": None}
     return {"constrained_columns": _names(of, of.primary_key), "name": of.primary_key_name}
 
 
-def _foreign_keys(reader: _Reader, of: Relation, schema: str | None) -> list[dict[str, Any]]:
+def _foreign_keys(reader: _Reader, of: Relation, schema: str | None) -> list[Description]:
     keys = of.foreign_keys if isinstance(of, Table) else ()
     return [_foreign_key(reader, of, key, schema) for key in sorted(keys, key=lambda key: key.name)]
 
 
-def _foreign_key(reader: _Reader, of: Relation, key: ForeignKey, schema: str | None) -> dict[str, Any]:
+def _foreign_key(reader: _Reader, of: Relation, key: ForeignKey, schema: str | None) -> Description:
     assert isinstance(of, Table)
     target = reader.catalog.table(key.target)
     options: dict[str, Any] = {
@@ -196,19 +199,19 @@ def _foreign_key(reader: _Reader, of: Relation, key: ForeignKey, schema: str | N
     }
 
 
-def _indexes(reader: _Reader, of: Relation, _schema: str | None) -> list[dict[str, Any]]:
+def _indexes(reader: _Reader, of: Relation, _schema: str | None) -> list[Description]:
     indexes = of.indexes if isinstance(of, Table) else ()
     return [_index(reader, of, index) for index in sorted(indexes, key=lambda index: index.name)]
 
 
-def _index(reader: _Reader, of: Relation, index: Index) -> dict[str, Any]:
+def _index(reader: _Reader, of: Relation, index: Index) -> Description:
     assert isinstance(of, Table)
     computed = [bool(part.path) or part.column is None for part in index.columns]
     texts = [
         written.index_part(reader.catalog, of, part) if is_computed else of.column_by_id(part.column or 0).name
         for part, is_computed in zip(index.columns, computed, strict=True)
     ]
-    description: dict[str, Any] = {"name": index.name, "unique": index.is_unique, "column_names": texts}
+    description: Description = {"name": index.name, "unique": index.is_unique, "column_names": texts}
     if any(computed):
         names = [None if is_computed else text for text, is_computed in zip(texts, computed, strict=True)]
         description |= {"expressions": texts, "column_names": names}
@@ -226,7 +229,7 @@ def _index(reader: _Reader, of: Relation, index: Index) -> dict[str, Any]:
         description["column_sorting"] = sorting
     if index.is_constraint:
         description["duplicates_constraint"] = index.name
-    options: dict[str, Any] = {}
+    options: Description = {}
     if parameters := definitions.index_parameters(index):
         options["postgresql_with"] = parameters
     if index.predicate is not None:
@@ -239,7 +242,7 @@ def _index(reader: _Reader, of: Relation, index: Index) -> dict[str, Any]:
     return description | {"dialect_options": options}
 
 
-def _unique_constraints(_reader: _Reader, of: Relation, _schema: str | None) -> list[dict[str, Any]]:
+def _unique_constraints(_reader: _Reader, of: Relation, _schema: str | None) -> list[Description]:
     if not isinstance(of, Table):
         return []
     return [
@@ -253,18 +256,18 @@ def _unique_constraints(_reader: _Reader, of: Relation, _schema: str | None) -> 
     ]
 
 
-def _checks(_reader: _Reader, of: Relation, _schema: str | None) -> list[dict[str, Any]]:
+def _checks(_reader: _Reader, of: Relation, _schema: str | None) -> list[Description]:
     checks = of.own_checks if isinstance(of, Table) else ()
     return [
         {"name": check.name, "sqltext": check.condition.text} for check in sorted(checks, key=lambda check: check.name)
     ]
 
 
-def _comment(_reader: _Reader, of: Relation, _schema: str | None) -> dict[str, Any]:
+def _comment(_reader: _Reader, of: Relation, _schema: str | None) -> Description:
     return {"text": of.comment or None if isinstance(of, Table) else None}
 
 
-def _no_options(_reader: _Reader, _of: Relation, _schema: str | None) -> dict[str, Any]:
+def _no_options(_reader: _Reader, _of: Relation, _schema: str | None) -> Description:
     return {}
 
 
@@ -276,12 +279,12 @@ def _described(describe: Callable[[_Reader, Relation, str | None], T]) -> Callab
 
     def method(
         self: ReflectingDialect,
-        connection: Any,
+        connection: Connection,
         schema: str | None = None,
         filter_names: Collection[str] | None = None,
         scope: ObjectScope = ObjectScope.DEFAULT,
         kind: ObjectKind = ObjectKind.TABLE,
-        **_options: Any,
+        **_options: object,
     ) -> Described[T]:
         def read(reader: _Reader) -> dict[tuple[str | None, str], T]:
             return {
@@ -320,35 +323,39 @@ class ReflectingDialect(PGDialect):
     get_multi_table_comment = _described(_comment)
     get_multi_table_options = _described(_no_options)
 
-    def _relation(self, connection: Any, name: str, schema: str | None) -> Relation | None:
+    def _relation(self, connection: Connection, name: str, schema: str | None) -> Relation | None:
         return self.read(connection, lambda reader: reader.relations(schema).get(name))
 
     @cache
-    def has_table(self, connection: Any, table_name: str, schema: str | None = None, **_options: Any) -> bool:
+    def has_table(self, connection: Connection, table_name: str, schema: str | None = None, **_options: object) -> bool:
         self._ensure_has_table_connection(connection)
         return isinstance(self._relation(connection, table_name, schema), (Table, View))
 
     def has_multi_table(
-        self, connection: Any, table_names: Collection[str], schema: str | None = None, **_options: Any
+        self, connection: Connection, table_names: Collection[str], schema: str | None = None, **_options: object
     ) -> Described[bool]:
         relations = self.read(connection, lambda reader: reader.relations(schema))
         return [((schema, name), isinstance(relations.get(name), (Table, View))) for name in table_names]
 
     @cache
-    def has_sequence(self, connection: Any, sequence_name: str, schema: str | None = None, **_options: Any) -> bool:
+    def has_sequence(
+        self, connection: Connection, sequence_name: str, schema: str | None = None, **_options: object
+    ) -> bool:
         return isinstance(self._relation(connection, sequence_name, schema), Sequence)
 
     @cache
-    def has_schema(self, connection: Any, schema: str, **_options: Any) -> bool:  # type: ignore[override]
+    def has_schema(self, connection: Connection, schema: str, **_options: object) -> bool:  # type: ignore[override]
         return self.read(connection, lambda reader: reader.schema(schema)) is not None
 
     @cache
-    def get_schema_names(self, connection: Any, **_options: Any) -> list[str]:
+    def get_schema_names(self, connection: Connection, **_options: object) -> list[str]:
         schemas = self.read(connection, lambda reader: directory(reader.catalog, reader.database).schemas)
         return sorted(["information_schema", *(schema.name for schema in schemas if schema.name != TEMPORARY_SCHEMA)])
 
     @cache
-    def get_table_oid(self, connection: Any, table_name: str, schema: str | None = None, **_options: Any) -> int:
+    def get_table_oid(
+        self, connection: Connection, table_name: str, schema: str | None = None, **_options: object
+    ) -> int:
         relation = self._relation(connection, table_name, schema)
         if not isinstance(relation, (Table, View)):
             raise exc.NoSuchTableError(f"{schema}.{table_name}" if schema else table_name)
@@ -356,7 +363,7 @@ class ReflectingDialect(PGDialect):
 
     def _relation_names(
         self,
-        connection: Any,
+        connection: Connection,
         schema: str | None,
         kind: type[Relation],
         is_temporary: bool,
@@ -375,31 +382,35 @@ class ReflectingDialect(PGDialect):
         return self.read(connection, lambda reader: list(read(reader)))
 
     @cache
-    def get_table_names(self, connection: Any, schema: str | None = None, **_options: Any) -> list[str]:
+    def get_table_names(self, connection: Connection, schema: str | None = None, **_options: object) -> list[str]:
         return self._relation_names(connection, schema, Table, False)
 
     @cache
-    def get_view_names(self, connection: Any, schema: str | None = None, **_options: Any) -> list[str]:
+    def get_view_names(self, connection: Connection, schema: str | None = None, **_options: object) -> list[str]:
         return self._relation_names(connection, schema, View, False)
 
     @cache
-    def get_materialized_view_names(self, connection: Any, schema: str | None = None, **_options: Any) -> list[str]:
+    def get_materialized_view_names(
+        self, connection: Connection, schema: str | None = None, **_options: object
+    ) -> list[str]:
         return self._relation_names(connection, schema, Table, False, is_materialized=True)
 
     @cache
-    def get_sequence_names(self, connection: Any, schema: str | None = None, **_options: Any) -> list[str]:
+    def get_sequence_names(self, connection: Connection, schema: str | None = None, **_options: object) -> list[str]:
         return self._relation_names(connection, schema, Sequence, False)
 
     @cache
-    def get_temp_table_names(self, connection: Any, schema: str | None = None, **_options: Any) -> list[str]:
+    def get_temp_table_names(self, connection: Connection, schema: str | None = None, **_options: object) -> list[str]:
         return self._relation_names(connection, schema, Table, True)
 
     @cache
-    def get_temp_view_names(self, connection: Any, schema: str | None = None, **_options: Any) -> list[str]:
+    def get_temp_view_names(self, connection: Connection, schema: str | None = None, **_options: object) -> list[str]:
         return self._relation_names(connection, schema, View, True)
 
     @cache
-    def get_view_definition(self, connection: Any, view_name: str, schema: str | None = None, **_options: Any) -> str:
+    def get_view_definition(
+        self, connection: Connection, view_name: str, schema: str | None = None, **_options: object
+    ) -> str:
         view = self._relation(connection, view_name, schema)
         if not isinstance(view, View):
             raise exc.NoSuchTableError(f"{schema}.{view_name}" if schema else view_name)

@@ -30,7 +30,7 @@ class _ByQueries(PGDialect):
     def _index_query(self) -> Any:
         """The query counts the columns of an index from 0; servers of release 799e944 count from 1."""
 
-        def replaced(element: Any, **_options: Any) -> Any:
+        def replaced(element: Any, **_options: object) -> Any:
             is_position = isinstance(element, sql.functions.Function) and element.name == "generate_subscripts"
             return element - sql.func.array_lower(*element.clauses) if is_position else None
 

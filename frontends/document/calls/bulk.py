@@ -7,43 +7,45 @@ says what happened. Inside a transaction a failed call is undone as a whole, lik
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from pymongo.errors import BulkWriteError
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.frontends.document.calls import parts
-from phantomdb.frontends.document.calls.operations import Delete, Insert, Operation, Update
+from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Operation, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView, DocumentError
 from phantomdb.frontends.document.storage.documents import Documents, NotPlain
-from phantomdb.frontends.document.values import MISSING
+from phantomdb.frontends.document.values import MISSING, Document
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.documents import CollationArgument, Hint, UpdateArgument
     from phantomdb.core.transactions import Transaction
+    from phantomdb.frontends.document.cursor import SortArgument
 
 
 class Requests:
     """PyMongo's operations (InsertOne, UpdateOne, ...) add themselves to it."""
 
-    def __init__(self, validates: bool, let: Any) -> None:
+    def __init__(self, validates: bool, let: Mapping[str, object] | None) -> None:
         self.operations: list[Operation] = []
         self._validates, self._let = validates, let
 
-    def add_insert(self, document: Any) -> None:
+    def add_insert(self, document: Mapping[str, object]) -> None:
         self.operations.append(Insert(document, self._validates))
 
     def add_update(
         self,
-        selector: Any,
-        update: Any,
+        selector: FilterArgument,
+        update: UpdateArgument,
         multi: bool,
         upsert: bool | None,
-        collation: Any = None,
-        array_filters: Any = None,
-        hint: Any = None,
-        sort: Any = None,
+        collation: CollationArgument = None,
+        array_filters: Sequence[Mapping[str, object]] | None = None,
+        hint: Hint = None,
+        sort: SortArgument | None = None,
     ) -> None:
         self.operations.append(
             Update(
@@ -62,12 +64,12 @@ class Requests:
 
     def add_replace(
         self,
-        selector: Any,
-        replacement: Any,
+        selector: FilterArgument,
+        replacement: Mapping[str, object],
         upsert: bool | None,
-        collation: Any = None,
-        hint: Any = None,
-        sort: Any = None,
+        collation: CollationArgument = None,
+        hint: Hint = None,
+        sort: SortArgument | None = None,
     ) -> None:
         self.operations.append(
             Update(
@@ -83,14 +85,16 @@ class Requests:
             )
         )
 
-    def add_delete(self, selector: Any, limit: int, collation: Any = None, hint: Any = None) -> None:
+    def add_delete(
+        self, selector: FilterArgument, limit: int, collation: CollationArgument = None, hint: Hint = None
+    ) -> None:
         self.operations.append(Delete(selector, is_many=limit == 0, collation=collation, hint=hint, let=self._let))
 
 
 def run(
     runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
-) -> dict[str, Any]:
-    """PyMongo's raw result. BulkWriteError."""
+) -> Document:
+    """PyMongo's raw result. Raises BulkWriteError."""
     try:
         result = _run(runner, operations, ordered, session)
     except LimitExceeded:
@@ -104,11 +108,11 @@ def run(
 
 def _run(
     runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
-) -> dict[str, Any]:
+) -> Document:
     """Runs the operations in one transaction. May raise LimitExceeded."""
     is_alone = runner.session(session).rows is None
 
-    def work(documents: Documents) -> dict[str, Any]:
+    def work(documents: Documents) -> Document:
         result = _empty()
         for index, operation in enumerate(operations):
             mark = documents.mark()
@@ -154,7 +158,7 @@ def _run(
         return {**_empty(), "writeErrors": [{"index": at, **refusal, "op": item.shown()} for at, item in refused]}
 
 
-def _in_parts(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool) -> dict[str, Any]:
+def _in_parts(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool) -> Document:
     """Runs the operations in several transactions; the sum of their results."""
     result, count = _empty(), 0
 
@@ -175,7 +179,7 @@ def _in_parts(runner: CollectionRunner, operations: Sequence[Operation], ordered
     return result
 
 
-def _empty() -> dict[str, Any]:
+def _empty() -> Document:
     return {
         "writeErrors": [],
         "writeConcernErrors": [],

@@ -75,7 +75,7 @@ class FastCollection(FastChange):
             return None
         changed = 0
 
-        def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[T]:
+        def apply(core: TransactionCore, _parameters: object, _rows: object = None) -> tuple[T]:
             nonlocal changed
             documents = PlainDocuments(
                 core, session.engine, self.documents, session.transaction_state.rows, self._writer
@@ -92,7 +92,7 @@ class FastCollection(FastChange):
             self.note(session, began_s, 0)
         return results
 
-    def find_by_id(self, session: Session, filter_: Mapping[str, Any]) -> Any:
+    def find_by_id(self, session: Session, filter_: Mapping[str, object]) -> Any:
         """The document for {"_id": value}, or None. STALE: take the general path, for example for another filter."""
         identity = filter_.get(ID)
         rows = session.transaction_state.rows
@@ -117,7 +117,7 @@ class FastCollection(FastChange):
         return found
 
     def change_by_id(
-        self, session: Session, filter_: Mapping[str, Any], change: Callable[[Document], Document] | None
+        self, session: Session, filter_: Mapping[str, object], change: Callable[[Document], Document] | None
     ) -> tuple[int, int] | None:
         """Changes the document for {"_id": value}, or deletes it: (matched, changed). None: as for write()."""
         if type(filter_) is not dict or not self._is_open_to(session):  # the general path refuses other types
@@ -132,7 +132,7 @@ class FastCollection(FastChange):
             return None
         plain, writer = self._plain, self._writer
 
-        def apply(core: TransactionCore, _parameters: Any, _rows: object = None) -> tuple[int, int]:
+        def apply(core: TransactionCore, _parameters: object, _rows: object = None) -> tuple[int, int]:
             entry = plain.get(core, identity, ROWS)
             if entry is None:
                 return 0, 0
@@ -150,7 +150,7 @@ class FastCollection(FastChange):
             self.note(session, began_s, 0)
         return counts
 
-    def find_by_index(self, session: Session, filter_: Mapping[str, Any], most: int = FEW) -> Any:
+    def find_by_index(self, session: Session, filter_: Mapping[str, object], most: int = FEW) -> Any:
         """The documents for {path: value}, if an index over the path finds at most `most`. STALE: take the general
         path."""
         if len(filter_) != 1 or session.transaction_state.rows is not None or not self._is_open_to(session):

@@ -52,8 +52,8 @@ def check_of(session: Session, max_time_ms: int | None = None) -> CallLimit | No
 
 @contextmanager
 def limited(session: Session, max_time_ms: int | None = None) -> Iterator[None]:
-    """Gives the core's executors the limits of a statement, and `max_time_ms`, for the block. StatementTimeout,
-    StatementCancelled."""
+    """Gives the core's executors the limits of a statement, and `max_time_ms`, for the block. Raises StatementTimeout
+    or StatementCancelled."""
     timeouts_s = session.settings.statement_timeout_s, max_time_ms and max_time_ms / 1000
     before, running = session.cancellation, Cancellation(min(filter(None, timeouts_s), default=None), session.within)
     session.cancellation = running

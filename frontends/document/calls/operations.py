@@ -4,7 +4,7 @@ transaction."""
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from bson import ObjectId
 from bson.raw_bson import RawBSONDocument
@@ -22,12 +22,16 @@ from phantomdb.frontends.document.updates.compiler import Update as CompiledUpda
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document
 
-FilterArgument = Mapping[str, Any]
-Projection = Mapping[str, Any] | Sequence[str] | None
+if TYPE_CHECKING:
+    from phantomdb.core.frontends.documents import CollationArgument, Hint, UpdateArgument
+
+FilterArgument = Mapping[str, object]
+Projection = Mapping[str, object] | Sequence[str] | None
 
 
 class Outcome(Struct):
-    """`upserted`: the _id of a document that an upsert inserted, else MISSING."""
+    """The counts and the result of one write. `upserted`: the _id of a document that an upsert inserted, else
+    MISSING."""
 
     inserted: int = 0
     matched: int = 0
@@ -50,14 +54,14 @@ class Operation(Protocol):
 class Insert:
     name, creates = "insert", True
 
-    def __init__(self, document: Mapping[str, Any], validates: bool = True) -> None:
+    def __init__(self, document: Mapping[str, object], validates: bool = True) -> None:
         if not isinstance(document, Mapping):
             raise TypeError(
                 "document must be an instance of dict, bson.son.SON, bson.raw_bson.RawBSONDocument, or a "
                 "type that inherits from collections.MutableMapping"
             )
         self.document, self.validates = document, validates
-        self.identity: Any = None
+        self.identity: object = None
 
     def run(self, documents: Documents) -> Outcome:
         document = self.document
@@ -75,7 +79,7 @@ class _OfMatches:
 
     filter: Filter
     sort: Sort
-    hint: Any
+    hint: Hint
     is_many: bool
 
     def _compile(self) -> None:
@@ -84,7 +88,7 @@ class _OfMatches:
     def _run(self, documents: Documents, among: Sequence[bytes] | None) -> Outcome:
         raise NotImplementedError
 
-    def _prepare(self, collation: Any) -> None:
+    def _prepare(self, collation: CollationArgument) -> None:
         self._own_locale = None if collation is None else locale_of(collation)
         self._compile_under(self._own_locale or "")
 
@@ -100,7 +104,7 @@ class _OfMatches:
         return locale
 
     def run(self, documents: Documents, among: Sequence[bytes] | None = None) -> Outcome:
-        """`among`: the row keys of the documents to look at."""
+        """Runs the operation. With `among`, only the documents with these row keys are looked at."""
         with collated(self.locale_for(documents)):
             return self._run(documents, among)
 
@@ -118,16 +122,16 @@ class Update(_OfMatches):
     def __init__(
         self,
         filter_: FilterArgument,
-        update: Any,
+        update: UpdateArgument,
         *,
         is_many: bool = False,
         is_replacement: bool = False,
         upsert: bool = False,
-        array_filters: Sequence[Mapping[str, Any]] | None = None,
-        let: Mapping[str, Any] | None = None,
+        array_filters: Sequence[Mapping[str, object]] | None = None,
+        let: Mapping[str, object] | None = None,
         sort: SortArgument | None = None,
-        hint: Any = None,
-        collation: Any = None,
+        hint: Hint = None,
+        collation: CollationArgument = None,
         validates: bool = True,
         projection: Projection = None,
         gives_new: bool | None = None,
@@ -190,10 +194,10 @@ class Delete(_OfMatches):
         filter_: FilterArgument,
         *,
         is_many: bool = False,
-        let: Mapping[str, Any] | None = None,
+        let: Mapping[str, object] | None = None,
         sort: SortArgument | None = None,
-        hint: Any = None,
-        collation: Any = None,
+        hint: Hint = None,
+        collation: CollationArgument = None,
         projection: Projection = None,
     ) -> None:
         self.source, self.is_many, self._let, self._projection = filter_, is_many, let, projection

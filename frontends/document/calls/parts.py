@@ -10,7 +10,7 @@ one transaction in MongoDB either: after a failure the finished parts stay.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document import values
@@ -21,6 +21,7 @@ from phantomdb.frontends.document.pipelines import Aggregation
 from phantomdb.frontends.document.storage.names import find
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.documents import Hint
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.stages.compiler import Pipeline
     from phantomdb.frontends.document.values import Document
@@ -54,7 +55,7 @@ def run_part(part: list[T], run: Callable[[list[T]], None]) -> None:
         run_part(part[len(part) // 2 :], run)
 
 
-def size_of_operation(operation: Any) -> int:
+def size_of_operation(operation: object) -> int:
     return len(values.encode(operation.document)) if isinstance(operation, Insert) else OPERATION_BYTES
 
 
@@ -88,8 +89,8 @@ def change_many(runner: CollectionRunner, operation: Update | Delete) -> Outcome
 def aggregate(
     runner: CollectionRunner,
     pipeline: Pipeline,
-    let: Mapping[str, Any] | None,
-    hint: Any,
+    let: Mapping[str, object] | None,
+    hint: Hint,
     max_time_ms: int | None,
     locale: str,
     replace: Callable[[str, Sequence[Document]], None],

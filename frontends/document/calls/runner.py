@@ -34,7 +34,8 @@ T = TypeVar("T")
 
 @contextmanager
 def without_receipt(session: Session) -> Iterator[None]:
-    """For a commit that prepares a change and may be repeated: the call's receipt is for the change itself."""
+    """Lets commits in the block write no receipt. Such a commit only prepares a change and may be repeated; the call's
+    receipt is for the change itself."""
     commits, session.commits = session.commits, None
     try:
         yield
@@ -79,7 +80,7 @@ class CollectionRunner:
     __slots__ = ("_obstacle", "fast", "name", "session")
 
     def __init__(self, name: str, session: Callable[[Transaction | None], Session]) -> None:
-        """`session`: returns the session in which a call runs, given the call's transaction or None."""
+        """`session` returns the session in which a call runs, given the call's transaction or None."""
         self.name, self.session = name, session
         self.fast: FastCollection | None = None  # for the catalog that a call saw last
         self._obstacle: Reason = "document_first_call"  # why there is none
@@ -87,7 +88,8 @@ class CollectionRunner:
     # ---------------------------------------------------------------- reading
 
     def read(self, transaction: Transaction | None = None, max_time_ms: int | None = None) -> Reading:
-        """CommandNotSupportedOnView: the caller has to run a pipeline instead."""
+        """Opens the documents for reading. Raises CommandNotSupportedOnView for a view, over which the caller has to
+        run a pipeline instead."""
         core = self.session(transaction)
         rows, fast = core.transaction_state.rows, self.fast
         snapshot: Any = None
@@ -117,7 +119,7 @@ class CollectionRunner:
     def read_tables(self, transaction: Transaction | None = None) -> AbstractContextManager[RowTransaction]:
         return all_tables(self.session(transaction))
 
-    def find_by_id(self, filter_: Mapping[str, Any]) -> Any:
+    def find_by_id(self, filter_: Mapping[str, object]) -> Any:
         """The document for {"_id": value}, or None. STALE: only the general path can find it."""
         fast = self.fast
         return STALE if fast is None else fast.find_by_id(self.session(None), filter_)

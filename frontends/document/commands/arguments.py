@@ -13,13 +13,14 @@ from phantomdb.frontends.document.values import is_number, number_of
 _WITHOUT_EFFECT = ("comment", "writeConcern")
 
 
-def options_of(command: str, given: Mapping[str, Any], known: Collection[str]) -> dict[str, Any]:
-    """The options that have a value, without the command's name. CommandNotSupported: one is not `known`."""
+def options_of(command: str, given: Mapping[str, object], supported: Collection[str]) -> dict[str, Any]:
+    """The options that have a value, without the command's name. Raises CommandNotSupported if one is not
+    `supported`."""
     options = {
         name: value for name, value in given.items() if value is not None and name not in (command, *_WITHOUT_EFFECT)
     }
     for name, value in options.items():
-        if name not in known:
+        if name not in supported:
             raise CommandNotSupported(f"{command}: the option {name}={value!r} is not supported")
     return options
 

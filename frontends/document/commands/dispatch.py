@@ -13,7 +13,7 @@ from phantomdb.frontends.document.values import Document
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
-_COMMANDS: dict[str, Callable[[Session, Mapping[str, Any]], Document]] = {
+_COMMANDS: dict[str, Callable[[Session, Mapping[str, object]], Document]] = {
     "ping": lambda _session, _command: {},
     "create": options.run_create,
     "collMod": options.run_change,
@@ -31,7 +31,8 @@ ALIASES = {"collstats": "collStats", "dbstats": "dbStats", "datasize": "dataSize
 
 
 def run(session: Session, command: Mapping[str, Any]) -> Document:
-    """The answer to a command, whose first field is its name. CommandNotSupported: there is no such command."""
+    """The answer to a command, whose first field is its name. Raises CommandNotSupported if there is no such
+    command."""
     (written, value), *others = command.items()
     name = ALIASES.get(written, written)
     if name not in _COMMANDS:

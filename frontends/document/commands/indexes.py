@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -76,7 +76,7 @@ def change(session: Session, rows: RowTransaction, table: Table, given: object) 
     return answer
 
 
-def _index(table: DocumentTable, options: Mapping[str, Any]) -> Index:
+def _index(table: DocumentTable, options: Mapping[str, object]) -> Index:
     wanted = options.get("name", options.get("keyPattern"))
     if not isinstance(wanted, str if "name" in options else Mapping):
         raise TypeMismatch("the name of an index is a string, and its keyPattern an object")
@@ -103,7 +103,7 @@ def _index(table: DocumentTable, options: Mapping[str, Any]) -> Index:
     return found[0]
 
 
-def _with_uniqueness(index: Index, options: Mapping[str, Any]) -> Index:
+def _with_uniqueness(index: Index, options: Mapping[str, object]) -> Index:
     if "prepareUnique" in options:
         if any(name in options for name in _CHANGES if name != "prepareUnique"):
             raise InvalidOptions("collMod does not support 'prepareUnique' together with other changes of an index")

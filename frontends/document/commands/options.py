@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
 
@@ -81,8 +81,8 @@ def _options(item: Table | PipelineView) -> Document:
 # -------------------------------------------------------------------- create
 
 
-def create_collection(session: Session, name: str, given: Mapping[str, Any], *, may_exist: bool) -> None:
-    """Creates a collection or a view. NamespaceExists: the name is taken; with `may_exist` only if the options
+def create_collection(session: Session, name: str, given: Mapping[str, object], *, may_exist: bool) -> None:
+    """Creates a collection or a view. Raises NamespaceExists if the name is taken; with `may_exist` only if the options
     differ."""
     options = options_of("create", given, _OF_CREATE)
     shard_key, wanted = options.get("shard_key"), _wanted(session, options)
@@ -106,7 +106,7 @@ def create_collection(session: Session, name: str, given: Mapping[str, Any], *, 
     session.run(work)
 
 
-def _wanted(session: Session, options: Mapping[str, Any]) -> Document:
+def _wanted(session: Session, options: Mapping[str, object]) -> Document:
     """The checked options of create, as _options() will show them."""
     wanted = _validation(session, options)
     if flag("capped", options.get("capped", False)):
@@ -144,7 +144,7 @@ def _create_table(session: Session, rows: RowTransaction, name: str, wanted: Doc
         session.define(rows, partial(set_cap, table=table.id, size=wanted["size"], count=wanted.get("max", 0)))
 
 
-def _validation(session: Session, options: Mapping[str, Any]) -> Document:
+def _validation(session: Session, options: Mapping[str, object]) -> Document:
     """The checked options of validation that are given. Raises the errors of a filter."""
     checked: Document = {}
     if "validator" in options:
@@ -160,7 +160,7 @@ def _validation(session: Session, options: Mapping[str, Any]) -> Document:
     return checked
 
 
-def _text(document: Mapping[str, Any]) -> str:
+def _text(document: Mapping[str, object]) -> str:
     return dumps(document, json_options=RELAXED_JSON_OPTIONS)
 
 
@@ -173,7 +173,7 @@ def _cap_count(name: str, value: object) -> int:
     return count if count > 0 else CAP_COUNT_MAX
 
 
-def run_create(session: Session, command: Mapping[str, Any]) -> Document:
+def run_create(session: Session, command: Mapping[str, object]) -> Document:
     create_collection(session, collection_name(command["create"]), command, may_exist=True)
     return {}
 
@@ -181,7 +181,7 @@ def run_create(session: Session, command: Mapping[str, Any]) -> Document:
 # -------------------------------------------------------------------- changes
 
 
-def run_change(session: Session, command: Mapping[str, Any]) -> Document:
+def run_change(session: Session, command: Mapping[str, object]) -> Document:
     """collMod. All of its options take effect, or none."""
     name, options = collection_name(command["collMod"]), options_of("collMod", command, _OF_CHANGE)
 
@@ -200,7 +200,7 @@ def run_change(session: Session, command: Mapping[str, Any]) -> Document:
     return session.run(work)
 
 
-def _change_table(session: Session, rows: RowTransaction, table: Table, options: Mapping[str, Any]) -> Document:
+def _change_table(session: Session, rows: RowTransaction, table: Table, options: Mapping[str, object]) -> Document:
     if others := [option for option in options if option in _OF_VIEWS]:
         raise InvalidOptions(f"option only supported on a view: {others[0]}")
     if any(option != _IMAGES for option in options) and not session.identity.rights.owns(table):
@@ -218,8 +218,9 @@ def _change_table(session: Session, rows: RowTransaction, table: Table, options:
     return {}
 
 
-def _change_validation(session: Session, rows: RowTransaction, table: Table, options: Mapping[str, Any]) -> None:
-    """As in MongoDB, level and action are shown from now on, also if they are the defaults."""
+def _change_validation(session: Session, rows: RowTransaction, table: Table, options: Mapping[str, object]) -> None:
+    """Changes the validator of a collection. As in MongoDB, its level and action are shown from now on, even if they
+    are the defaults."""
     if not table.is_flexible:
         raise InvalidOptions(f"{table.name} is a SQL table, whose rules are constraints: use ALTER TABLE")
     present = {
@@ -236,7 +237,7 @@ def _change_validation(session: Session, rows: RowTransaction, table: Table, opt
     session.define(rows, changed)
 
 
-def run_convert(session: Session, command: Mapping[str, Any]) -> Document:
+def run_convert(session: Session, command: Mapping[str, object]) -> Document:
     """convertToCapped. As in MongoDB, the newest documents stay, and no index but that of _id."""
     name, options = collection_name(command["convertToCapped"]), options_of("convertToCapped", command, ("size",))
     if integer("size", options.get("size", 0)) <= 0:

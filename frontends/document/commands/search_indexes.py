@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core.catalog.constraints import create_index, drop_index
 from phantomdb.frontends.document.calls.runner import without_receipt
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-def run_create(session: Session, command: Mapping[str, Any]) -> Document:
+def run_create(session: Session, command: Mapping[str, object]) -> Document:
     given = options_of("createSearchIndexes", command, ["indexes"]).get("indexes")
     models = [members("a search index", model, ["definition"], ("name", "type")) for model in one_or_more(given)]
 
@@ -51,8 +51,9 @@ def run_create(session: Session, command: Mapping[str, Any]) -> Document:
     return _define(session, command["createSearchIndexes"], work, creates=True)
 
 
-def run_update(session: Session, command: Mapping[str, Any]) -> Document:
-    """It takes two transactions, so that the old definition serves searches while the new one is built."""
+def run_update(session: Session, command: Mapping[str, object]) -> Document:
+    """Runs updateSearchIndex. This takes two transactions, so that the old definition serves searches while the new one
+    is built."""
     name, options = command["updateSearchIndex"], options_of("updateSearchIndex", command, ("name", "id", "definition"))
 
     def add(rows: RowTransaction, table: Table) -> Label:
@@ -63,7 +64,7 @@ def run_update(session: Session, command: Mapping[str, Any]) -> Document:
     return _define(session, name, partial(_drop, session, options, new))
 
 
-def run_drop(session: Session, command: Mapping[str, Any]) -> Document:
+def run_drop(session: Session, command: Mapping[str, object]) -> Document:
     options = options_of("dropSearchIndex", command, ("name", "id"))
     return _define(session, command["dropSearchIndex"], partial(_drop, session, options, None))
 

@@ -1,14 +1,14 @@
 """Commands that measure and check: collStats, dbStats, dataSize, listDatabases and validate.
 
-Figures that MongoDB has and that are not known here, such as the free space inside a collection, are left out. So are,
-in sums, the tables that the session's role may not read in full.
+Statistics that MongoDB has and that are not known here, such as the free space inside a collection, are left out. So
+are, in sums, the tables that the session's role may not read in full.
 """
 
 from __future__ import annotations
 
 import time
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from bson import Int64
 
@@ -28,7 +28,7 @@ from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.storage.measures import Measures, may_measure, storage_statistics, total_of
 from phantomdb.frontends.document.storage.names import find
 from phantomdb.frontends.document.storage.opening import documents_of
-from phantomdb.frontends.document.values import MISSING, Document, order_key
+from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.storage.documents import Documents
 
 
-def run_collection_statistics(session: Session, command: Mapping[str, Any]) -> Document:
+def run_collection_statistics(session: Session, command: Mapping[str, object]) -> Document:
     name, options = collection_name(command["collStats"]), options_of("collStats", command, ("scale", "verbose"))
     scale = integer("scale", options.get("scale", 1), 1)
     with all_tables(session) as rows:
@@ -46,7 +46,7 @@ def run_collection_statistics(session: Session, command: Mapping[str, Any]) -> D
     return {"ns": f"{session.name}.{name}", **dict.fromkeys(zeros, 0), "indexSizes": {}, "scaleFactor": scale}
 
 
-def run_database_statistics(session: Session, command: Mapping[str, Any]) -> Document:
+def run_database_statistics(session: Session, command: Mapping[str, object]) -> Document:
     options = options_of("dbStats", command, ("scale", "freeStorage"))
     scale = integer("scale", options.get("scale", 1), 1)
     if options.get("freeStorage"):
@@ -57,7 +57,7 @@ def run_database_statistics(session: Session, command: Mapping[str, Any]) -> Doc
         each = [storage_statistics(session, rows, table, 1) for table in tables if may_measure(session, rows, table)]
 
     def total(name: str) -> int:
-        return sum(figures[name] for figures in each)
+        return sum(statistics[name] for statistics in each)
 
     return {
         "db": session.name,
@@ -74,7 +74,7 @@ def run_database_statistics(session: Session, command: Mapping[str, Any]) -> Doc
     }
 
 
-def run_list_databases(session: Session, command: Mapping[str, Any]) -> Document:
+def run_list_databases(session: Session, command: Mapping[str, object]) -> Document:
     """Lists the databases that have tables or views."""
     options = options_of("listDatabases", command, ("nameOnly", "filter", "authorizedDatabases"))
     wanted, databases = compile_filter(options.get("filter")), []
@@ -98,7 +98,7 @@ def run_list_databases(session: Session, command: Mapping[str, Any]) -> Document
 
 
 def _all_documents(session: Session, rows: RowTransaction, table: Table) -> Documents:
-    """InsufficientPrivilege: some are hidden from the session's role."""
+    """Opens all documents of a table. Raises InsufficientPrivilege if some are hidden from the session's role."""
     if not may_measure(session, rows, table):
         raise denied(table)
     documents = documents_of(session, rows, table)
@@ -106,7 +106,7 @@ def _all_documents(session: Session, rows: RowTransaction, table: Table) -> Docu
     return documents
 
 
-def run_data_size(session: Session, command: Mapping[str, Any]) -> Document:
+def run_data_size(session: Session, command: Mapping[str, object]) -> Document:
     """Reads all documents, or those whose keys are from `min` on and before `max`. It never estimates."""
     began_s, options = time.monotonic(), options_of("dataSize", command, ("keyPattern", "min", "max", "estimate"))
     database, _, name = str(command["dataSize"]).partition(".")
@@ -135,12 +135,12 @@ def _require_index(documents: Documents, paths: list[str]) -> None:
         raise BadValue("dataSize: couldn't find an ascending index that begins with the key pattern")
 
 
-def _key(document: Document, paths: list[str]) -> list[tuple[Any, ...]]:
+def _key(document: Document, paths: list[str]) -> list[OrderKey]:
     found = (get(document, tuple(path.split("."))) for path in paths)
     return [order_key(None if value is MISSING else value) for value in found]
 
 
-def run_validate(session: Session, command: Mapping[str, Any]) -> Document:
+def run_validate(session: Session, command: Mapping[str, object]) -> Document:
     """Reads every row and index entry, whatever the options say, and tests the documents against the validator."""
     name = collection_name(command["validate"])
     if options_of("validate", command, ("full", "scandata", "background", "repair")).get("repair"):

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
 
 def statistics_stage(argument: object) -> Callable[[Session, RowTransaction, str], Document]:
-    """The function that makes the document. CommandNotSupported: latencyStats and queryExecStats, which nothing
-    counts."""
+    """The function that makes the document. Raises CommandNotSupported for latencyStats and queryExecStats, which
+    nothing counts."""
     if not isinstance(argument, Mapping) or not all(isinstance(part, Mapping) for part in argument.values()):
         raise TypeMismatch("$collStats and its fields must be objects")
     options = options_of("$collStats", argument, ("storageStats", "count"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import socket
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from bson import Int64
 
@@ -23,7 +23,7 @@ def is_monitor(session: Session) -> bool:
     return not isinstance(session.identity.role, str)
 
 
-def run_server_status(session: Session, command: Mapping[str, Any]) -> Document:
+def run_server_status(session: Session, command: Mapping[str, object]) -> Document:
     """A section is left out if the command gives its name the value 0."""
     now = utc_now()
     uptime_s = (now - STARTED).total_seconds()

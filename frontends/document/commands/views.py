@@ -24,7 +24,7 @@ from phantomdb.frontends.document.errors import (
     ViewDepthLimitExceeded,
 )
 from phantomdb.frontends.document.pipelines import VIEW_DEPTH_MAX, Aggregation
-from phantomdb.frontends.document.stages.base import LAST_ONLY, Pipeline, check_form
+from phantomdb.frontends.document.stages.base import LAST_ONLY, Pipeline, check_stages
 from phantomdb.frontends.document.storage import names
 
 if TYPE_CHECKING:
@@ -65,7 +65,7 @@ def is_listed(session: Session, catalog: Catalog, view: PipelineView) -> bool:
 
 def _encoded(session: Session, source: str, pipeline: Pipeline, locale: str) -> bytes:
     """A pipeline as the catalog stores it. Raises the errors of pipelines."""
-    check_form(pipeline)
+    check_stages(pipeline)
     for position, stage in enumerate(pipeline):
         if (name := next(iter(stage))) in (*LAST_ONLY, "$changeStream"):
             raise OptionNotSupportedOnView(f"The stage {name} in location {position} cannot be used in a view")

@@ -16,14 +16,14 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.arrays import percentiles
 from phantomdb.frontends.document.expressions.base import fail, is_null
 from phantomdb.frontends.document.expressions.numbers import combine, result
-from phantomdb.frontends.document.values import DECIMAL_CONTEXT, MISSING, Document, order_key
+from phantomdb.frontends.document.values import DECIMAL_CONTEXT, MISSING, Document, Number, OrderKey, order_key
 
 
 class State(Protocol):
     """The state of one accumulator for one group."""
 
-    def add(self, value: Any) -> None: ...
-    def result(self) -> Any: ...
+    def add(self, value: object) -> None: ...
+    def result(self) -> object: ...
 
 
 class Sum:
@@ -35,7 +35,7 @@ class Sum:
         self.error = 0.0  # what rounding has taken from `real` (Neumaier)
         self.decimal: Decimal | None = None
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if type(value) is int and -1 << 31 <= value < 1 << 31:
             self.whole += value
         elif isinstance(value, float):
@@ -57,11 +57,12 @@ class Sum:
             total = math.fsum((self.whole, self.real, self.error)) if math.isfinite(self.real) else self.real
         if self.decimal is not None:
             return result(DECIMAL_CONTEXT.add(self.decimal, DECIMAL_CONTEXT.create_decimal(Decimal(total))))
-        return values.long(total) if self.has_long and isinstance(total := result(total), int) else result(total)
+        number = result(total)
+        return values.long(number) if self.has_long and isinstance(number, int) else number
 
 
 class Average(Sum):
-    def result(self) -> Any:
+    def result(self) -> Number | None:
         return None if self.count == 0 else combine(lambda a, b: a / b, super().result(), self.count)
 
 
@@ -70,65 +71,65 @@ class Extreme:
 
     def __init__(self, sign: int) -> None:
         self.sign = sign
-        self.key: Any = None
-        self.value: Any = None
+        self.key: OrderKey | None = None
+        self.value: object = None
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if is_null(value):
             return
         key = order_key(value)
         if self.key is None or (key < self.key if self.sign < 0 else key > self.key):
             self.key, self.value = key, value
 
-    def result(self) -> Any:
+    def result(self) -> object:
         return self.value
 
 
 class First:
     def __init__(self) -> None:
-        self.value: Any = MISSING
+        self.value: object = MISSING
         self.is_set = False
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if not self.is_set:
             self.value, self.is_set = value, True
 
-    def result(self) -> Any:
+    def result(self) -> object:
         return None if self.value is MISSING else self.value
 
 
 class Last:
     def __init__(self) -> None:
-        self.value: Any = MISSING
+        self.value: object = MISSING
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         self.value = value
 
-    def result(self) -> Any:
+    def result(self) -> object:
         return None if self.value is MISSING else self.value
 
 
 class Push:
     def __init__(self) -> None:
-        self.items: list[Any] = []
+        self.items: list[object] = []
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if value is not MISSING:
             self.items.append(value)
 
-    def result(self) -> Any:
+    def result(self) -> list[object]:
         return list(self.items)
 
 
 class AddToSet:
     def __init__(self) -> None:
-        self.items: dict[Any, Any] = {}
+        self.items: dict[OrderKey, object] = {}
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if value is not MISSING:
             self.items.setdefault(order_key(value), value)
 
-    def result(self) -> Any:
+    def result(self) -> list[object]:
         return list(self.items.values())
 
 
@@ -136,10 +137,10 @@ class Count:
     def __init__(self) -> None:
         self.count = 0
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         self.count += 1
 
-    def result(self) -> Any:
+    def result(self) -> int:
         return self.count
 
 
@@ -147,14 +148,14 @@ class MergeObjects:
     def __init__(self) -> None:
         self.merged: Document = {}
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if is_null(value):
             return
         if not isinstance(value, dict):
             raise fail(40400, f"$mergeObjects requires object inputs, but input is of type {values.type_name(value)}")
         self.merged.update(value)
 
-    def result(self) -> Any:
+    def result(self) -> Document:
         return dict(self.merged)
 
 
@@ -173,7 +174,7 @@ class Deviation:
         self.mean += delta / self.count
         self.squares += delta * (number - self.mean)
 
-    def result(self) -> Any:
+    def result(self) -> float | None:
         below = self.count - self.is_sample
         return None if below <= 0 else math.sqrt(self.squares / below)
 
@@ -182,10 +183,10 @@ class PickN:
     """$firstN, $lastN, $minN, $maxN."""
 
     def __init__(self, name: str, count: int) -> None:
-        self.name, self.count, self.items = name, count, list[Any]()
+        self.name, self.count, self.items = name, count, list[object]()
         self.order = itertools.count()
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if self.name in ("$firstN", "$lastN"):
             value = None if value is MISSING else value
             if self.name == "$lastN" or len(self.items) < self.count:
@@ -197,11 +198,11 @@ class PickN:
             if len(self.items) > 2 * self.count + 16:
                 self.items = self.best()
 
-    def best(self) -> list[Any]:
+    def best(self) -> list[object]:
         choose = heapq.nsmallest if self.name == "$minN" else heapq.nlargest
         return choose(self.count, self.items, key=order_key)
 
-    def result(self) -> Any:
+    def result(self) -> list[object]:
         return self.best() if self.name in ("$minN", "$maxN") else list(self.items)
 
 
@@ -209,19 +210,19 @@ class PickSorted:
     """$top, $bottom and their N: values as (sort key, output)."""
 
     def __init__(self, is_top: bool, count: int | None) -> None:
-        self.is_top, self.limit, self.items = is_top, count, list[tuple[Any, Any]]()
+        self.is_top, self.limit, self.items = is_top, count, list[tuple[Any, object]]()
 
     def add(self, value: Any) -> None:
         self.items.append(value)
         if len(self.items) > 2 * (self.limit or 1) + 16:
             self.items = self.best()
 
-    def best(self) -> list[tuple[Any, Any]]:
+    def best(self) -> list[tuple[Any, object]]:
         ordered = sorted(self.items, key=lambda item: item[0])
         count = self.limit or 1
         return ordered[:count] if self.is_top else ordered[-count:]
 
-    def result(self) -> Any:
+    def result(self) -> object:
         outputs = [None if output is MISSING else output for _, output in self.best()]
         if self.limit is None:
             return outputs[0] if outputs else None
@@ -230,18 +231,18 @@ class PickSorted:
 
 class Percentile:
     def __init__(self, wanted: list[float], is_median: bool) -> None:
-        self.wanted, self.is_median, self.items = wanted, is_median, list[Any]()
+        self.wanted, self.is_median, self.items = wanted, is_median, list[Number]()
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if values.is_number(value):
             self.items.append(value)
 
-    def result(self) -> Any:
+    def result(self) -> object:
         results = percentiles(self.items, self.wanted)
         return results[0] if self.is_median else results
 
 
-def percentile_shares(name: str, argument: Mapping[str, Any]) -> list[float]:
+def percentile_shares(name: str, argument: Mapping[str, object]) -> list[float]:
     if argument.get("method") != "approximate":
         raise fail(2, f"{name}: 'method' must be 'approximate'")
     wanted = [0.5] if name == "$median" else argument["p"]

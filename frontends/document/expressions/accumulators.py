@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.frontends.document.expressions.accumulator_states import SIMPLE, percentile_shares
 from phantomdb.frontends.document.expressions.arrays import percentiles
 from phantomdb.frontends.document.expressions.base import (
     Compile,
     Evaluate,
+    Special,
+    Variables,
     compile_named,
     fail,
     in_time,
@@ -17,10 +19,13 @@ from phantomdb.frontends.document.expressions.base import (
     special,
 )
 
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
+
 
 def _gathering(name: str) -> None:
     @plain(name, 0, None, loops=True)
-    def function(*items: Any) -> Any:
+    def function(*items: object) -> object:
         state = SIMPLE[name]()
         for item in items[0] if len(items) == 1 and isinstance(items[0], list | tuple) else items:
             state.add(item)
@@ -31,7 +36,7 @@ for _name in ("$sum", "$avg", "$min", "$max", "$stdDevPop", "$stdDevSamp"):
     _gathering(_name)
 
 
-def _share(name: str) -> Callable[[Any, Compile], Evaluate]:
+def _share(name: str) -> Special:
     def compile_share(argument: Any, compile_: Compile) -> Evaluate:
         if not isinstance(argument, Mapping):
             raise fail(7436201, f"{name} requires an object as its argument")
@@ -40,7 +45,7 @@ def _share(name: str) -> Callable[[Any, Compile], Evaluate]:
         )
         shares, source = percentile_shares(name, argument), compile_(argument["input"])
 
-        def evaluate(document: Any, variables: Any) -> Any:
+        def evaluate(document: Document, variables: Variables) -> object:
             items = in_time(source(document, variables), variables)
             results = percentiles(items if isinstance(items, list) else [items], shares)
             return results[0] if name == "$median" else results

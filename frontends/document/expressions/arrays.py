@@ -12,6 +12,8 @@ from phantomdb.frontends.document.expressions.base import (
     ITEM_BYTES,
     Compile,
     Evaluate,
+    NamedArguments,
+    Variables,
     arguments_of,
     compile_named,
     each,
@@ -30,28 +32,28 @@ from phantomdb.frontends.document.expressions.base import (
     within_room,
 )
 from phantomdb.frontends.document.expressions.logic import check_variable
-from phantomdb.frontends.document.values import MISSING, order_key
+from phantomdb.frontends.document.values import MISSING, Document, Number, OrderKey, order_key
 
 
 @nullable("$arrayElemAt", 2)
-def array_elem_at(items: Any, index: Any) -> Any:
+def array_elem_at(items: object, index: object) -> object:
     array, position = need_list(items, "$arrayElemAt", 28689), need_whole(index, "$arrayElemAt", 28690)
     return array[position] if -len(array) <= position < len(array) else MISSING
 
 
 @nullable("$first", 1)
-def first(items: Any) -> Any:
+def first(items: object) -> object:
     array = need_list(items, "$first", 28689)
     return array[0] if array else MISSING
 
 
 @nullable("$last", 1)
-def last(items: Any) -> Any:
+def last(items: object) -> object:
     array = need_list(items, "$last", 28689)
     return array[-1] if array else MISSING
 
 
-def need_count(value: Any, name: str) -> int:
+def need_count(value: object, name: str) -> int:
     """The n of $firstN, $lastN, $minN and $maxN."""
     count = need_whole(value, name, 5787902)
     if count < 1:
@@ -59,14 +61,14 @@ def need_count(value: Any, name: str) -> int:
     return count
 
 
-def _some(name: str, take: Callable[[list[Any], int], list[Any]]) -> None:
+def _some(name: str, take: Callable[[list[object], int], list[object]]) -> None:
     @named(name, "n", "input", loops=True)
-    def function(arguments: dict[str, Any]) -> list[Any]:
+    def function(arguments: NamedArguments) -> list[object]:
         count = need_count(arguments["n"], name)
         return take(need_list(arguments["input"], name, 5788200), count)
 
 
-def _present(items: list[Any]) -> list[Any]:
+def _present(items: list[object]) -> list[object]:
     return [item for item in items if not is_null(item)]
 
 
@@ -83,17 +85,17 @@ def concat_arrays(*arrays: Any) -> list[Any]:
 
 
 @plain("$isArray", 1)
-def is_array(value: Any) -> bool:
+def is_array(value: object) -> bool:
     return isinstance(value, list | tuple)
 
 
 @plain("$size", 1)
-def size(value: Any) -> int:
+def size(value: object) -> int:
     return len(need_list(value, "The argument to $size", 17124))
 
 
 @special("$in")
-def in_(argument: Any, compile_: Compile) -> Evaluate:
+def in_(argument: object, compile_: Compile) -> Evaluate:
     arguments = arguments_of("$in", argument, 2, 2)
     value, array = map(compile_, arguments)
     if isinstance(arguments[1], list | tuple) and not any(
@@ -102,7 +104,7 @@ def in_(argument: Any, compile_: Compile) -> Evaluate:
         keys = frozenset(map(order_key, array({}, {})))  # the same for all documents
         return lambda document, variables: order_key(value(document, variables)) in keys
 
-    def evaluate(document: Any, variables: Any) -> bool:
+    def evaluate(document: Document, variables: Variables) -> bool:
         wanted, items = order_key(value(document, variables)), need_list(array(document, variables), "$in", 40081)
         return any(order_key(item) == wanted for item in in_time(items, variables))
 
@@ -110,7 +112,7 @@ def in_(argument: Any, compile_: Compile) -> Evaluate:
 
 
 @plain("$indexOfArray", 2, 4, loops=True)
-def index_of_array(array: Any, value: Any, start: Any = 0, end: Any = MISSING) -> Any:
+def index_of_array(array: object, value: object, start: object = 0, end: object = MISSING) -> int | None:
     if is_null(array):
         return None
     items = need_list(array, "$indexOfArray", 40090)
@@ -126,7 +128,7 @@ def index_of_array(array: Any, value: Any, start: Any = 0, end: Any = MISSING) -
 
 
 @plain("$range", 2, 3)
-def range_(start: Any, end: Any, step: Any = 1) -> list[int]:
+def range_(start: object, end: object, step: object = 1) -> list[int]:
     numbers = [need_whole(value, "$range", 34443) for value in (start, end, step)]
     if numbers[2] == 0:
         raise fail(34449, "$range requires a non-zero step value")
@@ -136,12 +138,12 @@ def range_(start: Any, end: Any, step: Any = 1) -> list[int]:
 
 
 @nullable("$reverseArray", 1)
-def reverse_array(value: Any) -> list[Any]:
+def reverse_array(value: object) -> list[object]:
     return need_list(value, "The argument to $reverseArray", 34435)[::-1]
 
 
 @nullable("$slice", 2, 3)
-def slice_(array: Any, a: Any, b: Any = MISSING) -> Any:
+def slice_(array: object, a: object, b: object = MISSING) -> list[object] | None:
     items = need_list(array, "$slice", 28724)
     start = need_whole(a, "$slice", 28725)
     if b is MISSING:
@@ -164,7 +166,7 @@ def zip_(argument: Any, compile_: Compile) -> Evaluate:
     if "defaults" in argument and not longest:
         raise fail(34466, "cannot specify defaults unless useLongestLength is true")
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         inputs = need_list(parts["inputs"](document, variables), "$zip", 34461)
         if any(map(is_null, inputs)):
             return None
@@ -187,7 +189,7 @@ def map_(argument: Any, compile_: Compile) -> Evaluate:
     name, source = _loop("$map", argument, ("input", "in"), ("as",), compile_)
     inner = compile_.within(name)(argument["in"])
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         items = source(document, variables)
         if is_null(items):
             return None
@@ -208,7 +210,7 @@ def filter_(argument: Any, compile_: Compile) -> Evaluate:
     condition = compile_.within(name)(argument["cond"])
     limit = compile_(argument.get("limit"))
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         items = source(document, variables)
         if is_null(items):
             return None
@@ -229,7 +231,7 @@ def filter_(argument: Any, compile_: Compile) -> Evaluate:
 
 
 def _loop(
-    operator: str, argument: Any, required: tuple[str, ...], optional: tuple[str, ...], compile_: Compile
+    operator: str, argument: object, required: tuple[str, ...], optional: tuple[str, ...], compile_: Compile
 ) -> tuple[str, Evaluate]:
     """The variable, and the array."""
     if not isinstance(argument, Mapping):
@@ -246,14 +248,14 @@ def _loop(
 
 
 @special("$reduce")
-def reduce(argument: Any, compile_: Compile) -> Evaluate:
+def reduce(argument: object, compile_: Compile) -> Evaluate:
     inner_compile = compile_.within("this", "value")
     if not isinstance(argument, Mapping) or set(argument) != {"input", "initialValue", "in"}:
         raise fail(40075, "$reduce requires an object with 'input', 'initialValue' and 'in'")
     source, start = compile_(argument["input"]), compile_(argument["initialValue"])
     inner = inner_compile(argument["in"])
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         items = source(document, variables)
         if is_null(items):
             return None
@@ -266,7 +268,7 @@ def reduce(argument: Any, compile_: Compile) -> Evaluate:
 
 
 @special("$sortArray")
-def sort_array(argument: Any, compile_: Compile) -> Evaluate:
+def sort_array(argument: object, compile_: Compile) -> Evaluate:
     from phantomdb.frontends.document.sorting import compile_element_sort, direction
 
     if not isinstance(argument, Mapping) or set(argument) != {"input", "sortBy"}:
@@ -278,7 +280,7 @@ def sort_array(argument: Any, compile_: Compile) -> Evaluate:
         is_down = direction(by) < 0
         sort = None
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         items = source(document, variables)
         if is_null(items):
             return None
@@ -294,25 +296,25 @@ def sort_array(argument: Any, compile_: Compile) -> Evaluate:
 # -------------------------------------------------------------------- sets
 
 
-def distinct(items: Iterable[Any]) -> dict[Any, Any]:
+def distinct(items: Iterable[object]) -> dict[OrderKey, object]:
     """The first item of each value, by its key."""
-    by_key: dict[Any, Any] = {}
+    by_key: dict[OrderKey, object] = {}
     for item in items:
         by_key.setdefault(order_key(item), item)
     return by_key
 
 
-def _sorted(by_key: dict[Any, Any]) -> list[Any]:
+def _sorted(by_key: dict[OrderKey, object]) -> list[object]:
     return [by_key[key] for key in sorted(by_key)]
 
 
 @nullable("$setUnion", 0, None, loops=True, in_order=True)
-def set_union(*arrays: Any) -> list[Any]:
+def set_union(*arrays: object) -> list[object]:
     return _sorted(distinct(item for array in arrays for item in need_list(array, "$setUnion", 17043)))
 
 
 @nullable("$setIntersection", 0, None, loops=True, in_order=True)
-def set_intersection(*arrays: Any) -> list[Any]:
+def set_intersection(*arrays: object) -> list[object]:
     if not arrays:
         return []
     common = distinct(need_list(arrays[0], "$setIntersection", 17047))
@@ -323,37 +325,37 @@ def set_intersection(*arrays: Any) -> list[Any]:
 
 
 @nullable("$setDifference", 2, loops=True)
-def set_difference(a: Any, b: Any) -> list[Any]:
+def set_difference(a: object, b: object) -> list[object]:
     others = distinct(need_list(b, "$setDifference", 17049))
     return [item for key, item in distinct(need_list(a, "$setDifference", 17048)).items() if key not in others]
 
 
 @plain("$setEquals", 2, None, loops=True)
-def set_equals(*arrays: Any) -> bool:
+def set_equals(*arrays: object) -> bool:
     sets = [set(distinct(need_list(array, "All operands of $setEquals", 17044))) for array in arrays]
     return all(other == sets[0] for other in sets[1:])
 
 
 @plain("$setIsSubset", 2, loops=True)
-def set_is_subset(a: Any, b: Any) -> bool:
+def set_is_subset(a: object, b: object) -> bool:
     small = distinct(need_list(a, "both operands of $setIsSubset", 17046))
     return set(small) <= set(distinct(need_list(b, "both operands of $setIsSubset", 17042)))
 
 
 @plain("$allElementsTrue", 1, loops=True)
-def all_elements_true(value: Any) -> bool:
+def all_elements_true(value: object) -> bool:
     return all(map(is_true, need_list(value, "$allElementsTrue's argument", 17040)))
 
 
 @plain("$anyElementTrue", 1, loops=True)
-def any_element_true(value: Any) -> bool:
+def any_element_true(value: object) -> bool:
     return any(map(is_true, need_list(value, "$anyElementTrue's argument", 17041)))
 
 
 # -------------------------------------------------------------------- numbers of an array
 
 
-def percentiles(numbers: list[Any], wanted: list[float]) -> list[float | None]:
+def percentiles(numbers: list[Number], wanted: list[float]) -> list[float | None]:
     """The value at or below which the share lies: the discrete percentile, as MongoDB's approximation has it for few
     values."""
     floats = sorted(float(values.number_of(number)) for number in numbers if values.is_number(number))

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import takewhile
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from msgspec import Struct
 
@@ -27,14 +27,17 @@ CHECK = " check"  # not a valid name of a variable: the function that checks the
 _CHECKED_ITEMS = 64  # of a loop, between two checks of the time
 _LONG_LIST = 5000  # items; a function takes some milliseconds for so many
 
+F = TypeVar("F", bound=Callable[..., object])
 Variables = dict[str, Any]
+NamedArguments = dict[str, object]  # evaluated
+NamedFunction = Callable[[NamedArguments], object]
 Evaluate = Callable[[Document, Variables], Any]
 
 
 class Compile(Protocol):
     """Compiles an expression inside another one."""
 
-    def __call__(self, expression: Any) -> Evaluate: ...
+    def __call__(self, expression: object) -> Evaluate: ...
 
     def within(self, *names: str) -> Compile:
         """A compiler that knows these variables, too."""
@@ -52,7 +55,7 @@ class Operator(Struct, frozen=True):
 OPERATORS: dict[str, Operator] = {}
 
 
-def is_null(value: Any) -> bool:
+def is_null(value: object) -> bool:
     return value is None or value is MISSING
 
 
@@ -61,12 +64,12 @@ def fail(number: int, message: str) -> ExpressionError:
 
 
 def need_room(name: str, size: int) -> None:
-    """ExceededMemoryLimit: a list or text of so many bytes is more than `name` may make."""
+    """Raises ExceededMemoryLimit if a list or text of `size` bytes is more than the operator `name` may make."""
     if size > MADE_BYTES:
         raise ExceededMemoryLimit(f"{name} would make {size} bytes; a list or text may have {MADE_BYTES}")
 
 
-def size_of(value: Any) -> int:
+def size_of(value: object) -> int:
     """The bytes of a value when it is written out, which is more than it takes while it shares its parts."""
     if isinstance(value, list | dict):
         try:
@@ -76,8 +79,8 @@ def size_of(value: Any) -> int:
     return len(value) if isinstance(value, str | bytes) else ITEM_BYTES
 
 
-def within_room(name: str, parts: Iterable[Any]) -> list[Any]:
-    """The parts of a new list or object. ExceededMemoryLimit, as soon as they are too large together."""
+def within_room(name: str, parts: Iterable[object]) -> list[Any]:
+    """Collects the parts of a new list or object. Raises ExceededMemoryLimit as soon as they are too large together."""
     total, kept = 0, []
     for part in parts:
         total += size_of(part)
@@ -86,7 +89,7 @@ def within_room(name: str, parts: Iterable[Any]) -> list[Any]:
     return kept
 
 
-def _register(name: str, function: Callable[..., Any], compile_: Special) -> None:
+def _register(name: str, function: Callable[..., object], compile_: Special) -> None:
     OPERATORS[name] = Operator(name, function.__module__.rpartition(".")[2], compile_)
 
 
@@ -99,7 +102,7 @@ def special(*names: str) -> Callable[[Special], Special]:
     return decorate
 
 
-def arguments_of(name: str, argument: Any, least: int, most: int | None) -> list[Any]:
+def arguments_of(name: str, argument: object, least: int, most: int | None) -> list[object]:
     """The arguments of a call: a list of them, or one alone."""
     arguments = list(argument) if isinstance(argument, list | tuple) else [argument]
     if len(arguments) < least or (most is not None and len(arguments) > most):
@@ -116,15 +119,14 @@ def arguments_of(name: str, argument: Any, least: int, most: int | None) -> list
     return arguments
 
 
-def plain(
-    name: str, least: int, most: int | None = -1, *, loops: bool = False
-) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    """`most` None: any number of arguments; by default exactly `least`. `loops`: the function loops over lists in
-    Python, so that long lists must check the time."""
+def plain(name: str, least: int, most: int | None = -1, *, loops: bool = False) -> Callable[[F], F]:
+    """Declares an operator that is a function of its evaluated arguments. It takes exactly `least` of them by default,
+    and any greater number if `most` is None. `loops`: the function loops over lists in Python, so that long lists must
+    check the time limit."""
     upper = least if most == -1 else most
 
-    def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
-        def compile_(argument: Any, compile_expression: Compile) -> Evaluate:
+    def decorate(function: F) -> F:
+        def compile_(argument: object, compile_expression: Compile) -> Evaluate:
             parts = [compile_expression(item) for item in arguments_of(name, argument, least, upper)]
             if loops:
                 parts = [_timed(part) for part in parts]
@@ -144,11 +146,12 @@ def plain(
 
 def nullable(
     name: str, least: int, most: int | None = -1, *, loops: bool = False, in_order: bool = False
-) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    """`in_order`: the arguments before the first null must have the right type all the same."""
+) -> Callable[[F], F]:
+    """Declares an operator like plain(), whose result is null if an argument is null or missing. With `in_order`, the
+    arguments before the first null must still have the right type."""
 
-    def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
-        def guarded(*arguments: Any) -> Any:
+    def decorate(function: F) -> F:
+        def guarded(*arguments: object) -> object:
             for argument in arguments:
                 if argument is None or argument is MISSING:
                     if in_order and not is_null(arguments[0]):
@@ -164,7 +167,7 @@ def nullable(
 
 
 def compile_named(
-    name: str, argument: Any, required: tuple[str, ...], optional: tuple[str, ...], compile_expression: Compile
+    name: str, argument: object, required: tuple[str, ...], optional: tuple[str, ...], compile_expression: Compile
 ) -> dict[str, Evaluate]:
     """The named arguments that were given."""
     if not isinstance(argument, Mapping):
@@ -180,9 +183,9 @@ def compile_named(
 
 def named(
     name: str, *required: str, optional: tuple[str, ...] = (), loops: bool = False
-) -> Callable[[Callable[[dict[str, Any]], Any]], Callable[[dict[str, Any]], Any]]:
-    def decorate(function: Callable[[dict[str, Any]], Any]) -> Callable[[dict[str, Any]], Any]:
-        def compile_(argument: Any, compile_expression: Compile) -> Evaluate:
+) -> Callable[[NamedFunction], NamedFunction]:
+    def decorate(function: NamedFunction) -> NamedFunction:
+        def compile_(argument: object, compile_expression: Compile) -> Evaluate:
             parts = compile_named(name, argument, required, optional, compile_expression)
             if loops:
                 parts = {key: _timed(part) for key, part in parts.items()}
@@ -197,8 +200,8 @@ def named(
 # -------------------------------------------------------------------- values
 
 
-def is_true(value: Any) -> bool:
-    """All but false, null, missing and zero."""
+def is_true(value: object) -> bool:
+    """Whether a value counts as true: all do except false, null, missing and zero."""
     if value is None or value is MISSING or value is False:
         return False
     if value is True or isinstance(value, str):
@@ -208,7 +211,7 @@ def is_true(value: Any) -> bool:
     return True
 
 
-def each(items: list[Any], variables: Variables) -> Iterable[Any]:
+def each(items: list[object], variables: Variables) -> Iterable[object]:
     """The items, for a loop that ends when the time of the call is over."""
     check = variables.get(CHECK)
     if check is None:
@@ -220,13 +223,13 @@ def each(items: list[Any], variables: Variables) -> Iterable[Any]:
 class _Timed(list[Any]):
     check: Callable[[], None]
 
-    def __iter__(self) -> Iterator[Any]:
+    def __iter__(self) -> Iterator[object]:
         for start in range(0, len(self), _LONG_LIST):
             self.check()
             yield from self[start : start + _LONG_LIST]
 
 
-def in_time(value: Any, variables: Variables) -> Any:
+def in_time(value: object, variables: Variables) -> Any:
     """The value; a long list becomes one that ends any loop over it when the time of the call is over."""
     if type(value) is not list or len(value) < _LONG_LIST or (check := variables.get(CHECK)) is None:
         return value
@@ -239,20 +242,20 @@ def _timed(part: Evaluate) -> Evaluate:
     return lambda document, variables: in_time(part(document, variables), variables)
 
 
-def _checked(items: list[Any], check: Callable[[], None]) -> Iterator[Any]:
+def _checked(items: list[object], check: Callable[[], None]) -> Iterator[object]:
     for index, item in enumerate(items):
         if index % _CHECKED_ITEMS == 0:
             check()
         yield item
 
 
-def need_text(value: Any, name: str, number: int = 14) -> str:
+def need_text(value: object, name: str, number: int = 14) -> str:
     if not isinstance(value, str):
         raise fail(number, f"{name} requires a string argument, found: {values.type_name(value)}")
     return value
 
 
-def need_list(value: Any, name: str, number: int) -> list[Any]:
+def need_list(value: object, name: str, number: int) -> list[Any]:
     if not isinstance(value, list | tuple):
         raise fail(number, f"{name} requires an array argument, found: {values.type_name(value)}")
     return value if isinstance(value, list) else list(value)
@@ -270,5 +273,5 @@ def need_whole(value: Any, name: str, number: int) -> int:
     raise fail(number, f"{name} requires a whole number, found: {values.type_name(value)} {value!r:.40}")
 
 
-def null_if_missing(value: Any) -> Any:
+def null_if_missing(value: object) -> object:
     return None if value is MISSING else value

@@ -46,27 +46,27 @@ _SYSTEM = ("ROOT", "CURRENT", "NOW", "REMOVE")
 _SYSTEM_UNSUPPORTED = ("CLUSTER_TIME", "DESCEND_", "SEARCH_META", "USER_ROLES")
 
 
-def compile_expression(expression: Any, variables: Mapping[str, Any] | None = None) -> Callable[[Document], Any]:
+def compile_expression(expression: object, variables: Mapping[str, object] | None = None) -> Callable[[Document], Any]:
     """A function from document to value or MISSING. `variables`: those of `let`, by name without dollars. Their names
     are fixed now; the function reads their values when it runs."""
-    constants: Mapping[str, Any] = {} if variables is None else variables
-    moment = now()
+    constants: Mapping[str, object] = {} if variables is None else variables
+    when = now()
     evaluate = compile_evaluate(expression, constants)
 
-    def run(document: Document) -> Any:
-        return evaluate(document, {"NOW": moment, **constants, "ROOT": document})
+    def run(document: Document) -> object:
+        return evaluate(document, {"NOW": when, **constants, "ROOT": document})
 
     return run
 
 
-def compile_evaluate(expression: Any, names: Iterable[str] = ()) -> Evaluate:
+def compile_evaluate(expression: object, names: Iterable[str] = ()) -> Evaluate:
     """A function of document and variables; the latter must have ROOT, NOW and `names` when it is called."""
     return Compiler(frozenset(names))(expression)
 
 
 def now() -> datetime.datetime:
-    moment = utc_now().replace(tzinfo=None)
-    return moment.replace(microsecond=moment.microsecond // 1000 * 1000)
+    when = utc_now().replace(tzinfo=None)
+    return when.replace(microsecond=when.microsecond // 1000 * 1000)
 
 
 class Compiler:
@@ -78,7 +78,7 @@ class Compiler:
     def within(self, *names: str) -> Compiler:
         return Compiler(self.names.union(names))
 
-    def __call__(self, expression: Any) -> Evaluate:
+    def __call__(self, expression: object) -> Evaluate:
         if isinstance(expression, str):
             if expression.startswith("$$"):
                 return self.variable(expression[2:])
@@ -165,7 +165,7 @@ def field_path(path: str) -> Evaluate:
     return lambda document, _variables: get_path(document, steps)
 
 
-def get_path(value: Any, steps: tuple[str, ...]) -> Any:
+def get_path(value: object, steps: tuple[str, ...]) -> object:
     """Through objects by name, through arrays by the elements that are objects."""
     for position, step in enumerate(steps):
         if isinstance(value, dict):

@@ -1,4 +1,4 @@
-"""Expressions: dates. A date is a moment in UTC in whole milliseconds; a time zone is an Olson name or an offset."""
+"""Expressions: dates. A date is a time in UTC in whole milliseconds; a time zone is an Olson name or an offset."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import datetime
 import re
 from collections.abc import Callable, Mapping
 from functools import lru_cache
-from typing import Any
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from bson import ObjectId, Timestamp
@@ -17,6 +16,8 @@ from phantomdb.frontends.document.errors import ConversionFailure
 from phantomdb.frontends.document.expressions.base import (
     Compile,
     Evaluate,
+    NamedArguments,
+    Variables,
     compile_named,
     fail,
     is_null,
@@ -25,7 +26,7 @@ from phantomdb.frontends.document.expressions.base import (
     need_whole,
     special,
 )
-from phantomdb.frontends.document.values import MISSING
+from phantomdb.frontends.document.values import MISSING, Document
 
 _EPOCH = datetime.datetime(2000, 1, 1)  # what $dateTrunc counts bins from
 _UNITS = ("year", "quarter", "month", "week", "day", "hour", "minute", "second", "millisecond")
@@ -41,14 +42,14 @@ _WEEKDAYS = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday",
 _MILLISECOND = datetime.timedelta(milliseconds=1)
 
 
-# -------------------------------------------------------------------- moments and zones
+# -------------------------------------------------------------------- dates and zones
 
 
-def iso_text(moment: datetime.datetime) -> str:
-    return f"{moment:%Y-%m-%dT%H:%M:%S}.{moment.microsecond // 1000:03}Z".rjust(24, "0")
+def iso_text(when: datetime.datetime) -> str:
+    return f"{when:%Y-%m-%dT%H:%M:%S}.{when.microsecond // 1000:03}Z".rjust(24, "0")
 
 
-def moment_of(value: Any, name: str) -> datetime.datetime:
+def datetime_of(value: object, name: str) -> datetime.datetime:
     if isinstance(value, datetime.datetime):
         return value if value.tzinfo is None else value.astimezone(datetime.UTC).replace(tzinfo=None)
     if isinstance(value, ObjectId):
@@ -74,15 +75,15 @@ def zone_of(text: str) -> datetime.tzinfo:
         raise fail(40485, f'unrecognized time zone identifier: "{text}"') from None
 
 
-def local(moment: datetime.datetime, zone: Any, name: str) -> datetime.datetime:
-    """The moment as clocks in the zone show it, with the zone."""
+def local(when: datetime.datetime, zone: object, name: str) -> datetime.datetime:
+    """The time as clocks in the zone show it, with the zone."""
     if zone is MISSING:
-        return moment.replace(tzinfo=datetime.UTC)
-    return moment.replace(tzinfo=datetime.UTC).astimezone(zone_of(need_text(zone, name, 40533)))
+        return when.replace(tzinfo=datetime.UTC)
+    return when.replace(tzinfo=datetime.UTC).astimezone(zone_of(need_text(zone, name, 40533)))
 
 
-def universal(moment: datetime.datetime) -> datetime.datetime:
-    return moment.astimezone(datetime.UTC).replace(tzinfo=None)
+def universal(when: datetime.datetime) -> datetime.datetime:
+    return when.astimezone(datetime.UTC).replace(tzinfo=None)
 
 
 def _guarded(name: str, function: Callable[[], datetime.datetime]) -> datetime.datetime:
@@ -95,9 +96,9 @@ def _guarded(name: str, function: Callable[[], datetime.datetime]) -> datetime.d
 # -------------------------------------------------------------------- parts
 
 
-def _part(name: str, read: Callable[[datetime.datetime], Any]) -> None:
+def _part(name: str, read: Callable[[datetime.datetime], int]) -> None:
     @special(name)
-    def compile_part(argument: Any, compile_: Compile) -> Evaluate:
+    def compile_part(argument: object, compile_: Compile) -> Evaluate:
         if isinstance(argument, Mapping) and not next(iter(argument), "$").startswith("$"):
             parts = compile_named(name, argument, ("date",), ("timezone",), compile_)
         else:
@@ -110,58 +111,58 @@ def _part(name: str, read: Callable[[datetime.datetime], Any]) -> None:
             parts = {"date": compile_(argument)}
         date, zone = parts["date"], parts.get("timezone")
 
-        def evaluate(document: Any, variables: Any) -> Any:
-            moment = date(document, variables)
+        def evaluate(document: Document, variables: Variables) -> object:
+            when = date(document, variables)
             where = MISSING if zone is None else zone(document, variables)
-            if is_null(moment) or where is None or (zone is not None and where is MISSING):
+            if is_null(when) or where is None or (zone is not None and where is MISSING):
                 return None
-            return read(local(moment_of(moment, name), where, name))
+            return read(local(datetime_of(when, name), where, name))
 
         return evaluate
 
 
-def _week(moment: datetime.datetime) -> int:
-    """From 0: weeks begin on Sundays, days before the first Sunday are in week 0."""
-    return (moment.timetuple().tm_yday + 6 - moment.isoweekday() % 7) // 7
+def _week(when: datetime.datetime) -> int:
+    """Returns the week of the year. Weeks begin on Sundays, and days before the first Sunday are in week 0."""
+    return (when.timetuple().tm_yday + 6 - when.isoweekday() % 7) // 7
 
 
 for _name, _read in {
-    "$year": lambda moment: moment.year,
-    "$month": lambda moment: moment.month,
-    "$dayOfMonth": lambda moment: moment.day,
-    "$dayOfYear": lambda moment: moment.timetuple().tm_yday,
-    "$dayOfWeek": lambda moment: moment.isoweekday() % 7 + 1,
-    "$hour": lambda moment: moment.hour,
-    "$minute": lambda moment: moment.minute,
-    "$second": lambda moment: moment.second,
-    "$millisecond": lambda moment: moment.microsecond // 1000,
+    "$year": lambda when: when.year,
+    "$month": lambda when: when.month,
+    "$dayOfMonth": lambda when: when.day,
+    "$dayOfYear": lambda when: when.timetuple().tm_yday,
+    "$dayOfWeek": lambda when: when.isoweekday() % 7 + 1,
+    "$hour": lambda when: when.hour,
+    "$minute": lambda when: when.minute,
+    "$second": lambda when: when.second,
+    "$millisecond": lambda when: when.microsecond // 1000,
     "$week": _week,
-    "$isoWeek": lambda moment: moment.isocalendar().week,
-    "$isoWeekYear": lambda moment: moment.isocalendar().year,
-    "$isoDayOfWeek": lambda moment: moment.isoweekday(),
+    "$isoWeek": lambda when: when.isocalendar().week,
+    "$isoWeekYear": lambda when: when.isocalendar().year,
+    "$isoDayOfWeek": lambda when: when.isoweekday(),
 }.items():
     _part(_name, _read)
 
 
 @named("$dateToParts", "date", optional=("timezone", "iso8601"))
-def date_to_parts(arguments: dict[str, Any]) -> Any:
+def date_to_parts(arguments: NamedArguments) -> Document | None:
     zone, iso = arguments.get("timezone", MISSING), arguments.get("iso8601", False)
     if any(map(is_null, arguments.values())):
         return None
     if not isinstance(iso, bool):
         raise fail(40521, "iso8601 must evaluate to a bool ($dateToParts)")
-    moment = local(moment_of(arguments["date"], "$dateToParts"), zone, "$dateToParts")
+    when = local(datetime_of(arguments["date"], "$dateToParts"), zone, "$dateToParts")
     if iso:
-        year, week, day = moment.isocalendar()
+        year, week, day = when.isocalendar()
         day_parts = {"isoWeekYear": year, "isoWeek": week, "isoDayOfWeek": day}
     else:
-        day_parts = {"year": moment.year, "month": moment.month, "day": moment.day}
+        day_parts = {"year": when.year, "month": when.month, "day": when.day}
     return {
         **day_parts,
-        "hour": moment.hour,
-        "minute": moment.minute,
-        "second": moment.second,
-        "millisecond": moment.microsecond // 1000,
+        "hour": when.hour,
+        "minute": when.minute,
+        "second": when.second,
+        "millisecond": when.microsecond // 1000,
     }
 
 
@@ -181,7 +182,7 @@ def date_to_parts(arguments: dict[str, Any]) -> Any:
         "timezone",
     ),
 )
-def date_from_parts(arguments: dict[str, Any]) -> Any:
+def date_from_parts(arguments: NamedArguments) -> datetime.datetime | None:
     if any(is_null(value) for value in arguments.values()):
         return None
     name = "$dateFromParts"
@@ -212,38 +213,38 @@ def date_from_parts(arguments: dict[str, Any]) -> Any:
 # -------------------------------------------------------------------- text
 
 _WRITERS: dict[str, Callable[[datetime.datetime], str]] = {
-    "d": lambda moment: f"{moment.day:02}",
-    "G": lambda moment: f"{moment.isocalendar().year:04}",
-    "H": lambda moment: f"{moment.hour:02}",
-    "j": lambda moment: f"{moment.timetuple().tm_yday:03}",
-    "L": lambda moment: f"{moment.microsecond // 1000:03}",
-    "m": lambda moment: f"{moment.month:02}",
-    "M": lambda moment: f"{moment.minute:02}",
-    "S": lambda moment: f"{moment.second:02}",
-    "w": lambda moment: str(moment.isoweekday() % 7 + 1),
-    "u": lambda moment: str(moment.isoweekday()),
-    "U": lambda moment: f"{_week(moment):02}",
-    "V": lambda moment: f"{moment.isocalendar().week:02}",
-    "Y": lambda moment: f"{moment.year:04}",
-    "z": lambda moment: f"{moment:%z}",
-    "Z": lambda moment: str(_offset_minutes(moment)),
-    "%": lambda moment: "%",
-    "b": lambda moment: calendar.month_abbr[moment.month],
-    "B": lambda moment: calendar.month_name[moment.month],
+    "d": lambda when: f"{when.day:02}",
+    "G": lambda when: f"{when.isocalendar().year:04}",
+    "H": lambda when: f"{when.hour:02}",
+    "j": lambda when: f"{when.timetuple().tm_yday:03}",
+    "L": lambda when: f"{when.microsecond // 1000:03}",
+    "m": lambda when: f"{when.month:02}",
+    "M": lambda when: f"{when.minute:02}",
+    "S": lambda when: f"{when.second:02}",
+    "w": lambda when: str(when.isoweekday() % 7 + 1),
+    "u": lambda when: str(when.isoweekday()),
+    "U": lambda when: f"{_week(when):02}",
+    "V": lambda when: f"{when.isocalendar().week:02}",
+    "Y": lambda when: f"{when.year:04}",
+    "z": lambda when: f"{when:%z}",
+    "Z": lambda when: str(_offset_minutes(when)),
+    "%": lambda when: "%",
+    "b": lambda when: calendar.month_abbr[when.month],
+    "B": lambda when: calendar.month_name[when.month],
 }
 
 
-def _offset_minutes(moment: datetime.datetime) -> int:
-    offset = moment.utcoffset()
+def _offset_minutes(when: datetime.datetime) -> int:
+    offset = when.utcoffset()
     return 0 if offset is None else int(offset.total_seconds()) // 60
 
 
-def format_timestamptz(moment: datetime.datetime, pattern: str, name: str) -> str:
+def format_timestamptz(when: datetime.datetime, pattern: str, name: str) -> str:
     def write(match: re.Match[str]) -> str:
         writer = _WRITERS.get(match[1])
         if writer is None:
             raise fail(18536, f"Invalid format character '%{match[1]}' in format string ({name})")
-        return writer(moment)
+        return writer(when)
 
     if re.search(r"(?<!%)(?:%%)*%$", pattern):
         raise fail(18535, f"Unmatched '%' at end of format string ({name})")
@@ -251,7 +252,7 @@ def format_timestamptz(moment: datetime.datetime, pattern: str, name: str) -> st
 
 
 @named("$dateToString", "date", optional=("format", "timezone", "onNull"))
-def date_to_string(arguments: dict[str, Any]) -> Any:
+def date_to_string(arguments: NamedArguments) -> object:
     if is_null(arguments["date"]):
         return arguments.get("onNull")
     name = "$dateToString"
@@ -260,7 +261,7 @@ def date_to_string(arguments: dict[str, Any]) -> Any:
     if is_null(pattern) or is_null(arguments.get("timezone", "")):
         return None
     return format_timestamptz(
-        local(moment_of(arguments["date"], name), zone, name), need_text(pattern, name, 18533), name
+        local(datetime_of(arguments["date"], name), zone, name), need_text(pattern, name, 18533), name
     )
 
 
@@ -288,10 +289,10 @@ def _unreadable(text: str) -> ConversionFailure:
     return ConversionFailure(f"Error parsing date string '{text:.80}'")
 
 
-def read_moment(text: str, pattern: str | None = None, zone: str | None = None) -> datetime.datetime:
-    """ConversionFailure: it is not a date, or does not match the pattern."""
+def parse_date(text: str, pattern: str | None = None, zone: str | None = None) -> datetime.datetime:
+    """Parses a date. Raises ConversionFailure if the text is not a date, or does not match the pattern."""
     try:
-        moment = (
+        when = (
             _by_pattern(text, pattern)
             if pattern is not None
             else datetime.datetime.fromisoformat(
@@ -300,16 +301,16 @@ def read_moment(text: str, pattern: str | None = None, zone: str | None = None) 
         )
     except (ValueError, KeyError, OverflowError):
         raise _unreadable(text) from None
-    if moment.tzinfo is not None:
+    if when.tzinfo is not None:
         if zone is not None and zone not in ("UTC", "GMT"):
             raise ConversionFailure(
                 "you cannot pass in a date/time string with time zone information "
                 f"('{text:.60}') together with a timezone argument"
             )
     else:
-        moment = moment.replace(tzinfo=zone_of(zone or "UTC"))
-    moment = universal(moment)
-    return moment.replace(microsecond=moment.microsecond // 1000 * 1000)
+        when = when.replace(tzinfo=zone_of(zone or "UTC"))
+    when = universal(when)
+    return when.replace(microsecond=when.microsecond // 1000 * 1000)
 
 
 def _by_pattern(text: str, pattern: str) -> datetime.datetime:
@@ -331,26 +332,26 @@ def _by_pattern(text: str, pattern: str) -> datetime.datetime:
         day = datetime.datetime(number["Y"], 1, 1) + datetime.timedelta(number["j"] - 1)
     else:
         day = datetime.datetime(number["Y"], number.get("m", 1), number.get("d", 1))
-    moment = day.replace(
+    when = day.replace(
         hour=number.get("H", 0),
         minute=number.get("M", 0),
         second=number.get("S", 0),
         microsecond=number.get("L", 0) * 1000,
     )
     if fields.get("z"):
-        return moment.replace(tzinfo=zone_of(str(fields["z"])))
+        return when.replace(tzinfo=zone_of(str(fields["z"])))
     if fields.get("Z"):
-        return moment.replace(tzinfo=datetime.timezone(datetime.timedelta(minutes=int(str(fields["Z"])))))
-    return moment
+        return when.replace(tzinfo=datetime.timezone(datetime.timedelta(minutes=int(str(fields["Z"])))))
+    return when
 
 
 @special("$dateFromString")
-def date_from_string(argument: Any, compile_: Compile) -> Evaluate:
+def date_from_string(argument: object, compile_: Compile) -> Evaluate:
     parts = compile_named(
         "$dateFromString", argument, ("dateString",), ("format", "timezone", "onError", "onNull"), compile_
     )
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         text = parts["dateString"](document, variables)
         if is_null(text):
             return parts["onNull"](document, variables) if "onNull" in parts else None
@@ -364,7 +365,7 @@ def date_from_string(argument: Any, compile_: Compile) -> Evaluate:
                 raise ConversionFailure(
                     f"$dateFromString requires that 'dateString' be a string, found: {values.type_name(text)}"
                 )
-            return read_moment(text, pattern, zone)
+            return parse_date(text, pattern, zone)
         except ConversionFailure:
             if "onError" not in parts:
                 raise
@@ -376,7 +377,7 @@ def date_from_string(argument: Any, compile_: Compile) -> Evaluate:
 # -------------------------------------------------------------------- arithmetic
 
 
-def unit_of(value: Any, name: str) -> str:
+def unit_of(value: object, name: str) -> str:
     if not isinstance(value, str):
         raise fail(5439013, f"{name} requires 'unit' to be a string, found: {values.type_name(value)}")
     unit = value.lower()
@@ -386,14 +387,14 @@ def unit_of(value: Any, name: str) -> str:
 
 
 def add_units(
-    moment: datetime.datetime, unit: str, amount: int, zone: Any = MISSING, name: str = "$dateAdd"
+    when: datetime.datetime, unit: str, amount: int, zone: object = MISSING, name: str = "$dateAdd"
 ) -> datetime.datetime:
     """Adds days and longer units by the calendar of the zone; in a month that is too short, the last day is taken."""
 
     def add() -> datetime.datetime:
         if unit not in ("year", "quarter", "month", "week", "day"):
-            return moment + datetime.timedelta(milliseconds=_SPANS[unit] * amount)
-        there = local(moment, zone, name)
+            return when + datetime.timedelta(milliseconds=_SPANS[unit] * amount)
+        there = local(when, zone, name)
         if unit in ("week", "day"):
             return universal(there + datetime.timedelta(amount * (7 if unit == "week" else 1)))
         months = there.year * 12 + there.month - 1 + amount * {"year": 12, "quarter": 3, "month": 1}[unit]
@@ -405,13 +406,13 @@ def add_units(
 
 def _shifting(name: str, sign: int) -> None:
     @named(name, "startDate", "unit", "amount", optional=("timezone",))
-    def function(arguments: dict[str, Any]) -> Any:
+    def function(arguments: NamedArguments) -> datetime.datetime | None:
         if any(is_null(value) for value in arguments.values()):
             return None
         unit = unit_of(arguments["unit"], name)
         amount = need_whole(arguments["amount"], name, 5166405)
         return add_units(
-            moment_of(arguments["startDate"], name), unit, sign * amount, arguments.get("timezone", MISSING), name
+            datetime_of(arguments["startDate"], name), unit, sign * amount, arguments.get("timezone", MISSING), name
         )
 
 
@@ -419,8 +420,8 @@ _shifting("$dateAdd", 1)
 _shifting("$dateSubtract", -1)
 
 
-def _weekday(value: Any, name: str) -> int:
-    """0: Monday."""
+def _weekday(value: object, name: str) -> int:
+    """Returns the number of the weekday with this name; Monday is 0."""
     text = need_text(value, name, 5439015).lower()
     number = next((index for index, day in enumerate(_WEEKDAYS) if text in (day, day[:3])), None)
     if number is None:
@@ -429,19 +430,19 @@ def _weekday(value: Any, name: str) -> int:
 
 
 @named("$dateDiff", "startDate", "endDate", "unit", optional=("timezone", "startOfWeek"))
-def date_diff(arguments: dict[str, Any]) -> Any:
+def date_diff(arguments: NamedArguments) -> int | None:
     count = _boundaries(arguments)
     return None if count is None else values.long(count)
 
 
-def _boundaries(arguments: dict[str, Any]) -> int | None:
+def _boundaries(arguments: NamedArguments) -> int | None:
     """How many boundaries of the unit lie between the dates."""
     name = "$dateDiff"
     unit_value = arguments["unit"]
     if any(is_null(value) for key, value in arguments.items() if key != "startOfWeek" or unit_value == "week"):
         return None
     unit, zone = unit_of(unit_value, name), arguments.get("timezone", MISSING)
-    start, end = (local(moment_of(arguments[key], name), zone, name) for key in ("startDate", "endDate"))
+    start, end = (local(datetime_of(arguments[key], name), zone, name) for key in ("startDate", "endDate"))
     if unit in ("year", "quarter", "month"):
         size = {"year": 12, "quarter": 3, "month": 1}[unit]
         return (end.year * 12 + end.month - 1) // size - (start.year * 12 + start.month - 1) // size
@@ -450,10 +451,10 @@ def _boundaries(arguments: dict[str, Any]) -> int | None:
             return end.toordinal() - start.toordinal()
         first = _weekday(arguments.get("startOfWeek", "sunday"), name)
         return (end.toordinal() - 1 - first) // 7 - (start.toordinal() - 1 - first) // 7
-    offset_ms = [int((moment.utcoffset() or datetime.timedelta()) / _MILLISECOND) for moment in (start, end)]
+    offset_ms = [int((when.utcoffset() or datetime.timedelta()) / _MILLISECOND) for when in (start, end)]
     ticks = [
-        (universal(moment) - _EPOCH) // _MILLISECOND + offset
-        for moment, offset in zip((start, end), offset_ms, strict=True)
+        (universal(when) - _EPOCH) // _MILLISECOND + offset
+        for when, offset in zip((start, end), offset_ms, strict=True)
     ]
     if unit in ("minute", "second", "millisecond"):
         ticks = [tick - offset for tick, offset in zip(ticks, offset_ms, strict=True)]
@@ -463,7 +464,7 @@ def _boundaries(arguments: dict[str, Any]) -> int | None:
 
 
 @named("$dateTrunc", "date", "unit", optional=("binSize", "timezone", "startOfWeek"))
-def date_trunc(arguments: dict[str, Any]) -> Any:
+def date_trunc(arguments: NamedArguments) -> datetime.datetime | None:
     """Bins are counted from 2000-01-01, those of weeks from the first such week."""
     name = "$dateTrunc"
     if any(is_null(value) for key, value in arguments.items() if key != "startOfWeek" or arguments["unit"] == "week"):
@@ -472,7 +473,7 @@ def date_trunc(arguments: dict[str, Any]) -> Any:
     if size <= 0:
         raise fail(5439018, "$dateTrunc requires 'binSize' to be greater than 0")
     zone = arguments.get("timezone", MISSING)
-    there = local(moment_of(arguments["date"], name), zone, name)
+    there = local(datetime_of(arguments["date"], name), zone, name)
 
     def truncate() -> datetime.datetime:
         clock = there.replace(tzinfo=None)

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     Compile,
     Evaluate,
+    Variables,
     arguments_of,
     compile_named,
     fail,
@@ -18,25 +19,28 @@ from phantomdb.frontends.document.expressions.base import (
     special,
 )
 
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
+
 
 @special("$and")
-def and_(argument: Any, compile_: Compile) -> Evaluate:
+def and_(argument: object, compile_: Compile) -> Evaluate:
     parts = [compile_(item) for item in arguments_of("$and", argument, 0, None)]
     return lambda document, variables: all(is_true(part(document, variables)) for part in parts)
 
 
 @special("$or")
-def or_(argument: Any, compile_: Compile) -> Evaluate:
+def or_(argument: object, compile_: Compile) -> Evaluate:
     parts = [compile_(item) for item in arguments_of("$or", argument, 0, None)]
     return lambda document, variables: any(is_true(part(document, variables)) for part in parts)
 
 
 @plain("$not", 1)
-def not_(value: Any) -> bool:
+def not_(value: object) -> bool:
     return not is_true(value)
 
 
-def compare(a: Any, b: Any) -> int:
+def compare(a: object, b: object) -> int:
     """-1, 0, 1 in the order of all values; missing comes before null."""
     left, right = values.order_key(a), values.order_key(b)
     return (left > right) - (left < right)
@@ -46,7 +50,7 @@ plain("$cmp", 2)(compare)
 
 
 def _comparison(name: str, holds: Callable[[int], bool]) -> None:
-    def function(a: Any, b: Any) -> bool:
+    def function(a: object, b: object) -> bool:
         return holds(compare(a, b))
 
     plain(name, 2)(function)
@@ -61,7 +65,7 @@ _comparison("$gte", lambda order: order >= 0)
 
 
 @special("$cond")
-def cond(argument: Any, compile_: Compile) -> Evaluate:
+def cond(argument: object, compile_: Compile) -> Evaluate:
     if isinstance(argument, Mapping):
         parts = compile_named("$cond", argument, ("if", "then", "else"), (), compile_)
         test, then, otherwise = parts["if"], parts["then"], parts["else"]
@@ -71,11 +75,11 @@ def cond(argument: Any, compile_: Compile) -> Evaluate:
 
 
 @special("$ifNull")
-def if_null(argument: Any, compile_: Compile) -> Evaluate:
+def if_null(argument: object, compile_: Compile) -> Evaluate:
     parts = [compile_(item) for item in arguments_of("$ifNull", argument, 2, None)]
 
-    def evaluate(document: Any, variables: Any) -> Any:
-        value: Any = None
+    def evaluate(document: Document, variables: Variables) -> object:
+        value: object = None
         for part in parts:
             value = part(document, variables)
             if not is_null(value):
@@ -86,7 +90,7 @@ def if_null(argument: Any, compile_: Compile) -> Evaluate:
 
 
 @special("$switch")
-def switch(argument: Any, compile_: Compile) -> Evaluate:
+def switch(argument: object, compile_: Compile) -> Evaluate:
     if not isinstance(argument, Mapping):
         raise fail(40060, "$switch requires an object as an argument")
     for key in argument:
@@ -104,7 +108,7 @@ def switch(argument: Any, compile_: Compile) -> Evaluate:
         compiled.append((compile_(branch["case"]), compile_(branch["then"])))
     default = compile_(argument["default"]) if "default" in argument else None
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         for case, then in compiled:
             if is_true(case(document, variables)):
                 return then(document, variables)
@@ -116,13 +120,13 @@ def switch(argument: Any, compile_: Compile) -> Evaluate:
 
 
 @special("$literal", "$const")
-def literal(argument: Any, _compile: Compile) -> Evaluate:
+def literal(argument: object, _compile: Compile) -> Evaluate:
     value = values.stored(argument)
     return lambda _document, _variables: value
 
 
 @special("$let")
-def let(argument: Any, compile_: Compile) -> Evaluate:
+def let(argument: object, compile_: Compile) -> Evaluate:
     if not isinstance(argument, Mapping) or not isinstance(argument.get("vars"), Mapping) or "in" not in argument:
         raise fail(16874, "$let only supports an object with 'vars', an object, and 'in'")
     for key in argument:

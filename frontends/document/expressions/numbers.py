@@ -12,7 +12,7 @@ import operator
 import random
 from collections.abc import Callable
 from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, ROUND_HALF_EVEN, ROUND_HALF_UP, Decimal
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
@@ -23,19 +23,22 @@ from phantomdb.frontends.document.expressions.base import (
     nullable,
     special,
 )
-from phantomdb.frontends.document.values import DECIMAL_CONTEXT, Decimal128, long, widened
+from phantomdb.frontends.document.values import DECIMAL_CONTEXT, Decimal128, Number, PlainNumber, long, widened
+
+if TYPE_CHECKING:
+    from contextlib import AbstractContextManager
 
 _PI = Decimal("3.141592653589793238462643383279502884197")
 
 
-def to_number(value: Any, name: str, number: int = 28765) -> Any:
+def to_number(value: object, name: str, number: int = 28765) -> Any:
     """An int, float or Decimal."""
     if not values.is_number(value):
         raise fail(number, f"{name} only supports numeric types, not {values.type_name(value)}")
     return values.number_of(value)
 
 
-def result(value: Any) -> Any:
+def result(value: Number) -> Number:
     """A number as a document holds it."""
     if isinstance(value, Decimal):
         return Decimal128("NaN" if value.is_nan() else value)
@@ -44,11 +47,11 @@ def result(value: Any) -> Any:
     return value
 
 
-def is_decimal(value: Any) -> bool:
+def is_decimal(value: object) -> bool:
     return isinstance(value, Decimal128 | Decimal)
 
 
-def combine(function: Callable[[Any, Any], Any], a: Any, b: Any) -> Any:
+def combine(function: Callable[[Any, Any], Any], a: Number, b: Number) -> Number:
     """A function of two numbers in their common class."""
     if is_decimal(a) or is_decimal(b):
         with _local():
@@ -59,59 +62,59 @@ def combine(function: Callable[[Any, Any], Any], a: Any, b: Any) -> Any:
         return math.inf
 
 
-def _local() -> Any:
+def _local() -> AbstractContextManager[decimal.Context]:
     return decimal.localcontext(DECIMAL_CONTEXT)
 
 
-def add_numbers(a: Any, b: Any) -> Any:
+def add_numbers(a: Number, b: Number) -> Number:
     return combine(operator.add, a, b)
 
 
-def milliseconds(value: Any) -> datetime.timedelta:
+def milliseconds(value: Number) -> datetime.timedelta:
     number = values.number_of(value)
     if isinstance(number, float):  # halves are rounded away from zero; of decimals to even
         number = Decimal(number).to_integral_value(ROUND_HALF_UP)
     return datetime.timedelta(milliseconds=round(number))
 
 
-def shift_moment(moment: datetime.datetime, delta: datetime.timedelta, name: str) -> datetime.datetime:
+def shift_date(when: datetime.datetime, delta: datetime.timedelta, name: str) -> datetime.datetime:
     try:
-        return moment + delta
+        return when + delta
     except OverflowError:
         raise fail(5166405, f"{name}: the date is out of range") from None
 
 
 @nullable("$add", 0, None, in_order=True)
-def add(*items: Any) -> Any:
-    moment: datetime.datetime | None = None
-    total: Any = 0
+def add(*items: object) -> Number | datetime.datetime:
+    when: datetime.datetime | None = None
+    total: Number = 0
     for item in items:
         if isinstance(item, datetime.datetime):
-            if moment is not None:
+            if when is not None:
                 raise fail(16612, "only one date allowed in an $add expression")
-            moment = item
+            when = item
         elif values.is_number(item):
             total = add_numbers(total, item)
         else:
             raise fail(14, f"$add only supports numeric or date types, not {values.type_name(item)}")
-    return total if moment is None else shift_moment(moment, milliseconds(total), "$add")
+    return total if when is None else shift_date(when, milliseconds(total), "$add")
 
 
 @nullable("$subtract", 2)
-def subtract(a: Any, b: Any) -> Any:
+def subtract(a: object, b: object) -> Number | datetime.datetime:
     if isinstance(a, datetime.datetime):
         if isinstance(b, datetime.datetime):
             return long((a - b) // datetime.timedelta(milliseconds=1))
         if values.is_number(b):
-            return shift_moment(a, -milliseconds(b), "$subtract")
+            return shift_date(a, -milliseconds(b), "$subtract")
     if values.is_number(a) and values.is_number(b):
         return combine(operator.sub, a, b)
     raise fail(14, f"can't $subtract {values.type_name(b)} from {values.type_name(a)}")
 
 
 @nullable("$multiply", 0, None, in_order=True)
-def multiply(*items: Any) -> Any:
-    product: Any = 1
+def multiply(*items: Any) -> Number:
+    product: Number = 1
     for item in items:
         to_number(item, "$multiply", 14)
         product = combine(operator.mul, product, item)
@@ -119,7 +122,7 @@ def multiply(*items: Any) -> Any:
 
 
 @nullable("$divide", 2)
-def divide(a: Any, b: Any) -> Any:
+def divide(a: object, b: object) -> Number:
     if not values.is_number(a) or not values.is_number(b):
         raise fail(14, f"$divide only supports numeric types, not {values.type_name(a)} and {values.type_name(b)}")
     if values.number_of(b) == 0:
@@ -128,7 +131,7 @@ def divide(a: Any, b: Any) -> Any:
 
 
 @nullable("$mod", 2)
-def mod(a: Any, b: Any) -> Any:
+def mod(a: Any, b: Any) -> Number:
     x, y = to_number(a, "$mod", 16611), to_number(b, "$mod", 16611)
     if y == 0:
         raise fail(16610, "can't $mod by zero")
@@ -143,13 +146,13 @@ def _one(
     name: str,
     of_float: Callable[[float], float],
     of_decimal: Callable[[Decimal], Decimal] | None = None,
-    check: Callable[[Any], bool] | None = None,
+    check: Callable[[PlainNumber], bool] | None = None,
     error: tuple[int, str] = (0, ""),
 ) -> None:
     """A function of one number that gives a double, or a decimal of a decimal. `check`: what it is defined for."""
 
     @nullable(name, 1)
-    def function(value: Any) -> Any:
+    def function(value: Any) -> object:
         number = to_number(value, name)
         if number != number:
             return value
@@ -166,7 +169,7 @@ def _one(
             return math.inf
 
 
-def _positive(number: Any) -> bool:
+def _positive(number: PlainNumber) -> bool:
     return bool(number > 0)
 
 
@@ -206,14 +209,14 @@ _one("$radiansToDegrees", math.degrees, lambda number: number * 180 / _PI)
 
 
 @nullable("$atan2", 2)
-def atan2(a: Any, b: Any) -> Any:
+def atan2(a: Any, b: Any) -> Number:
     x, y = to_number(a, "$atan2", 51044), to_number(b, "$atan2", 51044)
     angle = math.atan2(float(x), float(y))
     return result(DECIMAL_CONTEXT.create_decimal(repr(angle))) if is_decimal(a) or is_decimal(b) else angle
 
 
 @nullable("$abs", 1)
-def absolute(value: Any) -> Any:
+def absolute(value: Any) -> Number:
     number = to_number(value, "$abs")
     if number == -1 << 63 and isinstance(number, int):
         raise fail(28680, "can't take $abs of long long min")
@@ -221,7 +224,7 @@ def absolute(value: Any) -> Any:
 
 
 @nullable("$log", 2)
-def log(a: Any, b: Any) -> Any:
+def log(a: Any, b: Any) -> Number:
     number, base = to_number(a, "$log", 28756), to_number(b, "$log", 28757)
     if not number > 0 and number == number:
         raise fail(28758, f"$log's argument must be a positive number, but is {a}")
@@ -233,7 +236,7 @@ def log(a: Any, b: Any) -> Any:
 
 
 @nullable("$pow", 2)
-def power(a: Any, b: Any) -> Any:
+def power(a: Any, b: Any) -> Number:
     base, exponent = to_number(a, "$pow", 28762), to_number(b, "$pow", 28763)
     if base == 0 and exponent == exponent and exponent < 0:
         raise fail(28764, "$pow cannot take a base of 0 and a negative exponent")
@@ -254,11 +257,11 @@ def power(a: Any, b: Any) -> Any:
 
 def _towards(name: str, mode: str) -> None:
     @nullable(name, 1)
-    def function(value: Any) -> Any:
+    def function(value: Any) -> Number:
         return _rounded(to_number(value, name), 0, mode)
 
 
-def _rounded(number: Any, digits: int, mode: str) -> Any:
+def _rounded(number: PlainNumber, digits: int, mode: str) -> Number:
     """Rounds to so many digits after the point."""
     if isinstance(number, int):
         if digits >= 0:
@@ -294,7 +297,7 @@ _towards("$floor", ROUND_FLOOR)
 
 def _to_place(name: str, mode: str) -> None:
     @nullable(name, 1, 2, in_order=True)
-    def function(value: Any, precision: Any = 0) -> Any:
+    def function(value: Any, precision: object = 0) -> Number:
         digits = need_whole(precision, name, 51082)
         if not -20 <= digits <= 100:
             raise fail(51083, f"cannot apply {name} with precision value {digits}: it must be in [-20, 100]")
@@ -306,7 +309,7 @@ _to_place("$trunc", ROUND_DOWN)
 
 
 @special("$rand")
-def rand(argument: Any, _compile: Compile) -> Evaluate:
+def rand(argument: object, _compile: Compile) -> Evaluate:
     if argument not in ({}, []):
         raise fail(3040501, "$rand does not currently accept arguments")
     return lambda _document, _variables: random.random()
@@ -314,7 +317,7 @@ def rand(argument: Any, _compile: Compile) -> Evaluate:
 
 def _bits(name: str, function: Callable[[int, int], int], start: int) -> None:
     @nullable(name, 0, None, in_order=True)
-    def combined(*items: Any) -> Any:
+    def combined(*items: object) -> Number:
         total = start
         for item in items:
             if not isinstance(item, int) or isinstance(item, bool):
@@ -329,7 +332,7 @@ _bits("$bitXor", operator.xor, 0)
 
 
 @nullable("$bitNot", 1)
-def bit_not(value: Any) -> Any:
+def bit_not(value: object) -> Number:
     if not isinstance(value, int) or isinstance(value, bool):
         raise fail(14, f"$bitNot only supports int and long operands, not {values.type_name(value)}")
     return widened(~value, value)

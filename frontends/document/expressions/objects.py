@@ -9,6 +9,7 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     Compile,
     Evaluate,
+    Variables,
     compile_named,
     fail,
     is_null,
@@ -19,12 +20,12 @@ from phantomdb.frontends.document.expressions.base import (
     within_room,
 )
 from phantomdb.frontends.document.scores import score_reader
-from phantomdb.frontends.document.values import MISSING
+from phantomdb.frontends.document.values import MISSING, Document
 
 
 @plain("$mergeObjects", 0, None)
-def merge_objects(*items: Any) -> dict[str, Any]:
-    merged: dict[str, Any] = {}
+def merge_objects(*items: object) -> Document:
+    merged: Document = {}
     for item in items[0] if len(items) == 1 and isinstance(items[0], list) else items:
         if is_null(item):
             continue
@@ -35,15 +36,15 @@ def merge_objects(*items: Any) -> dict[str, Any]:
 
 
 @nullable("$objectToArray", 1)
-def object_to_array(value: Any) -> list[dict[str, Any]]:
+def object_to_array(value: object) -> list[Document]:
     if not isinstance(value, dict):
         raise fail(40390, f"$objectToArray requires a document input, found: {values.type_name(value)}")
     return [{"k": name, "v": item} for name, item in value.items()]
 
 
 @nullable("$arrayToObject", 1, loops=True)
-def array_to_object(value: Any) -> dict[str, Any]:
-    members: dict[str, Any] = {}
+def array_to_object(value: Any) -> Document:
+    members: Document = {}
     if len({isinstance(item, dict) for item in need_list(value, "$arrayToObject", 40386)}) == 2:
         raise fail(
             40391, "$arrayToObject requires a consistent input format. Elements must all be arrays or all be objects."
@@ -62,7 +63,7 @@ def array_to_object(value: Any) -> dict[str, Any]:
 
 
 @special("$getField")
-def get_field(argument: Any, compile_: Compile) -> Evaluate:
+def get_field(argument: object, compile_: Compile) -> Evaluate:
     if isinstance(argument, Mapping) and "field" in argument:
         parts = compile_named("$getField", argument, ("field",), ("input",), compile_)
         field = parts["field"]
@@ -70,7 +71,7 @@ def get_field(argument: Any, compile_: Compile) -> Evaluate:
     else:
         field, source = compile_(argument), compile_("$$CURRENT")
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         name, value = field(document, variables), source(document, variables)
         if not isinstance(name, str):
             raise fail(
@@ -83,13 +84,13 @@ def get_field(argument: Any, compile_: Compile) -> Evaluate:
     return evaluate
 
 
-def _set_field(name: str, argument: Any, compile_: Compile) -> Evaluate:
+def _set_field(name: str, argument: object, compile_: Compile) -> Evaluate:
     required = ("field", "input", "value") if name == "$setField" else ("field", "input")
     parts = compile_named(name, argument, required, (), compile_)
     field, source = parts["field"], parts["input"]
     new = parts.get("value") or (lambda _document, _variables: MISSING)
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         wanted, value = field(document, variables), source(document, variables)
         if not isinstance(wanted, str):
             raise fail(4161107, f"{name} requires 'field' to evaluate to a string")
@@ -107,16 +108,16 @@ def _set_field(name: str, argument: Any, compile_: Compile) -> Evaluate:
 
 
 @special("$setField")
-def set_field(argument: Any, compile_: Compile) -> Evaluate:
+def set_field(argument: object, compile_: Compile) -> Evaluate:
     return _set_field("$setField", argument, compile_)
 
 
 @special("$unsetField")
-def unset_field(argument: Any, compile_: Compile) -> Evaluate:
+def unset_field(argument: object, compile_: Compile) -> Evaluate:
     return _set_field("$unsetField", argument, compile_)
 
 
 @special("$meta")
-def _meta(argument: Any, _compile: Compile) -> Evaluate:
+def _meta(argument: object, _compile: Compile) -> Evaluate:
     read = score_reader(argument)
     return lambda _document, variables: read(variables["ROOT"])

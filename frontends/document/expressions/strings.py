@@ -16,6 +16,7 @@ from phantomdb.frontends.document.expressions.base import (
     CHECK,
     Compile,
     Evaluate,
+    NamedArguments,
     Variables,
     compile_named,
     fail,
@@ -37,7 +38,7 @@ _UPPER, _LOWER = str.maketrans(ascii_lowercase, ascii_uppercase), str.maketrans(
 _BLANKS = "\0 \t\n\v\f\r\u00a0\u1680" + "".join(map(chr, range(0x2000, 0x200B)))
 
 
-def as_text(value: Any, name: str) -> str:
+def as_text(value: object, name: str) -> str:
     """A string, or another value as MongoDB's string functions read it: null is empty."""
     from phantomdb.frontends.document.expressions.dates import iso_text
 
@@ -55,40 +56,40 @@ def as_text(value: Any, name: str) -> str:
 
 
 @nullable("$concat", 0, None, in_order=True)
-def concat(*items: Any) -> str:
+def concat(*items: object) -> str:
     texts = [need_text(item, "$concat", 16702) for item in items]
     need_room("$concat", sum(map(len, texts)))
     return "".join(texts)
 
 
 @plain("$toLower", 1)
-def to_lower(value: Any) -> str:
+def to_lower(value: object) -> str:
     return as_text(value, "$toLower").translate(_LOWER)
 
 
 @plain("$toUpper", 1)
-def to_upper(value: Any) -> str:
+def to_upper(value: object) -> str:
     return as_text(value, "$toUpper").translate(_UPPER)
 
 
 @plain("$strcasecmp", 2)
-def strcasecmp(a: Any, b: Any) -> int:
+def strcasecmp(a: object, b: object) -> int:
     left, right = as_text(a, "$strcasecmp").translate(_UPPER), as_text(b, "$strcasecmp").translate(_UPPER)
     return (left > right) - (left < right)
 
 
 @plain("$strLenCP", 1)
-def str_len_cp(value: Any) -> int:
+def str_len_cp(value: object) -> int:
     return len(need_text(value, "$strLenCP", 34471))
 
 
 @plain("$strLenBytes", 1)
-def str_len_bytes(value: Any) -> int:
+def str_len_bytes(value: object) -> int:
     return len(need_text(value, "$strLenBytes", 34473).encode())
 
 
 @plain("$substrCP", 3)
-def substr_cp(value: Any, start: Any, length: Any) -> str:
+def substr_cp(value: object, start: object, length: object) -> str:
     text = as_text(value, "$substrCP")
     first, count = need_whole(start, "$substrCP", 34450), need_whole(length, "$substrCP", 34452)
     if first < 0 or count < 0:
@@ -96,7 +97,7 @@ def substr_cp(value: Any, start: Any, length: Any) -> str:
     return text[first : first + count]
 
 
-def _cut(value: Any) -> Any:
+def _cut(value: object) -> object:
     """A number without its fraction; any other value as it is."""
     number = truncated(value)
     return value if number is None else number
@@ -104,7 +105,7 @@ def _cut(value: Any) -> Any:
 
 def _substr_bytes(name: str) -> None:
     @plain(name, 3)
-    def function(value: Any, start: Any, length: Any) -> str:
+    def function(value: object, start: object, length: object) -> str:
         data = as_text(value, name).encode()
         first, count = need_whole(_cut(start), name, 16034), need_whole(_cut(length), name, 16035)
         if first < 0:
@@ -132,7 +133,7 @@ def split(text: Any, delimiter: Any) -> list[str]:
     return list(text.split(delimiter))
 
 
-def _bounds(start: Any, end: Any, length: int, name: str) -> tuple[int, int] | None:
+def _bounds(start: object, end: object, length: int, name: str) -> tuple[int, int] | None:
     first = 0 if start is MISSING else need_whole(start, name, 40096)
     last = length if end is MISSING else need_whole(end, name, 40096)
     if first < 0 or last < 0:
@@ -142,7 +143,7 @@ def _bounds(start: Any, end: Any, length: int, name: str) -> tuple[int, int] | N
 
 def _index_of(name: str, encode: bool) -> None:
     @plain(name, 2, 4)
-    def function(value: Any, part: Any, start: Any = MISSING, end: Any = MISSING) -> Any:
+    def function(value: object, part: object, start: object = MISSING, end: object = MISSING) -> int | None:
         if is_null(value):
             return None
         text, wanted = need_text(value, name, 40091), need_text(part, name, 40092)
@@ -160,7 +161,7 @@ _index_of("$indexOfBytes", True)
 
 def _trim(name: str, from_left: bool, from_right: bool) -> None:
     @named(name, "input", optional=("chars",))
-    def function(arguments: dict[str, Any]) -> Any:
+    def function(arguments: NamedArguments) -> str | None:
         if is_null(arguments["input"]) or is_null(arguments.get("chars", "")):
             return None
         text = need_text(arguments["input"], name, 50699)
@@ -177,7 +178,7 @@ _trim("$rtrim", False, True)
 
 def _replace(name: str, count: int) -> None:
     @named(name, "input", "find", "replacement")
-    def function(arguments: dict[str, Any]) -> Any:
+    def function(arguments: dict[str, Any]) -> object:
         text, find, replacement = (arguments[key] for key in ("input", "find", "replacement"))
         for item in (text, find, replacement):
             if not is_null(item):
@@ -211,16 +212,18 @@ def _pattern(regex: Any, options: Any, name: str) -> RegularExpression | None:
     return compile_pattern(need_text(regex, name, 51105), flags)
 
 
-def _regex(name: str, otherwise: Callable[[], Any]) -> Callable[[Callable[[RegularExpression, str, Any], Any]], None]:
+def _regex(
+    name: str, otherwise: Callable[[], object]
+) -> Callable[[Callable[[RegularExpression, str, object], object]], None]:
     """Declares an operator by a function of regular expression, text and time limit. `otherwise`: the result if one of
     the first two is null."""
 
-    def decorate(function: Callable[[RegularExpression, str, Any], Any]) -> None:
-        def compile_(argument: Any, compile_expression: Compile) -> Evaluate:
+    def decorate(function: Callable[[RegularExpression, str, object], object]) -> None:
+        def compile_(argument: object, compile_expression: Compile) -> Evaluate:
             parts = compile_named(name, argument, ("input", "regex"), ("options",), compile_expression)
-            used: tuple[Any, RegularExpression | None] = (MISSING, None)  # mostly the same for all documents
+            used: tuple[object, RegularExpression | None] = (MISSING, None)  # mostly the same for all documents
 
-            def evaluate(document: Document, variables: Variables) -> Any:
+            def evaluate(document: Document, variables: Variables) -> object:
                 nonlocal used
                 arguments = {key: part(document, variables) for key, part in parts.items()}
                 text, regex, options = arguments["input"], arguments["regex"], arguments.get("options", MISSING)
@@ -241,7 +244,7 @@ def _regex(name: str, otherwise: Callable[[], Any]) -> Callable[[Callable[[Regul
     return decorate
 
 
-def _match_document(match: Any) -> dict[str, Any]:
+def _match_document(match: Any) -> Document:
     return {"match": match.group(), "idx": match.start(), "captures": list(match.groups())}
 
 
@@ -251,11 +254,11 @@ def regex_match(expression: RegularExpression, text: str, limit: Any) -> bool:
 
 
 @_regex("$regexFind", type(None))
-def regex_find(expression: RegularExpression, text: str, limit: Any) -> Any:
+def regex_find(expression: RegularExpression, text: str, limit: Any) -> Document | None:
     match = expression.search(text, limit)
     return None if match is None else _match_document(match)
 
 
 @_regex("$regexFindAll", list)
-def regex_find_all(expression: RegularExpression, text: str, limit: Any) -> list[dict[str, Any]]:
+def regex_find_all(expression: RegularExpression, text: str, limit: Any) -> list[Document]:
     return [_match_document(match) for match in expression.matches(text, limit=limit)]

@@ -17,6 +17,7 @@ from phantomdb.frontends.document.errors import BadValue, ConversionFailure, Doc
 from phantomdb.frontends.document.expressions.base import (
     Compile,
     Evaluate,
+    Variables,
     compile_named,
     fail,
     is_null,
@@ -25,21 +26,21 @@ from phantomdb.frontends.document.expressions.base import (
     special,
 )
 from phantomdb.frontends.document.operands import TYPE_NUMBERS, whole
-from phantomdb.frontends.document.values import DECIMAL_CONTEXT
+from phantomdb.frontends.document.values import DECIMAL_CONTEXT, Document
 
 
 @plain("$type", 1)
-def type_(value: Any) -> str:
+def type_(value: object) -> str:
     return values.type_name(value)
 
 
 @plain("$isNumber", 1)
-def is_number(value: Any) -> bool:
+def is_number(value: object) -> bool:
     return values.is_number(value)
 
 
 @nullable("$binarySize", 1)
-def binary_size(value: Any) -> int:
+def binary_size(value: object) -> int:
     if isinstance(value, str):
         return len(value.encode())
     if isinstance(value, UUID):
@@ -58,14 +59,14 @@ def bson_size(value: Any) -> int:
 
 
 @nullable("$tsSecond", 1)
-def ts_second(value: Any) -> int:
+def ts_second(value: object) -> int:
     if not isinstance(value, Timestamp):
         raise fail(5687301, f"$tsSecond requires a timestamp, found: {values.type_name(value)}")
     return values.long(value.time)
 
 
 @nullable("$tsIncrement", 1)
-def ts_increment(value: Any) -> int:
+def ts_increment(value: object) -> int:
     if not isinstance(value, Timestamp):
         raise fail(5687302, f"$tsIncrement requires a timestamp, found: {values.type_name(value)}")
     return values.long(value.inc)
@@ -74,7 +75,7 @@ def ts_increment(value: Any) -> int:
 # -------------------------------------------------------------------- conversions
 
 
-def number_text(value: Any) -> str:
+def number_text(value: object) -> str:
     """A number as MongoDB writes it."""
     if isinstance(value, float):
         if not math.isfinite(value):
@@ -83,7 +84,7 @@ def number_text(value: Any) -> str:
     return str(int(value) if isinstance(value, int) else value)
 
 
-def _cannot(value: Any, to: str, why: str = "") -> DocumentError:
+def _cannot(value: object, to: str, why: str = "") -> DocumentError:
     return ConversionFailure(
         f"Unsupported conversion from {values.type_name(value)} to {to} in $convert"
         if not why
@@ -91,12 +92,12 @@ def _cannot(value: Any, to: str, why: str = "") -> DocumentError:
     )
 
 
-def _to_bool(value: Any) -> bool:
+def _to_bool(value: object) -> bool:
     return bool(values.number_of(value) != 0) if values.is_number(value) else value is not False
 
 
-def _to_integer(to: str, bits: int) -> Callable[[Any], int]:
-    def convert(value: Any) -> int:
+def _to_integer(to: str, bits: int) -> Callable[[object], int]:
+    def convert(value: object) -> int:
         if isinstance(value, bool):
             number: Any = int(value)
         elif isinstance(value, str):
@@ -120,11 +121,11 @@ def _to_integer(to: str, bits: int) -> Callable[[Any], int]:
     return convert
 
 
-def milliseconds_of(moment: datetime.datetime) -> int:
+def milliseconds_of(when: datetime.datetime) -> int:
     """Milliseconds since 1970, in UTC."""
-    if moment.tzinfo is not None:
-        moment = moment.astimezone(datetime.UTC).replace(tzinfo=None)
-    return (moment - datetime.datetime(1970, 1, 1)) // datetime.timedelta(milliseconds=1)
+    if when.tzinfo is not None:
+        when = when.astimezone(datetime.UTC).replace(tzinfo=None)
+    return (when - datetime.datetime(1970, 1, 1)) // datetime.timedelta(milliseconds=1)
 
 
 def _to_double(value: Any) -> float:
@@ -147,7 +148,7 @@ def _to_double(value: Any) -> float:
     raise _cannot(value, "double")
 
 
-def _to_decimal(value: Any) -> Decimal128:
+def _to_decimal(value: object) -> Decimal128:
     if isinstance(value, bool):
         return Decimal128(str(int(value)))
     if isinstance(value, str):
@@ -165,7 +166,7 @@ def _to_decimal(value: Any) -> Decimal128:
 
 
 def _to_date(value: Any) -> datetime.datetime:
-    from phantomdb.frontends.document.expressions.dates import read_moment
+    from phantomdb.frontends.document.expressions.dates import parse_date
 
     if isinstance(value, datetime.datetime):
         return value
@@ -174,7 +175,7 @@ def _to_date(value: Any) -> datetime.datetime:
     if isinstance(value, Timestamp):
         return value.as_datetime().replace(tzinfo=None)
     if isinstance(value, str):
-        return read_moment(value)
+        return parse_date(value)
     if values.is_number(value):  # also ints: older documents have their longs as ints
         try:
             return datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=int(values.number_of(value)))
@@ -183,7 +184,7 @@ def _to_date(value: Any) -> datetime.datetime:
     raise _cannot(value, "date")
 
 
-def _to_object_id(value: Any) -> ObjectId:
+def _to_object_id(value: object) -> ObjectId:
     if isinstance(value, ObjectId):
         return value
     if isinstance(value, str) and ObjectId.is_valid(value) and len(value) == 24:
@@ -191,7 +192,7 @@ def _to_object_id(value: Any) -> ObjectId:
     raise _cannot(value, "objectId", "it is not a text of 24 hexadecimal digits" if isinstance(value, str) else "")
 
 
-def _to_string(value: Any) -> str:
+def _to_string(value: object) -> str:
     from phantomdb.frontends.document.expressions.dates import iso_text
 
     if isinstance(value, bool):
@@ -205,7 +206,7 @@ def _to_string(value: Any) -> str:
     raise _cannot(value, "string")
 
 
-def _to_uuid(value: Any) -> UUID:
+def _to_uuid(value: object) -> UUID:
     if isinstance(value, UUID):
         return value
     if isinstance(value, str):
@@ -216,13 +217,13 @@ def _to_uuid(value: Any) -> UUID:
     raise _cannot(value, "binData")
 
 
-def _to_binary(value: Any) -> Any:
+def _to_binary(value: object) -> object:
     if isinstance(value, bytes | UUID | Binary):
         return value
     return _to_uuid(value)
 
 
-CONVERSIONS: dict[str, Callable[[Any], Any]] = {
+CONVERSIONS: dict[str, Callable[[object], object]] = {
     "double": _to_double,
     "string": _to_string,
     "binData": _to_binary,
@@ -247,7 +248,7 @@ for _name, _conversion in {
     nullable(_name, 1)(_conversion)
 
 
-def _target(value: Any) -> str:
+def _target(value: object) -> str:
     if isinstance(value, Mapping):
         value = value.get("type")
     if isinstance(value, str):
@@ -255,20 +256,20 @@ def _target(value: Any) -> str:
             raise BadValue(f"Unknown type name: {value} ($convert)")
         return value
     number = whole(value)
-    name = next((name for name, known in TYPE_NUMBERS.items() if known == number), None)
+    name = next((name for name, type_number in TYPE_NUMBERS.items() if type_number == number), None)
     if number is None or name is None:
         raise fail(9, f"$convert's 'to' argument must be a type, found {value!r:.60}")
     return name
 
 
 @special("$convert")
-def convert(argument: Any, compile_: Compile) -> Evaluate:
+def convert(argument: object, compile_: Compile) -> Evaluate:
     parts = compile_named("$convert", argument, ("input", "to"), ("onError", "onNull", "format", "byteOrder"), compile_)
     for key in ("format", "byteOrder"):
         if key in parts:
             raise fail(115, f"$convert: {key} is not supported")
 
-    def evaluate(document: Any, variables: Any) -> Any:
+    def evaluate(document: Document, variables: Variables) -> object:
         value, to = parts["input"](document, variables), parts["to"](document, variables)
         if is_null(value) or is_null(to):
             return parts["onNull"](document, variables) if "onNull" in parts and not is_null(to) else None

@@ -23,7 +23,7 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.frontends.document import collation, values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text, of_some_depth
-from phantomdb.frontends.document.expressions.base import CHECK, is_true
+from phantomdb.frontends.document.expressions.base import CHECK, Variables, is_true
 from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
 from phantomdb.frontends.document.filters.text import TextQuery, text_query, uses_text, without_text
 from phantomdb.frontends.document.operands import compile_pattern, truncated, type_mask, whole
@@ -57,12 +57,12 @@ class Filter(Struct, dict=True):
 
     tree: Tree
     conjuncts: tuple[Conjunct, ...] = ()
-    equalities: tuple[tuple[str, Any], ...] = ()  # path and value: an upsert starts with them
+    equalities: tuple[tuple[str, object], ...] = ()  # path and value: an upsert starts with them
     calls_python: bool = field(default=False)  # $expr, $jsonSchema, $regex: a document may take long
     is_id: bool = field(default=False)  # it is {"_id": value} with a value of PLAIN
     # For each $or, the conjuncts of each clause: every match fulfils one of the clauses.
     choices: tuple[tuple[tuple[Conjunct, ...], ...], ...] = ()
-    variables: dict[str, Any] = field(default_factory=dict)  # of $expr, read when it runs
+    variables: Variables = field(default_factory=dict)  # of $expr, read when it runs
     # Under a collation `conjuncts` and `choices` have no texts. `keyed` has all conjuncts, with sort keys for texts.
     locale: str = ""
     keyed: tuple[Conjunct, ...] = ()
@@ -84,10 +84,11 @@ class Filter(Struct, dict=True):
 
 
 def compile_filter(
-    filter_: Mapping[str, Any] | None, variables: Mapping[str, Any] | None = None, *, allows_text: bool = False
+    filter_: Mapping[str, object] | None, variables: Mapping[str, object] | None = None, *, allows_text: bool = False
 ) -> Filter:
-    """`variables`: of $expr (`let`), by name; they are read when the filter runs. TypeError: not a mapping. BadValue
-    and others: MongoDB refuses the filter. `allows_text`: it is for Documents.find(), which alone can run $text."""
+    """Compiles a filter. `variables` are those of `let`, which $expr reads when the filter runs. `allows_text` is for
+    Documents.find(), which alone can run $text. Raises TypeError if the filter is not a mapping, and BadValue or
+    another error if MongoDB refuses it."""
     if filter_ is None:
         filter_ = {}
     if not isinstance(filter_, Mapping):
@@ -106,7 +107,7 @@ def compile_filter(
 
 
 @of_some_depth
-def _compile(filter_: Mapping[str, Any], variables: dict[str, Any], allows_text: bool) -> Filter:
+def _compile(filter_: Mapping[str, object], variables: Variables, allows_text: bool) -> Filter:
     reader = _Reader(variables)
     tree = reader.read(filter_, 0)
     terms = FilterTerms(variables)
@@ -144,7 +145,7 @@ def _compile(filter_: Mapping[str, Any], variables: dict[str, Any], allows_text:
     )
 
 
-def has_text(value: Any) -> bool:
+def has_text(value: object) -> bool:
     """Whether a value is a text, or contains one."""
     if isinstance(value, Mapping):
         return any(map(has_text, value.values()))
@@ -186,7 +187,7 @@ class _Reader:
         parts = [part for name, value in filter_.items() if (part := self.member(name, value, depth)) is not None]
         return parts[0] if len(parts) == 1 else ("and", *parts)
 
-    def member(self, name: str, value: Any, depth: int) -> Tree | None:
+    def member(self, name: str, value: object, depth: int) -> Tree | None:
         if not isinstance(name, str):
             raise TypeError(f"a name in a filter must be str, not {type(name).__name__}")
         check_text(name)
@@ -218,7 +219,7 @@ class _Reader:
             "consider using $getField or $setField."
         )
 
-    def clauses(self, name: str, value: Any, depth: int) -> list[Tree]:
+    def clauses(self, name: str, value: object, depth: int) -> list[Tree]:
         if not isinstance(value, list | tuple):
             raise BadValue(f"{name} must be an array")
         if not value:
@@ -229,7 +230,7 @@ class _Reader:
         parts = [self.read(item, depth + 1) for item in value]
         return parts if name == "$and" else _with_lists(parts)
 
-    def expression(self, value: Any) -> Tree:
+    def expression(self, value: object) -> Tree:
         from phantomdb.frontends.document.expressions.compiler import compile_expression
 
         self.calls_python = True
@@ -257,7 +258,7 @@ class _Reader:
             return self.pattern(path, value)
         return self.compare("eq", path, value)
 
-    def operators(self, path: Path, operators: Mapping[str, Any], depth: int) -> Tree:
+    def operators(self, path: Path, operators: Mapping[str, object], depth: int) -> Tree:
         parts: list[Tree] = []
         for name, value in operators.items():
             if name == "$options":
@@ -285,7 +286,7 @@ class _Reader:
 
     # ---- comparison
 
-    def compare(self, how: str, path: Path, value: Any) -> Tree:
+    def compare(self, how: str, path: Path, value: object) -> Tree:
         if is_regex(value) and how != "eq":
             raise BadValue(f"Can't have RegEx as arg to predicate over field '{'.'.join(path)}' (${how}).")
         if self.collator is None or not has_text(value):
@@ -301,7 +302,7 @@ class _Reader:
         self.calls_python = True
         return ("regex", path, test, values.encode(""))
 
-    def _with_inner_texts(self, collator: collation.Collator, how: str, path: Path, value: Any) -> Tree:
+    def _with_inner_texts(self, collator: collation.Collator, how: str, path: Path, value: object) -> Tree:
         """A comparison with an array or object that has texts: of the document and the value, both with sort keys."""
         if self._is_in_element:
             raise CommandNotSupported("collation: $elemMatch cannot compare with an array or object that has texts")
@@ -309,12 +310,12 @@ class _Reader:
         keyed = Filter((how, path, values.encode(collator.with_keys(values.stored(value)))))
         return ("whole", lambda document: keyed.matches(collator.with_keys(document)))
 
-    def not_equal(self, path: Path, value: Any, _depth: int) -> Tree:
+    def not_equal(self, path: Path, value: object, _depth: int) -> Tree:
         if is_regex(value):
             raise BadValue("Can't have regex as arg to $ne.")
         return ("not", self.compare("eq", path, value))
 
-    def in_(self, path: Path, value: Any, _depth: int, name: str = "$in") -> Tree:
+    def in_(self, path: Path, value: object, _depth: int, name: str = "$in") -> Tree:
         if not isinstance(value, list | tuple):
             raise BadValue(f"{name} needs an array")
         plain, others, keys = [], [], set()
@@ -335,19 +336,19 @@ class _Reader:
         tree: Tree = ("in", path, _ordered(map(values.encode, plain)))
         return ("or", tree, *others) if others else tree
 
-    def not_in(self, path: Path, value: Any, depth: int) -> Tree:
+    def not_in(self, path: Path, value: object, depth: int) -> Tree:
         return ("not", self.in_(path, value, depth, "$nin"))
 
     # ---- element and evaluation
 
-    def exists(self, path: Path, value: Any, _depth: int) -> Tree:
+    def exists(self, path: Path, value: object, _depth: int) -> Tree:
         tree: Tree = ("exists", path)
         return tree if is_true(value) else ("not", tree)
 
-    def type_(self, path: Path, value: Any, _depth: int) -> Tree:
+    def type_(self, path: Path, value: object, _depth: int) -> Tree:
         return ("type", path, type_mask(value, "$type"))
 
-    def mod(self, path: Path, value: Any, _depth: int) -> Tree:
+    def mod(self, path: Path, value: object, _depth: int) -> Tree:
         if not isinstance(value, list | tuple):
             raise BadValue("malformed mod, needs to be an array ($mod)")
         if len(value) != 2:
@@ -372,7 +373,7 @@ class _Reader:
             raise BadValue("$regex has to be a string")
         return self.pattern(path, Regex(pattern, flags | option_flags(options or "")))
 
-    def not_(self, path: Path, value: Any, depth: int) -> Tree:
+    def not_(self, path: Path, value: object, depth: int) -> Tree:
         if is_regex(value):
             return ("not", self.pattern(path, value))
         if not isinstance(value, Mapping):
@@ -385,7 +386,7 @@ class _Reader:
 
     # ---- arrays
 
-    def all_(self, path: Path, value: Any, depth: int) -> Tree:
+    def all_(self, path: Path, value: object, depth: int) -> Tree:
         if not isinstance(value, list | tuple):
             raise BadValue("$all needs an array")
         if not value:
@@ -403,7 +404,7 @@ class _Reader:
             *(self.pattern(path, item) if is_regex(item) else self.compare("eq", path, item) for item in value),
         )
 
-    def elements(self, path: Path, value: Any, depth: int) -> Tree:
+    def elements(self, path: Path, value: object, depth: int) -> Tree:
         if not isinstance(value, Mapping):
             raise BadValue("$elemMatch needs an Object")
         was_in_element, self._is_in_element = self._is_in_element, True
@@ -411,7 +412,7 @@ class _Reader:
         self._is_in_element = was_in_element
         return tree
 
-    def _element(self, path: Path, value: Mapping[str, Any], depth: int) -> Tree:
+    def _element(self, path: Path, value: Mapping[str, object], depth: int) -> Tree:
         first = next(iter(value), "")
         if has_operators(value) and first not in ("$and", "$or", "$nor", "$expr", "$jsonSchema", "$where"):
             return ("values", path, self.operators((), value, depth + 1))
@@ -419,7 +420,7 @@ class _Reader:
             raise BadValue("$expr and $jsonSchema can only be applied to the top-level document, not in $elemMatch")
         return ("objects", path, self.read(value, depth + 1))
 
-    def size(self, path: Path, value: Any, _depth: int) -> Tree:
+    def size(self, path: Path, value: object, _depth: int) -> Tree:
         length = whole(value)
         if length is None or length < 0:
             raise BadValue("Failed to parse $size. Expected a non-negative whole number")
@@ -427,7 +428,7 @@ class _Reader:
 
     # ---- bits
 
-    def bits(self, how: str, name: str, path: Path, value: Any) -> Tree:
+    def bits(self, how: str, name: str, path: Path, value: object) -> Tree:
         if isinstance(value, list | tuple):
             positions = [whole(item) for item in value]
             if any(position is None or not 0 <= position < 1 << 31 for position in positions):

@@ -27,7 +27,7 @@ _RANGES = {"$lt": "lt", "$lte": "lte", "$gt": "gt", "$gte": "gte"}
 _MIRRORED = {"$eq": "$eq", "$lt": "$gt", "$lte": "$gte", "$gt": "$lt", "$gte": "$lte"}
 _NEGATED = {"$lt": "$gte", "$lte": "$gt", "$gt": "$lte", "$gte": "$lt"}
 # The least value of a type. A range from there on has the whole type, since ranges have one class of values.
-_LEAST: dict[Any, Any] = {
+_LEAST: dict[Any, object] = {
     **dict.fromkeys(("string", 2), ""),
     **dict.fromkeys(("bool", 8), False),
     **dict.fromkeys(("objectId", 7), ObjectId(bytes(12))),
@@ -51,11 +51,11 @@ class Conjunct(Struct):
     element: int = 0
 
 
-def is_regex(value: Any) -> bool:
+def is_regex(value: object) -> bool:
     return isinstance(value, Regex | re.Pattern)
 
 
-def has_operators(value: Any) -> bool:
+def has_operators(value: object) -> bool:
     """Whether it is an object of operators and not a value; a DBRef is a value."""
     if not isinstance(value, Mapping) or not value:
         return False
@@ -72,7 +72,7 @@ def option_flags(options: str, operator: str = "$options") -> int:
     return flags
 
 
-def _serves(value: Any) -> bool:
+def _serves(value: object) -> bool:
     """Whether an index can find the value: not a regex, an array (which matches as a whole and by its elements) or
     NaN."""
     if is_regex(value) or isinstance(value, list | tuple):
@@ -83,10 +83,10 @@ def _serves(value: Any) -> bool:
 class FilterTerms:
     """Collects the terms of a filter. `variables`: of $expr, with their current values."""
 
-    def __init__(self, variables: Mapping[str, Any]) -> None:
+    def __init__(self, variables: Mapping[str, object]) -> None:
         self.variables = variables
         self.conjuncts: list[Conjunct] = []
-        self.equalities: list[tuple[str, Any]] = []
+        self.equalities: list[tuple[str, object]] = []
         self.choices: list[tuple[tuple[Conjunct, ...], ...]] = []
 
     def add(self, filter_: Mapping[str, Any]) -> None:
@@ -116,12 +116,12 @@ class FilterTerms:
             else:
                 self._add_operator(name, "$eq", value)
 
-    def _inner(self, filter_: Mapping[str, Any]) -> FilterTerms:
+    def _inner(self, filter_: Mapping[str, object]) -> FilterTerms:
         inner = FilterTerms(self.variables)
         inner.add(filter_)
         return inner
 
-    def _clauses(self, filter_: Mapping[str, Any]) -> Sequence[Sequence[Conjunct]]:
+    def _clauses(self, filter_: Mapping[str, object]) -> Sequence[Sequence[Conjunct]]:
         """The conjuncts of one clause of $or, which may be a choice itself."""
         inner = self._inner(filter_)
         return inner.choices[0] if inner.choices and not inner.conjuncts else [inner.conjuncts]
@@ -170,7 +170,7 @@ class FilterTerms:
             elif isinstance(value, str | int) and value in _LEAST:
                 self.conjuncts.append(Conjunct(path, "gte", _LEAST[value]))
 
-    def _add_equal(self, path: str, value: Any) -> None:
+    def _add_equal(self, path: str, value: object) -> None:
         if _serves(value):
             self.conjuncts.append(Conjunct(path, "eq", value))
         elif isinstance(value, list | tuple) and (not value or _serves(value[0])):
@@ -204,7 +204,7 @@ class FilterTerms:
         for clauses in inner.choices:
             self._add_choice(list(map(of_elements, clauses)))
 
-    def _add_regex(self, path: str, value: Any, options: str) -> None:
+    def _add_regex(self, path: str, value: object, options: str) -> None:
         if clauses := self._starts(path, value, options):
             self._add_choice(clauses)
 
@@ -224,7 +224,7 @@ class FilterTerms:
 
     # ---- expressions
 
-    def _add_expression(self, expression: Any) -> None:
+    def _add_expression(self, expression: object) -> None:
         """Comparisons of a field with a value. They order values of all classes, and missing ones come first: greater
         than 5 is everything except the lesser values in the class of 5."""
         if not isinstance(expression, Mapping) or len(expression) != 1:
@@ -249,7 +249,7 @@ class FilterTerms:
         elif operator in _RANGES and value is not None and _serves(value) and not isinstance(value, Mapping):
             self.conjuncts.append(Conjunct(path, _RANGES[_NEGATED[operator]], value, True, True))
 
-    def _constant(self, expression: Any) -> Iterator[Any]:
+    def _constant(self, expression: object) -> Iterator[object]:
         """The value of an expression, if it is the same in every document."""
         if isinstance(expression, str) and expression.startswith("$"):
             name, *steps = expression[2:].split(".")
@@ -267,7 +267,7 @@ class FilterTerms:
                 yield items
 
 
-def _field(expression: Any) -> str | None:
+def _field(expression: object) -> str | None:
     """ "a.b" of "$a.b"."""
     if isinstance(expression, str) and expression[:1] == "$" and expression[1:2] not in ("$", ""):
         return expression[1:]

@@ -67,21 +67,22 @@ class Rule:
 
 
 class Schema:
-    def __init__(self, schema: Any) -> None:
+    def __init__(self, schema: object) -> None:
         if not isinstance(schema, Mapping):
             raise TypeMismatch("$jsonSchema must be an object")
         self.rules = _Reader(schema).read()
 
-    def test(self, value: Any) -> bool:
+    def test(self, value: object) -> bool:
         return all(rule.test(value) for rule in self.rules)
 
-    def explain(self, value: Any) -> list[Document]:
+    def explain(self, value: object) -> list[Document]:
         return [rule.explain(value) for rule in self.rules if not rule.test(value)]
 
 
 @of_some_depth
-def compile_schema(schema: Any) -> Test:
-    """FailedToParse: a keyword is unknown, or not supported by MongoDB; TypeMismatch: a keyword has a wrong value."""
+def compile_schema(schema: object) -> Test:
+    """Compiles a $jsonSchema into a test. Raises FailedToParse if a keyword is unknown or not supported by MongoDB, and
+    TypeMismatch if a keyword has a wrong value."""
     return Schema(schema).test
 
 
@@ -127,13 +128,13 @@ class _Reader:
         mask = type_mask([_JSON_TYPES[name] if keyword == "type" else name for name in names], keyword)
         return Rule(keyword, specified, _type_test(mask))
 
-    def enum(self, keyword: str, specified: Any) -> Rule:
+    def enum(self, keyword: str, specified: object) -> Rule:
         if not isinstance(specified, list | tuple) or not specified:
             raise FailedToParse("$jsonSchema keyword 'enum' must be a non-empty array")
         keys = {order_key(item) for item in specified}
         return Rule(keyword, specified, lambda value: order_key(value) in keys)
 
-    def combined(self, keyword: str, specified: Any) -> Rule:
+    def combined(self, keyword: str, specified: object) -> Rule:
         if not isinstance(specified, list | tuple) or not specified:
             raise FailedToParse(f"$jsonSchema keyword '{keyword}' must be a non-empty array")
         schemas = [Schema(item) for item in specified]
@@ -143,19 +144,19 @@ class _Reader:
             return Rule(keyword, specified, lambda value: any(schema.test(value) for schema in schemas))
         return Rule(keyword, specified, lambda value: sum(schema.test(value) for schema in schemas) == 1)
 
-    def not_(self, keyword: str, specified: Any) -> Rule:
+    def not_(self, keyword: str, specified: object) -> Rule:
         schema = Schema(specified)
         return Rule(keyword, specified, lambda value: not schema.test(value))
 
     # ---- numbers
 
-    def bound(self, keyword: str, specified: Any) -> Rule:
+    def bound(self, keyword: str, specified: object) -> Rule:
         if not values.is_number(specified):
             raise TypeMismatch(f"$jsonSchema keyword '{keyword}' must be a number")
         exclusive = self.schema.get("exclusiveMaximum" if keyword == "maximum" else "exclusiveMinimum", False)
         limit, sign = values.encode(specified), 1 if keyword == "maximum" else -1
 
-        def test(value: Any) -> bool:
+        def test(value: object) -> bool:
             if not values.is_number(value):
                 return True
             order = compare(values.encode(value), limit) * sign
@@ -163,7 +164,7 @@ class _Reader:
 
         return Rule(keyword, specified, test)
 
-    def exclusive(self, keyword: str, specified: Any) -> None:
+    def exclusive(self, keyword: str, specified: object) -> None:
         if not isinstance(specified, bool):
             raise TypeMismatch(f"$jsonSchema keyword '{keyword}' must be a boolean")
         if keyword.replace("exclusive", "").lower() not in self.schema:
@@ -173,7 +174,7 @@ class _Reader:
         if not values.is_number(specified) or not values.number_of(specified) > 0:
             raise FailedToParse("$jsonSchema keyword 'multipleOf' must be a number greater than 0")
 
-        def test(value: Any) -> bool:
+        def test(value: object) -> bool:
             if not values.is_number(value):
                 return True
             number = values.to_decimal(value)
@@ -183,7 +184,7 @@ class _Reader:
 
     # ---- lengths
 
-    def length(self, keyword: str, specified: Any) -> Rule:
+    def length(self, keyword: str, specified: object) -> Rule:
         limit = whole(specified)
         if limit is None or limit < 0:
             raise FailedToParse(f"$jsonSchema keyword '{keyword}' must be a non-negative integer")
@@ -205,7 +206,7 @@ class _Reader:
 
     # ---- objects
 
-    def required(self, keyword: str, specified: Any) -> Rule:
+    def required(self, keyword: str, specified: object) -> Rule:
         if (
             not isinstance(specified, list | tuple)
             or not specified
@@ -219,14 +220,14 @@ class _Reader:
     def properties(self, keyword: str, specified: Any) -> Rule:
         schemas = _schemas(keyword, specified)
 
-        def test(value: Any) -> bool:
+        def test(value: object) -> bool:
             return not isinstance(value, dict) or all(
                 schema.test(value[name]) for name, schema in schemas.items() if name in value
             )
 
         return Rule(keyword, specified, test, schemas)
 
-    def pattern_properties(self, keyword: str, specified: Any) -> Rule:
+    def pattern_properties(self, keyword: str, specified: object) -> Rule:
         schemas = [(compile_pattern(pattern, 0), schema) for pattern, schema in _schemas(keyword, specified).items()]
         return Rule(
             keyword,
@@ -245,7 +246,7 @@ class _Reader:
     def additional_properties(self, keyword: str, specified: Any) -> Rule | None:
         if specified is True:
             return None
-        known = set(self.schema.get("properties", {}))
+        declared = set(self.schema.get("properties", {}))
         patterns = [compile_pattern(pattern, 0) for pattern in self.schema.get("patternProperties", {})]
         schema = _bool_or_schema(keyword, specified)
         return Rule(
@@ -254,13 +255,13 @@ class _Reader:
             lambda value: (
                 not isinstance(value, dict)
                 or all(
-                    name in known or _is_covered(name, patterns) or (schema is not None and schema.test(item))
+                    name in declared or _is_covered(name, patterns) or (schema is not None and schema.test(item))
                     for name, item in value.items()
                 )
             ),
         )
 
-    def dependencies(self, keyword: str, specified: Any) -> Rule:
+    def dependencies(self, keyword: str, specified: object) -> Rule:
         if not isinstance(specified, Mapping):
             raise TypeMismatch("$jsonSchema keyword 'dependencies' must be an object")
         tests: dict[str, Test] = {}
@@ -279,7 +280,7 @@ class _Reader:
 
     # ---- arrays
 
-    def unique(self, keyword: str, specified: Any) -> Rule | None:
+    def unique(self, keyword: str, specified: object) -> Rule | None:
         if not isinstance(specified, bool):
             raise TypeMismatch("$jsonSchema keyword 'uniqueItems' must be a boolean")
         if not specified:
@@ -290,7 +291,7 @@ class _Reader:
             lambda value: not isinstance(value, list) or len({order_key(item) for item in value}) == len(value),
         )
 
-    def items(self, keyword: str, specified: Any) -> Rule:
+    def items(self, keyword: str, specified: object) -> Rule:
         if isinstance(specified, list | tuple):
             schemas = [Schema(item) for item in specified]
             return Rule(
@@ -304,7 +305,7 @@ class _Reader:
         every = Schema(specified)
         return Rule(keyword, specified, lambda value: not isinstance(value, list) or all(map(every.test, value)))
 
-    def additional_items(self, keyword: str, specified: Any) -> Rule | None:
+    def additional_items(self, keyword: str, specified: object) -> Rule | None:
         first = self.schema.get("items")
         schema = _bool_or_schema(keyword, specified)
         if not isinstance(first, list | tuple) or specified is True:
@@ -319,13 +320,13 @@ class _Reader:
         )
 
 
-def _schemas(keyword: str, specified: Any) -> dict[str, Schema]:
+def _schemas(keyword: str, specified: object) -> dict[str, Schema]:
     if not isinstance(specified, Mapping):
         raise TypeMismatch(f"$jsonSchema keyword '{keyword}' must be an object")
     return {name: Schema(item) for name, item in specified.items()}
 
 
-def _bool_or_schema(keyword: str, specified: Any) -> Schema | None:
+def _bool_or_schema(keyword: str, specified: object) -> Schema | None:
     if isinstance(specified, bool):
         return None
     if not isinstance(specified, Mapping):
@@ -337,7 +338,7 @@ def _is_covered(name: str, patterns: list[RegularExpression]) -> bool:
     return any(pattern.search(name) for pattern in patterns)
 
 
-_KEYWORDS: dict[str, Callable[[_Reader, str, Any], Rule | None]] = {
+_KEYWORDS: dict[str, Callable[[_Reader, str, object], Rule | None]] = {
     "type": _Reader.type_,
     "bsonType": _Reader.type_,
     "enum": _Reader.enum,

@@ -70,7 +70,7 @@ def uses_text(filter_: object) -> bool:
     )
 
 
-def without_text(filter_: Mapping[str, Any]) -> Mapping[str, Any] | None:
+def without_text(filter_: Mapping[str, Any]) -> Mapping[str, object] | None:
     """What a valid filter asks of a document that its $text does not find; None: no such document matches."""
     if "$text" in filter_:
         return None

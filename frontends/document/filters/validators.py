@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.errors import DocumentValidationFailure
@@ -24,7 +24,7 @@ LOGGER = "phantomdb.documents"
 class Validator:
     """The validator of a collection: a filter, with or without $jsonSchema."""
 
-    def __init__(self, validator: Mapping[str, Any]) -> None:
+    def __init__(self, validator: Mapping[str, object]) -> None:
         self.specification = dict(validator)
         schema = validator.get("$jsonSchema")
         with collated(None):  # the call that first needs the validator may have a collation

@@ -14,7 +14,7 @@ the one with the fewest is taken."""
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct, field
@@ -39,6 +39,7 @@ from phantomdb.frontends.document.storage.tables import DocumentTable
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.frontends.documents import Hint, IndexKeys
 
 Sort = Sequence[tuple[str, int]]
 _OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}
@@ -90,9 +91,15 @@ class _Candidate(Struct):
 
 
 def choose(
-    core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Statistics
+    core: TransactionCore,
+    table: DocumentTable,
+    filter_: Filter,
+    sort: Sort,
+    limit: int,
+    hint: Hint | Index,
+    statistics: Statistics,
 ) -> AccessPath:
-    """The cheapest access path. BadValue: there is no index as `hint` says."""
+    """The cheapest access path. Raises BadValue if there is no index as `hint` says."""
     for _, order in sort:
         if type(order) is not int and is_meta(order):
             compile_sort_key(sort)  # its errors come first
@@ -101,17 +108,17 @@ def choose(
     if direction := _natural_direction(sort if is_sorted else hint):
         return AccessPath(None, [table.layout.range()], direction < 0, is_sorted, is_natural=True)
     if filter_.locale:
-        return _under_collation(core, table, filter_, sort, limit, hint, figures)
+        return _under_collation(core, table, filter_, sort, limit, hint, statistics)
     if not filter_.choices or hint is not None:
-        return _single(core, table, filter_, sort, limit, hint, figures)[0]
+        return _single(core, table, filter_, sort, limit, hint, statistics)[0]
     # A limit may still read everything if few documents match: only a known number of matches makes it cheap.
-    best, least, most = _single(core, table, filter_, sort, 0, None, figures)
+    best, least, most = _single(core, table, filter_, sort, 0, None, statistics)
     for clauses in filter_.choices:
         cost, count = SORT_COST if sort else 0.0, 0.0
         parts: list[AccessPath] = []
         for clause in clauses:
             access_path, own, matches = _single(
-                core, table, Filter(TRUE, (*filter_.conjuncts, *clause)), (), 0, None, figures
+                core, table, Filter(TRUE, (*filter_.conjuncts, *clause)), (), 0, None, statistics
             )
             cost += own
             count += matches
@@ -121,13 +128,13 @@ def choose(
         else:
             best, least, most = AccessPath(parts=parts), cost, min(most, count)
     if limit:
-        access_path, cost, _ = _single(core, table, filter_, sort, limit, None, figures, most)
+        access_path, cost, _ = _single(core, table, filter_, sort, limit, None, statistics, most)
         best = access_path if cost < least else best
     return best
 
 
 def _natural_direction(keys: Any) -> int:
-    """1 or -1 for a sort or a hint by $natural, else 0."""
+    """Returns 1 or -1 for a sort or a hint by $natural, and otherwise 0."""
     if keys is None or isinstance(keys, str | Index):
         return 0
     pairs = list(keys.items()) if hasattr(keys, "items") else [tuple(item) for item in keys]
@@ -139,17 +146,23 @@ def _natural_direction(keys: Any) -> int:
 
 
 def _under_collation(
-    core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Statistics
+    core: TransactionCore,
+    table: DocumentTable,
+    filter_: Filter,
+    sort: Sort,
+    limit: int,
+    hint: Hint | Index,
+    statistics: Statistics,
 ) -> AccessPath:
     """An index with the filter's collation serves all conjuncts and the order, any other only those without text."""
     keyed = Filter(filter_.tree, filter_.keyed)
     found: list[tuple[AccessPath, float, float]] = []
     for index, as_plain in table.collated_indexes(filter_.locale):
         if as_plain.covers(as_plain.table.indexes[0], keyed) and (hint is None or _is_hinted(table, index, hint)):
-            found.append(_single(core, as_plain, keyed, sort, limit, index, figures))
+            found.append(_single(core, as_plain, keyed, sort, limit, index, statistics))
     if found and hint is not None:
         return found[0][0]
-    plain = choose(core, table, replace(filter_, locale=""), (), 0, hint, figures)
+    plain = choose(core, table, replace(filter_, locale=""), (), 0, hint, statistics)
     paths = [plain, *(path for path, _, _ in found)]
     return max(paths, key=lambda path: _merit(path, has_limit=bool(limit)))
 
@@ -167,13 +180,13 @@ def _single(
     filter_: Filter,
     sort: Sort,
     limit: int,
-    hint: Any,
-    figures: Statistics,
+    hint: Hint | Index,
+    statistics: Statistics,
     most: float = math.inf,
 ) -> tuple[AccessPath, float, float]:
-    """(cheapest access path by one index, its cost, upper bound of the matches). `most`: a bound that is known
-    already."""
-    shape: Any = None
+    """Returns the cheapest access path by one index, its cost, and an upper bound of the matches. `most` is a bound
+    that the caller has already."""
+    shape: Hashable = None
     choices: list[_Candidate] | None = None
     if hint is None and not table.has_partial_indexes:
         shape = (
@@ -182,18 +195,18 @@ def _single(
             *sort,
             limit,
         )
-        known, choices = table.shapes.get(shape, (None, None))
-        if known is not figures:
+        cached_statistics, choices = table.shapes.get(shape, (None, None))
+        if cached_statistics is not statistics:
             choices = None
     if choices is None:
-        choices = _choices(table, filter_, sort, limit, hint, figures)
+        choices = _choices(table, filter_, sort, limit, hint, statistics)
         if shape is not None:
-            table.shapes.put(shape, (figures, choices))
+            table.shapes.put(shape, (statistics, choices))
     access_paths = [_access_path(core, table, choice, filter_.conjuncts, bool(sort)) for choice in choices]
     if len(access_paths) == 1 and not filter_.choices and filter_.tree != TRUE:
         return access_paths[0], 0.0, most  # the cost is not needed
     counts = [
-        _read_count(table, choice, access_path, figures)
+        _read_count(table, choice, access_path, statistics)
         for choice, access_path in zip(choices, access_paths, strict=True)
     ]
     most = min(most, *counts)
@@ -209,10 +222,10 @@ def _magnitude(conjunct: Conjunct) -> int:
     return len(conjunct.value).bit_length() if conjunct.operator == "in" else 0
 
 
-def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPath, figures: Statistics) -> float:
+def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPath, statistics: Statistics) -> float:
     """How many documents an access path reads: counted if they are few, else estimated."""
     if access_path.planned is None or access_path.planned.is_everything:
-        return figures.row_count
+        return statistics.row_count
     count = seen = 0
     for start, stop in access_path.ranges[:COUNTED]:
         count += sum(1 for _ in table.keys.scan(start, stop, False, COUNTED - count))
@@ -227,22 +240,22 @@ def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPat
 # -------------------------------------------------------------------- the choice
 
 
-class _ColumnFigures:
+class _ColumnStatistics:
     """Statistics of columns without those of fields, which would need a sample: entries of indexes are counted
     instead."""
 
-    def __init__(self, figures: Statistics) -> None:
-        self._figures, self.row_count = figures, figures.row_count
+    def __init__(self, statistics: Statistics) -> None:
+        self._statistics, self.row_count = statistics, statistics.row_count
 
     def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None:
-        return None if path else self._figures.column(number)
+        return None if path else self._statistics.column(number)
 
 
 def _choices(
-    table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Statistics
+    table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Hint | Index, statistics: Statistics
 ) -> list[_Candidate]:
     """The cheapest access path, or several if the values decide."""
-    figures = _ColumnFigures(figures)
+    statistics = _ColumnStatistics(statistics)
     conditions: list[plan.Expression] = [plan.Parameter(ANY, at) for at in range(len(filter_.conjuncts))]
     terms = []
     for at, (conjunct, condition) in enumerate(zip(filter_.conjuncts, conditions, strict=True)):
@@ -259,8 +272,8 @@ def _choices(
     def implies(index: Index) -> list[plan.Expression] | None:
         return [] if table.covers(index, filter_) else None
 
-    accesses = candidates_for_terms(table.table, terms, conditions, implies, figures)
-    seen: set[Any] = set()
+    accesses = candidates_for_terms(table.table, terms, conditions, implies, statistics)
+    seen: set[Hashable] = set()
     alike: list[KeyTerm] = []  # if one path must have two values, either may be rare
     for term in terms:
         if term.operator == "=" and len(alike) < MOST_ALIKE:
@@ -268,7 +281,7 @@ def _choices(
                 alike.append(term)
             seen.add((term.side, term.path))
     for term in alike:
-        candidates = candidates_for_terms(table.table, [term, *terms], conditions, implies, figures)
+        candidates = candidates_for_terms(table.table, [term, *terms], conditions, implies, statistics)
         accesses += [access for access in candidates if any(value is term.value for value in access.equal)]
     for index in table.table.indexes:  # a whole index, for its order
         if (
@@ -277,11 +290,11 @@ def _choices(
             and implies(index) is not None
             and not any(access.index is index for access in accesses)
         ):
-            accesses.append(Access(index, read_rows=figures.row_count, is_once=not index.is_multi_key))
+            accesses.append(Access(index, read_rows=statistics.row_count, is_once=not index.is_multi_key))
     if not accesses[0].is_everything:  # a scan may be cheaper than many keys
-        accesses.append(Access(read_rows=figures.row_count))
+        accesses.append(Access(read_rows=statistics.row_count))
     choices = [
-        _Candidate(access, _direction(table, access, sort), _share(access, terms, conditions, figures))
+        _Candidate(access, _direction(table, access, sort), _share(access, terms, conditions, statistics))
         for access in accesses
     ]
     if hint is not None:
@@ -294,14 +307,14 @@ def _choices(
     best = min(
         choices,
         key=lambda choice: choice.cost(
-            choice.access.read_rows, figures.row_count, limit, bool(sort) and choice.is_reverse is None
+            choice.access.read_rows, statistics.row_count, limit, bool(sort) and choice.is_reverse is None
         ),
     )
     return [best] if not useful or useful == [best] else choices
 
 
 def _share(
-    access: Access, terms: Sequence[KeyTerm], conditions: Sequence[plan.Expression], figures: Statistics
+    access: Access, terms: Sequence[KeyTerm], conditions: Sequence[plan.Expression], statistics: Statistics
 ) -> float:
     """The share of the documents read that match, by the conditions that the index does not serve. Each is assumed to
     match few documents, whatever the statistics say: with a limit, the search may have to read everything."""
@@ -312,11 +325,11 @@ def _share(
     for condition in conditions:
         term = by_condition.get(id(condition))
         if term is None or id(term.value) not in served_by:
-            share *= MOST_SHARE if term is None else min(MOST_SHARE, fraction_of(term, figures.column))
+            share *= MOST_SHARE if term is None else min(MOST_SHARE, fraction_of(term, statistics.column))
     return max(share, LEAST_SHARE)
 
 
-def _is_hinted(table: DocumentTable, index: Index | None, hint: Any) -> bool:
+def _is_hinted(table: DocumentTable, index: Index | None, hint: IndexKeys | Index) -> bool:
     if isinstance(hint, Index):
         return index is not None and index.id == hint.id
     if isinstance(hint, str):

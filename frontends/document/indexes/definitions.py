@@ -31,17 +31,17 @@ from phantomdb.frontends.document.indexes.partial import SPARSE, filter_of
 from phantomdb.frontends.document.storage.tables import DocumentTable, is_of_id
 from phantomdb.frontends.document.values import Document
 
-_KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "collation", "hidden"}
+_OPTIONS = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "collation", "hidden"}
 _IDENTITY = ("unique", "sparse", "partialFilterExpression", "collation")  # of indexes over the same keys
 _WITHOUT_EFFECT = {"background", "v", "comment", "commitQuorum", "maxTimeMS"}
 
 
 def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefinition:
-    """The definition of IndexModel.document. CommandNotSupported: an option or kind is not supported."""
+    """The definition of IndexModel.document. Raises CommandNotSupported if an option or kind is not supported."""
     keys = list(document["key"].items())
-    known = _KNOWN.union(text_indexes.OPTIONS) if text_indexes.is_text(document) else _KNOWN
+    supported = _OPTIONS.union(text_indexes.OPTIONS) if text_indexes.is_text(document) else _OPTIONS
     for option, value in document.items():
-        if option not in known and option not in _WITHOUT_EFFECT and value not in (None, False):
+        if option not in supported and option not in _WITHOUT_EFFECT and value not in (None, False):
             raise CommandNotSupported(f"create_index: the option {option} is not supported")
     if text_indexes.is_text(document):
         new, (tree, text) = text_indexes.definition(table, document), _predicate({**document, "sparse": False}, [])
@@ -73,7 +73,7 @@ def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefini
         raise CommandNotSupported("create_index: with a collation, partialFilterExpression cannot compare texts")
     ttl_s = _seconds(document.get("expireAfterSeconds"), len(keys))
     if ttl_s is not None and not document.get("collation"):
-        locale = ""  # moments need no collation, so the collection's is not inherited
+        locale = ""  # dates need no collation, so the collection's is not inherited
     if locale and (ttl_s is not None or not table.table.is_flexible):
         raise CommandNotSupported("create_index: an index of a SQL table, or with expireAfterSeconds, has no collation")
     return IndexDefinition(
@@ -96,18 +96,18 @@ def id_definition(table: Table, locale: str) -> IndexDefinition:
     return IndexDefinition((part,), name, is_unique=True, nulls_distinct=False, is_multi_key=True, collation=locale)
 
 
-def _locale(table: DocumentTable, document: Mapping[str, Any]) -> str:
+def _locale(table: DocumentTable, document: Mapping[str, object]) -> str:
     locale = locale_of(document.get("collation"))
     return table.locale if locale is None else locale
 
 
-def _compares_text(condition: Any) -> bool:
+def _compares_text(condition: object) -> bool:
     if isinstance(condition, Mapping):
         return any(_compares_text(value) for name, value in condition.items() if name != "$type")
     return any(map(_compares_text, condition)) if isinstance(condition, list | tuple) else isinstance(condition, str)
 
 
-def _seconds(seconds: Any, count: int) -> float | None:
+def _seconds(seconds: object, count: int) -> float | None:
     """The option expireAfterSeconds. `count`: of the index's fields."""
     if seconds is not None and (not isinstance(seconds, int | float) or isinstance(seconds, bool) or not seconds >= 0):
         raise CannotCreateIndex("expireAfterSeconds must be a number that is not negative")
@@ -116,7 +116,7 @@ def _seconds(seconds: Any, count: int) -> float | None:
     return None if seconds is None else float(seconds)
 
 
-def _predicate(document: Mapping[str, Any], paths: list[str]) -> tuple[Tree | None, str]:
+def _predicate(document: Mapping[str, object], paths: list[str]) -> tuple[Tree | None, str]:
     partial = document.get("partialFilterExpression")
     if document.get("sparse"):
         if partial is not None:
@@ -160,7 +160,7 @@ def existing(table: DocumentTable, document: Mapping[str, Any]) -> str | None:
         return ID_INDEX
     wanted = {
         option: value
-        for option in _KNOWN.union(text_indexes.OPTIONS) - {"key"}
+        for option in _OPTIONS.union(text_indexes.OPTIONS) - {"key"}
         if (value := document.get(option)) or (option == "expireAfterSeconds" and value is not None)
     }
     locale = "" if "expireAfterSeconds" in wanted and "collation" not in wanted else _locale(table, document)

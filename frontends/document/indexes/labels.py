@@ -33,7 +33,7 @@ class Label(NamedTuple):
 
 
 def label_of(index: Index) -> Label | None:
-    """None: it is another kind of index."""
+    """Returns the kind, name and definition of a text or search index; None for any other index."""
     if index.structure not in (OF_TEXTS, OF_VECTORS):
         return None
     options = dict(index.options)

@@ -23,8 +23,8 @@ def generated_name(keys: list[tuple[str, Any]]) -> str:
     return "_".join(f"{path}_{direction}" for path, direction in keys)
 
 
-def stored_name(collection: str, name: str, keys: list[tuple[str, Any]]) -> str:
-    """The name in the catalog. CannotCreateIndex: it is too long."""
+def stored_name(collection: str, name: str, keys: list[tuple[str, object]]) -> str:
+    """The name in the catalog. Raises CannotCreateIndex if it is too long."""
     whole = f"{collection}.{name}"
     if len(whole.encode()) <= MAX_NAME_BYTES:
         return whole

@@ -15,7 +15,7 @@ from phantomdb.frontends.document.values import order_key
 SPARSE = "sparse"  # the text of the predicate of a sparse index
 
 
-def filter_of(text: str) -> Any:
+def filter_of(text: str) -> object:
     """The filter of a partial index; a condition from SQL as its text."""
     try:
         return loads(text)

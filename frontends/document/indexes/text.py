@@ -68,7 +68,7 @@ def listed(document: Mapping[str, Any]) -> Document:
     }
 
 
-def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefinition:
+def definition(table: DocumentTable, document: Mapping[str, object]) -> IndexDefinition:
     """The definition of IndexModel.document, without the options that all indexes have."""
     if not table.table.is_flexible:
         raise CommandNotSupported("create_index: use CREATE INDEX ... USING bm25 for a text index of a SQL table")

@@ -47,13 +47,13 @@ class Expressions:
     def __init__(self, semantics: ValueSemantics, binding: Binding) -> None:
         self.semantics, self.binding = semantics, binding
 
-    def __call__(self, expression: Any) -> Value:
+    def __call__(self, expression: object) -> Value:
         value = self._compiled(expression)
         if sum(map(self.semantics.size, (value.expression, value.is_int, value.is_long))) > MOST_TERMS:
             raise NotPlanned
         return value
 
-    def _compiled(self, expression: Any) -> Value:
+    def _compiled(self, expression: object) -> Value:
         if isinstance(expression, str) and expression[:1] == "$":
             if expression[:2] == "$$":
                 raise NotPlanned
@@ -67,13 +67,13 @@ class Expressions:
             raise NotPlanned
         return OPERATORS[name](self, argument)
 
-    def several(self, argument: Any, least: int, most: int = 100) -> list[Value]:
+    def several(self, argument: object, least: int, most: int = 100) -> list[Value]:
         arguments = argument if isinstance(argument, list | tuple) else [argument]
         if not least <= len(arguments) <= most:
             raise NotPlanned
         return [self(item) for item in arguments]
 
-    def numbers(self, argument: Any, least: int, most: int = 100) -> list[Value]:
+    def numbers(self, argument: object, least: int, most: int = 100) -> list[Value]:
         values = self.several(argument, least, most)
         if any(value.type not in NUMBERS for value in values):
             raise NotPlanned
@@ -103,7 +103,7 @@ def _any_long(values: Sequence[Value]) -> plan.Expression | None:
 
 
 def _chain(name: str, least: int = 1, most: int = 100) -> Compile:
-    def compile_(expressions: Expressions, argument: Any) -> Value:
+    def compile_(expressions: Expressions, argument: object) -> Value:
         first, *others = expressions.numbers(argument, least, most)
         for other in others:
             first = _combined(expressions.semantics, name, first, other)
@@ -126,7 +126,7 @@ _operator("$subtract")(_chain("-", 2, 2))
 
 
 @_operator("$divide")
-def _divide(expressions: Expressions, argument: Any) -> Value:
+def _divide(expressions: Expressions, argument: object) -> Value:
     numbers = expressions.numbers(argument, 2, 2)
     return Value(quotient(expressions.semantics, *(value.expression for value in numbers)), _absence(numbers))
 
@@ -137,7 +137,7 @@ def quotient(semantics: ValueSemantics, a: plan.Expression, b: plan.Expression) 
 
 
 @_operator("$mod")
-def _mod(expressions: Expressions, argument: Any) -> Value:
+def _mod(expressions: Expressions, argument: object) -> Value:
     numbers = expressions.numbers(argument, 2, 2)
     if any(value.type != BIGINT for value in numbers):
         raise NotPlanned
@@ -150,7 +150,7 @@ def _mod(expressions: Expressions, argument: Any) -> Value:
 
 
 def _one(name: str) -> Compile:
-    def compile_(expressions: Expressions, argument: Any) -> Value:
+    def compile_(expressions: Expressions, argument: object) -> Value:
         (number,) = expressions.numbers(argument, 1, 1)
         result = number.expression
         if number.type == DOUBLE or name == "abs":
@@ -168,7 +168,7 @@ for _name in ("abs", "ceil", "floor"):
 
 
 def _comparison(symbol: str) -> Compile:
-    def compile_(expressions: Expressions, argument: Any) -> Value:
+    def compile_(expressions: Expressions, argument: object) -> Value:
         return Value(expressions.semantics.compare(symbol, *expressions.several(argument, 2, 2)), None)
 
     return compile_
@@ -179,7 +179,7 @@ for _name, _symbol in {"$eq": "=", "$ne": "<>", "$lt": "<", "$lte": "<=", "$gt":
 
 
 def _logic(name: str) -> Compile:
-    def compile_(expressions: Expressions, argument: Any) -> Value:
+    def compile_(expressions: Expressions, argument: object) -> Value:
         parts = [expressions.semantics.truth(value) for value in expressions.several(argument, 1)]
         return Value(parts[0] if len(parts) == 1 else plan.Call(parts[0].type, name, tuple(parts)), None)
 
@@ -191,13 +191,13 @@ _operator("$or")(_logic("or"))
 
 
 @_operator("$not")
-def _not(expressions: Expressions, argument: Any) -> Value:
+def _not(expressions: Expressions, argument: object) -> Value:
     (value,) = expressions.several(argument, 1, 1)
     return Value(ValueSemantics.negated(expressions.semantics.truth(value)), None)
 
 
 @_operator("$cond")
-def _cond(expressions: Expressions, argument: Any) -> Value:
+def _cond(expressions: Expressions, argument: object) -> Value:
     if isinstance(argument, Mapping):
         if set(argument) != {"if", "then", "else"}:
             raise NotPlanned
@@ -208,7 +208,7 @@ def _cond(expressions: Expressions, argument: Any) -> Value:
 
 
 @_operator("$ifNull")
-def _if_null(expressions: Expressions, argument: Any) -> Value:
+def _if_null(expressions: Expressions, argument: object) -> Value:
     *others, result = expressions.alike(expressions.several(argument, 2))
     for value in reversed(others):
         if value.absence is None:
@@ -240,7 +240,7 @@ def _chosen(test: plan.Expression, then: Value, otherwise: Value) -> Value:
 
 
 @_operator("$concat")
-def _concat(expressions: Expressions, argument: Any) -> Value:
+def _concat(expressions: Expressions, argument: object) -> Value:
     texts = expressions.several(argument, 1)
     if any(value.type != TEXT for value in texts):
         raise NotPlanned
@@ -251,7 +251,7 @@ def _concat(expressions: Expressions, argument: Any) -> Value:
 
 
 @_operator("$substrCP")
-def _substr(expressions: Expressions, argument: Any) -> Value:
+def _substr(expressions: Expressions, argument: object) -> Value:
     if (
         not isinstance(argument, list | tuple)
         or len(argument) != 3
@@ -295,7 +295,7 @@ _WRITTEN = {
 }
 
 
-def _clock(expressions: Expressions, argument: Any) -> tuple[plan.Expression, Absence | None]:
+def _clock(expressions: Expressions, argument: object) -> tuple[plan.Expression, Absence | None]:
     date = expressions(argument)
     if date.type != TIMESTAMPTZ:
         raise NotPlanned
@@ -308,7 +308,7 @@ def _number_of(semantics: ValueSemantics, clock: plan.Expression, unit: str) -> 
 
 
 def _part(name: str, unit: str) -> Compile:
-    def compile_(expressions: Expressions, argument: Any) -> Value:
+    def compile_(expressions: Expressions, argument: object) -> Value:
         if isinstance(argument, Mapping) and set(argument) == {"date"}:
             argument = argument["date"]
         elif isinstance(argument, list | tuple) and len(argument) == 1:
@@ -327,7 +327,7 @@ for _name, _unit in _PARTS.items():
 
 
 @_operator("$dateTrunc")
-def _date_trunc(expressions: Expressions, argument: Any) -> Value:
+def _date_trunc(expressions: Expressions, argument: object) -> Value:
     if (
         not isinstance(argument, Mapping)
         or set(argument) != {"date", "unit"}
@@ -340,7 +340,7 @@ def _date_trunc(expressions: Expressions, argument: Any) -> Value:
 
 
 @_operator("$dateToString")
-def _date_to_string(expressions: Expressions, argument: Any) -> Value:
+def _date_to_string(expressions: Expressions, argument: object) -> Value:
     if (
         not isinstance(argument, Mapping)
         or set(argument) != {"date", "format"}

@@ -13,7 +13,7 @@ import itertools
 import random
 from collections.abc import Iterator, Mapping
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -43,7 +43,8 @@ class FirstOfGroups(Struct):
     is_last: bool  # the last of each group, instead
 
     def access_path(self, documents: Documents, filter_: Filter) -> AccessPath | None:
-        """None: no index has this order, or the groups are too small."""
+        """Returns the access path of an index in the order of the groups. None if there is no such index, or if the
+        groups are too small."""
         if not isinstance(documents, PlainDocuments) or documents.table.layout.expiry is not None:
             return None
         access = documents.access_path(filter_, self.sort, 1)
@@ -66,7 +67,7 @@ class FirstOfGroups(Struct):
         return replace(access, is_reverse=access.is_reverse != self.is_last)
 
     def read(self, documents: Documents, filter_: Filter, access: AccessPath) -> Iterator[Match] | None:
-        """None: one key in the index stands for several values."""
+        """Reads the first match of each group. None if one key in the index stands for several values."""
         assert isinstance(documents, PlainDocuments) and access.index is not None and access.planned is not None
         count, matches = len(access.planned.equal), list[Match]()
         documents.first_batch = 1
@@ -86,7 +87,7 @@ class FirstOfGroups(Struct):
         }
 
 
-def _is_exact(value: Any) -> bool:
+def _is_exact(value: object) -> bool:
     """Whether no other value has the same key. Objects may differ in the order of their fields, numbers in digits."""
     if isinstance(value, dict | list | float | Decimal):
         return False
@@ -99,7 +100,7 @@ class RandomSample(Struct):
     size: int
 
     def access_path(self, documents: Documents, filter_: Filter) -> AccessPath | None:
-        """None: reading all documents is faster for a sample of this size."""
+        """Returns the access path to sample from. None if reading all documents is faster for a sample of this size."""
         if (
             filter_.tree != TRUE
             or documents.hides_rows
@@ -109,7 +110,7 @@ class RandomSample(Struct):
         return AccessPath(ranges=[documents.table.layout.range()])
 
     def read(self, documents: Documents, filter_: Filter, access: AccessPath) -> Iterator[Match] | None:
-        """None: most of the counted documents are gone."""
+        """Reads documents at random positions. None if most of the counted documents are gone."""
         sampled, matches = counted(documents.engine, documents.table.table), dict[bytes, Match]()
         bounds = [*sampled.keys, access.ranges[0][1]]
         documents.first_batch = sampled.distance
@@ -129,7 +130,7 @@ class RandomSample(Struct):
 
 def few_of(pipeline: Pipeline) -> FirstOfGroups | RandomSample | None:
     """The few documents that the stages after the first $match need; None: all, as far as is known."""
-    first: Mapping[str, Any] = pipeline[0] if pipeline else {}
+    first: Mapping[str, object] = pipeline[0] if pipeline else {}
     if isinstance(sample := first.get("$sample"), Mapping):
         size = whole(sample.get("size"))
         return None if not size or size < 0 else RandomSample(size)

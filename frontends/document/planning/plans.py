@@ -13,7 +13,7 @@ A plan adds floats in another order than that of the documents, so that the last
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
@@ -54,7 +54,7 @@ class PipelinePlan(Struct):
     mixed: Mixed
 
 
-class _Plans(Bounded[Any, "PipelinePlan | None"]):
+class _Plans(Bounded[Hashable, "PipelinePlan | None"]):
     """The key is the table, its versions and the pipeline. None: there is no plan."""
 
 
@@ -66,21 +66,21 @@ def run(
     least = LEAST_ROWS if engine.has_vector else LEAST_ROWS * LOADING_ROWS
     if not rows.sees_all(table) or engine.statistics.of(table).row_count < least:
         return None
-    known = engine.fields.of(table, rows)
+    inferred = engine.fields.of(table, rows)
     kept = engine.shared(_Plans, KEPT_PLANS)
-    key = table.id, session.identity.role, rows.catalog.version, known.version, repr(pipeline)
+    key = table.id, session.identity.role, rows.catalog.version, inferred.version, repr(pipeline)
     cached = kept.get(key)
     if key not in kept or (
         cached is not None
         and any(engine.fields.of(other, rows).version != version for other, version in cached.versions)
     ):
-        cached = kept.put(key, compile_plan(session, rows, table, known, pipeline, Mixed()))
+        cached = kept.put(key, compile_plan(session, rows, table, inferred, pipeline, Mixed()))
     while cached is not None:
         try:
             return _documents(session, rows, table, cached), cached
         except FieldMismatch as error:
             mixed = cached.mixed.after(error.label)
-            cached = None if mixed is None else compile_plan(session, rows, table, known, pipeline, mixed)
+            cached = None if mixed is None else compile_plan(session, rows, table, inferred, pipeline, mixed)
         except StatementCancelled:
             raise
         except (NotPlanned, QueryError):
@@ -90,9 +90,9 @@ def run(
 
 
 def compile_plan(
-    session: Session, rows: RowTransaction, table: Table, known: KnownFields, pipeline: Pipeline, mixed: Mixed
+    session: Session, rows: RowTransaction, table: Table, inferred: KnownFields, pipeline: Pipeline, mixed: Mixed
 ) -> PipelinePlan | None:
-    """None: a plan cannot run the first stages."""
+    """Compiles the first stages of a pipeline into a plan. None if a plan cannot run them."""
     versions: list[tuple[Table, int]] = []
 
     def find_table(name: str) -> tuple[Table, KnownFields] | None:
@@ -107,7 +107,7 @@ def compile_plan(
         versions.append((other, fields.version))
         return other, fields
 
-    stages = Stages(table, known, find_table, mixed)
+    stages = Stages(table, inferred, find_table, mixed)
     try:
         last, count = stages.longest(pipeline)
         query, document = _query(stages, last)
@@ -156,7 +156,7 @@ def _value_reader(stages: Stages, binding: Value, items: list[plan.Item]) -> Cal
     return lambda row: int(row[at]) if row[at + 1] and row[at] is not None else row[at]
 
 
-def _as_document(value: Any) -> Any:
+def _as_document(value: object) -> object:
     """A value of a plan as one of a document."""
     return value.astimezone(datetime.UTC).replace(tzinfo=None) if isinstance(value, datetime.datetime) else value
 

@@ -80,7 +80,7 @@ class StageRows(Struct, frozen=True):
         return node
 
     def apply_limits(self) -> StageRows:
-        """For a further stage: applies the limits first."""
+        """Applies the pending skip and limit, so that a further stage can follow."""
         if self.count is None and not self.offset:
             return self
         return replace(self, node=self.ordered(), offset=0, count=None)
@@ -89,20 +89,22 @@ class StageRows(Struct, frozen=True):
 class Stages:
     """Compiles one pipeline."""
 
-    def __init__(self, table: Table, known: KnownFields, find_table: FindTable, mixed: Mixed) -> None:
+    def __init__(self, table: Table, inferred: KnownFields, find_table: FindTable, mixed: Mixed) -> None:
         self.builder = Builder()
         self.semantics = ValueSemantics(self.builder)
         self._find_table, self._mixed = find_table, mixed
         self.row_key = self.builder.column(BYTES, "row key")
-        self.first = StageRows(*self._scan(table, known, self.row_key), ties=(plan.SortKey(self.row_key),))
+        self.first = StageRows(*self._scan(table, inferred, self.row_key), ties=(plan.SortKey(self.row_key),))
 
-    def _scan(self, table: Table, known: KnownFields, row_key: plan.Column | None = None) -> tuple[plan.Node, Binding]:
+    def _scan(
+        self, table: Table, inferred: KnownFields, row_key: plan.Column | None = None
+    ) -> tuple[plan.Node, Binding]:
         """All rows of a table, and their documents."""
         columns = [
             plan.ScanColumn(self.builder.column(column.type, column.name), column.id) for column in table.columns
         ]
         if table.is_flexible:
-            document: Binding = StoredObject(columns[0].column, columns[1].column, known, self._mixed)
+            document: Binding = StoredObject(columns[0].column, columns[1].column, inferred, self._mixed)
         else:
             document = self.semantics.row(table, [item.column for item in columns])
         if row_key is not None:
@@ -110,7 +112,7 @@ class Stages:
         return plan.Scan(table.id, tuple(columns)), document
 
     def longest(self, pipeline: Pipeline) -> tuple[StageRows, int]:
-        """(rows after the longest sequence of stages that a plan can run, number of these stages)."""
+        """Returns the rows after the longest sequence of stages that a plan can run, and the number of these stages."""
         rows, best = self.first, None
         for index, stage in enumerate(pipeline):
             try:
@@ -123,7 +125,7 @@ class Stages:
             raise NotPlanned
         return best
 
-    def stage(self, rows: StageRows, stage: Mapping[str, Any]) -> StageRows:
+    def stage(self, rows: StageRows, stage: Mapping[str, object]) -> StageRows:
         ((name, argument),) = stage.items()
         if name in ("$limit", "$skip"):
             return self.limit(rows, name, argument)
@@ -167,7 +169,7 @@ class Stages:
     def any_of(tests: Sequence[plan.Expression]) -> plan.Expression:
         return tests[0] if len(tests) == 1 else plan.Call(BOOL, "or", tuple(tests))
 
-    def test(self, value: Value, operator: str, wanted: Any) -> plan.Expression:
+    def test(self, value: Value, operator: str, wanted: object) -> plan.Expression:
         """A condition that is true where the filter matches, else false or NULL."""
         if operator in ("$ne", "$nin"):
             return self.semantics.call("is not true", self.test(value, "$eq" if operator == "$ne" else "$in", wanted))
@@ -259,7 +261,7 @@ class Stages:
 
     def _joined(self, left: plan.Node, matches: LookupMatches, *, keeps_empty: bool) -> tuple[plan.Node, Binding]:
         """Joins the matches of a $lookup, for which null equals a missing field."""
-        right, foreign = self._scan(matches.table, matches.known)
+        right, foreign = self._scan(matches.table, matches.inferred)
         other = value_at(foreign, ".".join(matches.path))
         if other.type != matches.local.type:
             raise NotPlanned
@@ -269,11 +271,11 @@ class Stages:
         return plan.Join(plan.JoinKind.INNER, left, right, condition), foreign
 
     def _elements(self, left: plan.Node, stored: StoredObject) -> tuple[plan.Node, Binding]:
-        known = stored.known.find(*stored.path)
-        if known is None or known.type.element not in TYPES or any(name.isdigit() for name in stored.path[1:]):
+        inferred = stored.inferred.find(*stored.path)
+        if inferred is None or inferred.type.element not in TYPES or any(name.isdigit() for name in stored.path[1:]):
             raise NotPlanned
-        column = self.builder.column(known.type.element, stored.path[-1])
-        elements = plan.Field(array(known.type.element), stored.fields, stored.path, EXACT)
+        column = self.builder.column(inferred.type.element, stored.path[-1])
+        elements = plan.Field(array(inferred.type.element), stored.fields, stored.path, EXACT)
         right = plan.TableFunction("unnest", (elements,), (column,))
         return plan.Join(plan.JoinKind.CROSS, left, right, None, True), Value(column, Absence.NULL)
 
@@ -341,7 +343,7 @@ class Stages:
         aggregates = Aggregates(self.builder, self.semantics)
         return self._grouped(rows.node, (), aggregates, ObjectShape({argument: aggregates.value("$count", None)}))
 
-    def sort_by_count(self, rows: StageRows, argument: Any) -> StageRows:
+    def sort_by_count(self, rows: StageRows, argument: object) -> StageRows:
         return self.sort(self.group(rows, {ID: argument, "count": {"$sum": 1}}), {"count": -1})
 
     # ---------------------------------------------------------------- $sort, $limit, $skip
@@ -352,7 +354,7 @@ class Stages:
             order += self.semantics.sort_keys(find(rows.document, path.split(".")), direction(sign) < 0)
         return replace(rows, order=tuple(order))
 
-    def limit(self, rows: StageRows, name: str, argument: Any) -> StageRows:
+    def limit(self, rows: StageRows, name: str, argument: object) -> StageRows:
         number = whole(argument)
         if rows.ties is None or not rows.order or number is None:
             raise NotPlanned
@@ -510,7 +512,7 @@ def _member(binding: Binding, name: str) -> Binding | None:
         return None
 
 
-def _perhaps(expressions: Expressions, expression: Any) -> Binding | None:
+def _perhaps(expressions: Expressions, expression: object) -> Binding | None:
     """A computed field; None: a plan does not have it, which only matters if a later stage uses the field."""
     if isinstance(expression, str) and expression[:1] == "$" and expression[:2] != "$$":
         try:
@@ -523,14 +525,14 @@ def _perhaps(expressions: Expressions, expression: Any) -> Binding | None:
         return None
 
 
-_CHANGES: dict[str, Callable[[Stages, StageRows, Any], Binding]] = {
+_CHANGES: dict[str, Callable[[Stages, StageRows, object], Binding]] = {
     "$set": Stages.add,
     "$addFields": Stages.add,
     "$project": Stages.project,
     "$unset": Stages.unset,
     "$lookup": Stages.lookup,
 }
-_STAGES: dict[str, Callable[[Stages, StageRows, Any], StageRows]] = {
+_STAGES: dict[str, Callable[[Stages, StageRows, object], StageRows]] = {
     "$match": Stages.match,
     "$unwind": Stages.unwind,
     "$group": Stages.group,

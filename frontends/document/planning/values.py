@@ -51,8 +51,9 @@ class Absence(Enum):
 
 
 class Value(Struct, frozen=True):
-    """`absence` None: never NULL. `is_int`: whether a double stands for an int, for each row; None: never. `is_long`:
-    likewise, whether an int is a long whatever its size."""
+    """A value of a document as an expression of a plan. `absence` is None if the expression is never NULL. `is_int`
+    tells for each row whether a double stands for an int, and `is_long` whether an int is a long whatever its size;
+    None means never."""
 
     expression: plan.Expression
     absence: Absence | None = Absence.NULL
@@ -82,21 +83,21 @@ class StoredObject(Struct, frozen=True):
 
     key: plan.Column
     fields: plan.Column
-    known: KnownFields
+    inferred: KnownFields
     mixed: Mixed = Mixed()
     path: tuple[str, ...] = ()
 
     def value(self) -> Value:
-        known = self.known.find(*self.path)
-        if known is None or known.type not in TYPES or any(name.isdigit() for name in self.path[1:]):
+        inferred = self.inferred.find(*self.path)
+        if inferred is None or inferred.type not in TYPES or any(name.isdigit() for name in self.path[1:]):
             raise NotPlanned
-        is_long = plan.Field(BOOL, self.fields, self.path, LONG) if known.type == BIGINT else None
+        is_long = plan.Field(BOOL, self.fields, self.path, LONG) if inferred.type == BIGINT else None
         if self.path == (ID,):  # one that is a long is among the fields, too
-            key = plan.Field(known.type, self.key, (), EXACT if is_long is None else LONG)
+            key = plan.Field(inferred.type, self.key, (), EXACT if is_long is None else LONG)
             return Value(key, Absence.EITHER, None, is_long)
         if self.path not in self.mixed.longs:
-            return Value(plan.Field(known.type, self.fields, self.path, EXACT), Absence.EITHER)
-        if known.type not in NUMBERS:
+            return Value(plan.Field(inferred.type, self.fields, self.path, EXACT), Absence.EITHER)
+        if inferred.type not in NUMBERS:
             raise NotPlanned
         if is_long is not None and self.path not in self.mixed.doubles:
             return Value(plan.Field(BIGINT, self.fields, self.path, LONG), Absence.EITHER, None, is_long)
@@ -111,7 +112,7 @@ class LookupMatches(Struct, frozen=True):
     """The array of matches of a $lookup, which only $unwind can use."""
 
     table: Table
-    known: KnownFields
+    inferred: KnownFields
     local: Value
     path: tuple[str, ...]
 
@@ -130,7 +131,7 @@ Binding = Value | StoredObject | LookupMatches | ObjectShape
 
 
 def find(binding: Binding | None, steps: Sequence[str]) -> Binding:
-    """What a path is bound to. NotPlanned: a plan does not have it."""
+    """What a path is bound to. Raises NotPlanned if a plan does not have it."""
     for name in steps:
         if isinstance(binding, ObjectShape) and name in binding.members:
             binding = binding.members[name]
@@ -154,7 +155,7 @@ def value_at(binding: Binding, path: str) -> Value:
     return target
 
 
-def constant(value: Any) -> Value:
+def constant(value: object) -> Value:
     """A constant of a pipeline."""
     match value:
         case bool():
@@ -198,7 +199,7 @@ class ValueSemantics:
         return self.exact(Value(plan.Cast(DOUBLE, value.expression), value.absence, plan.TRUE, value.is_long))
 
     def exact(self, value: Value) -> Value:
-        """The same value; an int that a double cannot hold exactly ends the plan."""
+        """Returns the value with a check that ends the plan at an int that a double cannot hold exactly."""
         if value.is_int is None:
             return value
         return replace(value, expression=self.call("exact int", value.expression, value.is_int))
@@ -208,8 +209,8 @@ class ValueSemantics:
         time."""
         if expression is None:
             return 0
-        known = self._sizes.get(id(expression))
-        if known is None:
+        cached = self._sizes.get(id(expression))
+        if cached is None:
             match expression:
                 case plan.Call(arguments=parts):
                     pass
@@ -219,8 +220,8 @@ class ValueSemantics:
                     parts = *(part for branch in branches for part in branch), default
                 case _:
                     parts = ()
-            known = self._sizes[id(expression)] = expression, 1 + sum(map(self.size, parts))
-        return known[1]
+            cached = self._sizes[id(expression)] = expression, 1 + sum(map(self.size, parts))
+        return cached[1]
 
     def row(self, table: Table, columns: Sequence[plan.Column]) -> ObjectShape:
         """The documents of a SQL table, as in tables.py."""
@@ -235,7 +236,7 @@ class ValueSemantics:
         return ObjectShape(members)
 
     def _of_column(self, column: plan.Column) -> plan.Expression | None:
-        """A column as a value of documents, where dates are moments in UTC. None: a plan has no such values."""
+        """A column as a value of documents, where dates are timestamps in UTC. None: a plan has no such values."""
         match column.type.kind:
             case Kind.INT:
                 return plan.Cast(BIGINT, column)
@@ -264,8 +265,8 @@ class ValueSemantics:
         return [plan.SortKey(key, is_descending, not is_descending) for key in keys]
 
     def compare(self, name: str, a: Value, b: Value) -> plan.Expression:
-        """One of = <> < <= > >=, in the order of all values. NotPlanned: the values have two classes, or are numbers
-        that only exact arithmetic can compare."""
+        """One of = <> < <= > >=, in the order of all values. Raises NotPlanned if the values have two classes, or are
+        numbers that only exact arithmetic can compare."""
         if a.type != b.type and not (
             a.type in NUMBERS
             and b.type in NUMBERS

@@ -18,14 +18,14 @@ def object_of(what: str, value: object) -> Document:
 def members(what: str, value: object, required: Collection[str], optional: Collection[str] = ()) -> Document:
     """The members of an object that are not null. One that is not supported may be false, which asks for nothing."""
     given = {name: member for name, member in object_of(what, value).items() if member is not None}
-    known = (*required, *optional)
+    supported = (*required, *optional)
     for name, member in given.items():
-        if name not in known and member is not False:
-            raise CommandNotSupported(f"{what}: {name} is not supported; there are {', '.join(known)}")
+        if name not in supported and member is not False:
+            raise CommandNotSupported(f"{what}: {name} is not supported; there are {', '.join(supported)}")
     for name in required:
         if name not in given:
             raise BadValue(f"{what}: {name} is required")
-    return {name: member for name, member in given.items() if name in known}
+    return {name: member for name, member in given.items() if name in supported}
 
 
 def text_of(what: str, value: object) -> str:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.errors import BadValue, ExpressionError
 from phantomdb.frontends.document.scores import ANY_SCORE, scored
 from phantomdb.frontends.document.search.arguments import factor, members, object_of
-from phantomdb.frontends.document.stages.base import Pipeline, check_form
-from phantomdb.frontends.document.values import Document, order_key
+from phantomdb.frontends.document.stages.base import Pipeline, check_stages
+from phantomdb.frontends.document.values import Document, OrderKey, order_key
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter
@@ -38,8 +38,8 @@ class RankFusion:
 
     def run(self, documents: Documents, filter_: Filter) -> Iterator[Document]:
         """The documents that also match a filter, the best first, and equal ones by _id."""
-        found: dict[tuple[Any, ...], Document] = {}
-        scores: defaultdict[tuple[Any, ...], float] = defaultdict(float)
+        found: dict[OrderKey, Document] = {}
+        scores: defaultdict[OrderKey, float] = defaultdict(float)
         for name, pipeline in self._pipelines.items():
             for rank, document in enumerate(self._aggregate(pipeline), 1):
                 key = order_key(document.get("_id", document))  # a role may not see the key of a table
@@ -52,7 +52,7 @@ class RankFusion:
 def _check(name: str, pipeline: object) -> None:
     if not isinstance(pipeline, list | tuple):
         raise BadValue(f"$rankFusion: the pipeline {name} must be an array")
-    check_form(pipeline)
+    check_stages(pipeline)
     stages = {stage for item in pipeline for stage in item}
     if others := stages - _SELECTING:
         raise ExpressionError(9191103, f"$rankFusion: {name} may only select documents, which {min(others)} does not")

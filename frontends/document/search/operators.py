@@ -92,7 +92,8 @@ class Search:
 
 
 def _rescored(found: Iterable[tuple[float, Match]], query: _Query, lists: TextLists) -> Iterator[Document]:
-    """`found`: documents by minus an upper bound of their score."""
+    """Yields the documents by their exact scores, the best first. `found` has them sorted by minus an upper bound of
+    their score."""
     terms = lists.terms(query.words)
     waiting: list[tuple[float, bytes, Document]] = []
     for bound, match in found:

@@ -48,8 +48,8 @@ class SearchPipeline:
     def explain(self, documents: Documents | None, hint: object) -> Document:
         """Runs the pipeline. The pipelines inside it do not count towards the examined documents."""
         count = sum(1 for _ in self.run(documents, hint))
-        figures = {"nReturned": count, "totalDocsExamined": 0 if documents is None else documents.examined_count}
-        return {"stages": list(self._pipeline), "executionStats": figures, "ok": 1.0}
+        statistics = {"nReturned": count, "totalDocsExamined": 0 if documents is None else documents.examined_count}
+        return {"stages": list(self._pipeline), "executionStats": statistics, "ok": 1.0}
 
 
 def _source(name: str, stage: str, argument: object, context: Context) -> tuple[_Source, str]:

@@ -66,7 +66,7 @@ class TextSearch:
         return [Word(path, lexeme, float(field.weight)) for lexeme in lexemes for path, field in fields]
 
     def ranked(self) -> Iterable[tuple[float, bytes]]:
-        """(minus score, row key) of the documents that may match."""
+        """Yields (minus the score, row key) of the documents that may match."""
         return self._lists.ranked(self._words, self._selection)
 
     def count(self) -> int:

@@ -62,7 +62,7 @@ class VectorSearch:
         self._query = query
 
     def run(self, documents: Documents, filter_: Filter) -> Iterator[Document]:
-        """Those of the nearest documents that match a later filter, the nearest first."""
+        """Yields the nearest documents that also match a later filter, the nearest first."""
         table, query = documents.table.table, self._query
         index = self._index(table)
         method = method_of(index, table)
@@ -94,7 +94,8 @@ class VectorSearch:
         raise BadValue(f"$vectorSearch: {self._path} is not indexed as a vector in {self._name!r}")
 
     def _best(self, found: Iterable[tuple[float, Match]], operator: str) -> list[Document]:
-        """`found`: documents by a lower bound of their distance. Of equally near ones the least _id wins."""
+        """Picks the nearest documents from `found`, which is sorted by a lower bound of their distance. Of equally near
+        ones the least _id wins."""
         measure, score_of = _MEASURES[operator]
         best: list[tuple[float, Descending, Document]] = []  # a heap with the worst on top
         for count, (bound, match) in enumerate(found):

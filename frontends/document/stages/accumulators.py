@@ -39,9 +39,9 @@ UNSUPPORTED_ACCUMULATORS = ("$accumulator",)
 
 
 def compile_accumulator(
-    specification: Any, names: Iterable[str] = (), constants: Variables | None = None
+    specification: object, names: Iterable[str] = (), constants: Variables | None = None
 ) -> Accumulator:
-    """`constants`: variables an `n` may be computed from."""
+    """Compiles one accumulator of a group. `constants` are the variables that its `n` may be computed from."""
     names = tuple(names)
     if not isinstance(specification, Mapping) or len(specification) != 1:
         raise fail(40234, "The field must be an accumulator object with exactly one accumulator operator")
@@ -74,7 +74,9 @@ def compile_accumulator(
     return Accumulator(compile_evaluate(argument["input"], names), lambda: Percentile(wanted, name == "$median"))
 
 
-def _check_names(name: str, argument: Mapping[str, Any], required: tuple[str, ...], optional: tuple[str, ...]) -> None:
+def _check_names(
+    name: str, argument: Mapping[str, object], required: tuple[str, ...], optional: tuple[str, ...]
+) -> None:
     for key in argument:
         if key not in required and key not in optional:
             raise fail(5787901, f"{name} found an unknown argument: {key}")

@@ -21,8 +21,8 @@ from phantomdb.frontends.document.values import MISSING, Document, decode, pack
 
 Stage = Callable[[Iterable[Document]], Iterator[Document]]
 Pipeline = Sequence[Mapping[str, Any]]
-Find = Callable[[str, Mapping[str, Any]], Iterable[Document]]
-Read = Callable[[str, Mapping[str, Any], Variables, Sequence[tuple[str, int]], int], Iterable[Document]]
+Find = Callable[[str, Mapping[str, object]], Iterable[Document]]
+Read = Callable[[str, Mapping[str, object], Variables, Sequence[tuple[str, int]], int], Iterable[Document]]
 
 
 class Context(Struct, dict=True):
@@ -36,8 +36,8 @@ class Context(Struct, dict=True):
 
     variables: Variables = field(default_factory=dict)
     find: Find | None = None
-    out: Callable[[Any, Iterable[Document]], None] | None = None
-    merge: Callable[[Mapping[str, Any], Iterable[Document]], None] | None = None
+    out: Callable[[object, Iterable[Document]], None] | None = None
+    merge: Callable[[Mapping[str, object], Iterable[Document]], None] | None = None
     lookup_worth: Callable[[str, str], int] | None = None
     workspace: Workspace = Workspace()
     read: Read | None = None
@@ -114,8 +114,8 @@ def stage(name: str) -> Callable[[CompileStage], CompileStage]:
     return decorate
 
 
-def check_form(pipeline: Any) -> None:
-    """TypeError: the pipeline is not a list; Location40323: a stage is not an object with one field."""
+def check_stages(pipeline: object) -> None:
+    """Raises TypeError if the pipeline is not a list, and Location40323 if a stage is not an object with one field."""
     if not isinstance(pipeline, list | tuple):
         raise TypeError("pipeline must be a list")
     if any(not isinstance(item, Mapping) or len(item) != 1 for item in pipeline):
@@ -124,9 +124,9 @@ def check_form(pipeline: Any) -> None:
 
 @of_some_depth
 def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
-    """CommandNotSupported: PhantomDB does not have a stage; Location40324: MongoDB does not either; and the errors of
-    check_form()."""
-    check_form(pipeline)
+    """Compiles a pipeline into one function. Raises CommandNotSupported for a stage that PhantomDB lacks, Location40324
+    for one that MongoDB lacks too, and the errors of check_stages()."""
+    check_stages(pipeline)
     compiled: list[Stage] = []
     index = 0
     while index < len(pipeline):
@@ -160,7 +160,8 @@ def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
 
 
 def limit_behind(rest: Pipeline) -> tuple[int | None, bool]:
-    """(number of documents that a sort has to give, whether that replaces the $limit stage after it)."""
+    """Returns how many documents a sort has to give to the stages `rest`, and whether that limit replaces the $limit
+    stage after the sort."""
     skip = 0
     for index, item in enumerate(rest):
         if "$skip" in item:
@@ -173,16 +174,15 @@ def limit_behind(rest: Pipeline) -> tuple[int | None, bool]:
 
 
 def first_of_order(pipeline: Pipeline) -> tuple[list[tuple[str, int]], int]:
-    """(sort, number of documents) that the first stages of a pipeline read; 0: all."""
+    """Returns the sort and the number of documents that the first stages of a pipeline read; 0 means all."""
     first: Mapping[str, Any] = pipeline[0] if pipeline else {}
     limit = limit_behind(pipeline["$sort" in first :])[0] or 0
     sort = list(first.get("$sort", {}).items()) if limit else []
     return ([], 0) if any(direction not in (1, -1) for _, direction in sort) else (sort, limit)
 
 
-def leading_filter(pipeline: Pipeline) -> tuple[Mapping[str, Any], int]:
-    """(filter of the leading $match stages, number of these stages): an index of the collection can serve the
-    filter."""
+def leading_filter(pipeline: Pipeline) -> tuple[Mapping[str, object], int]:
+    """Returns the filter of the leading $match stages, which an index can serve, and the number of these stages."""
     filters = [item["$match"] for item in itertools.takewhile(lambda item: "$match" in item, pipeline)]
     if len(filters) <= 1:
         return (filters[0] if filters else {}), len(filters)
@@ -195,7 +195,7 @@ def is_search(pipeline: Pipeline) -> bool:
     return bool(pipeline) and (next(iter(pipeline[0])) in SEARCHES or uses_text(leading_filter(pipeline)[0]))
 
 
-def count_of(name: str, value: Any, least: int) -> int:
+def count_of(name: str, value: object, least: int) -> int:
     number = whole(value)
     if number is None or number < least:
         raise fail(
@@ -206,7 +206,7 @@ def count_of(name: str, value: Any, least: int) -> int:
     return number
 
 
-def sort_stage(argument: Any, limit: int | None, context: Context) -> Stage:
+def sort_stage(argument: object, limit: int | None, context: Context) -> Stage:
     if not isinstance(argument, Mapping):
         raise fail(15973, "the $sort key specification must be an object")
     key = compile_sort_key(argument)

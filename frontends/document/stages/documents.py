@@ -39,7 +39,7 @@ from phantomdb.frontends.document.values import MISSING, Document
 
 
 @stage("$match")
-def match_stage(argument: Any, context: Context) -> Stage:
+def match_stage(argument: object, context: Context) -> Stage:
     if not isinstance(argument, Mapping):
         raise fail(15959, "the match filter must be an expression in an object")
     if uses_text(argument):
@@ -49,7 +49,7 @@ def match_stage(argument: Any, context: Context) -> Stage:
 
 
 @stage("$project")
-def project_stage(argument: Any, context: Context) -> Stage:
+def project_stage(argument: object, context: Context) -> Stage:
     tree, is_inclusive = compile_project(argument, context.variables)
     if is_inclusive:
         return lambda documents: (include(document, tree, document, context.scope(document)) for document in documents)
@@ -57,24 +57,24 @@ def project_stage(argument: Any, context: Context) -> Stage:
 
 
 @stage("$addFields")
-def add_fields_stage(argument: Any, context: Context, name: str = "$addFields") -> Stage:
+def add_fields_stage(argument: object, context: Context, name: str = "$addFields") -> Stage:
     tree = compile_add_fields(argument, context.variables, name)
     return lambda documents: (add_fields(document, tree, document, context.scope(document)) for document in documents)
 
 
 @stage("$set")
-def set_stage(argument: Any, context: Context) -> Stage:
+def set_stage(argument: object, context: Context) -> Stage:
     return add_fields_stage(argument, context, "$set")  # type: ignore[call-arg]
 
 
 @stage("$unset")
-def unset_stage(argument: Any, _context: Context) -> Stage:
+def unset_stage(argument: object, _context: Context) -> Stage:
     tree = compile_unset(argument)
     return lambda documents: (exclude(document, tree) for document in documents)
 
 
 @stage("$replaceWith")
-def replace_with_stage(argument: Any, context: Context) -> Stage:
+def replace_with_stage(argument: object, context: Context) -> Stage:
     evaluate = compile_evaluate(argument, context.variables)
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
@@ -92,26 +92,26 @@ def replace_with_stage(argument: Any, context: Context) -> Stage:
 
 
 @stage("$replaceRoot")
-def replace_root_stage(argument: Any, context: Context) -> Stage:
+def replace_root_stage(argument: object, context: Context) -> Stage:
     if not isinstance(argument, Mapping) or set(argument) != {"newRoot"}:
         raise fail(40229, "$replaceRoot expects an object with the field 'newRoot'")
     return replace_with_stage(argument["newRoot"], context)
 
 
 @stage("$limit")
-def limit_stage(argument: Any, _context: Context) -> Stage:
+def limit_stage(argument: object, _context: Context) -> Stage:
     count = count_of("$limit", argument, 1)
     return lambda documents: itertools.islice(documents, count)
 
 
 @stage("$skip")
-def skip_stage(argument: Any, _context: Context) -> Stage:
+def skip_stage(argument: object, _context: Context) -> Stage:
     count = count_of("$skip", argument, 0)
     return lambda documents: itertools.islice(documents, count, None)
 
 
 @stage("$unwind")
-def unwind_stage(argument: Any, _context: Context) -> Stage:
+def unwind_stage(argument: object, _context: Context) -> Stage:
     if isinstance(argument, str):
         argument = {"path": argument}
     if not isinstance(argument, Mapping):
@@ -157,7 +157,7 @@ def unwind_stage(argument: Any, _context: Context) -> Stage:
     return run
 
 
-def _plain_path(value: Any, steps: tuple[str, ...]) -> Any:
+def _plain_path(value: object, steps: tuple[str, ...]) -> object:
     """The value at a path through objects only."""
     for step in steps:
         value = value.get(step, MISSING) if isinstance(value, dict) else MISSING
@@ -165,7 +165,7 @@ def _plain_path(value: Any, steps: tuple[str, ...]) -> Any:
 
 
 @stage("$redact")
-def redact_stage(argument: Any, context: Context) -> Stage:
+def redact_stage(argument: object, context: Context) -> Stage:
     marks = {name: f"\0{name}" for name in ("DESCEND", "PRUNE", "KEEP")}
     evaluate = compile_evaluate(argument, (*context.variables, *marks))
 
@@ -183,7 +183,7 @@ def redact_stage(argument: Any, context: Context) -> Stage:
             )
         return {name: redacted for name, item in value.items() if (redacted := inside(item, root)) is not MISSING}
 
-    def inside(item: Any, root: Document) -> Any:
+    def inside(item: object, root: Document) -> object:
         if isinstance(item, dict):
             return redact(item, root)
         if isinstance(item, list):
@@ -199,12 +199,12 @@ def redact_stage(argument: Any, context: Context) -> Stage:
 
 
 @stage("$sort")
-def plain_sort_stage(argument: Any, context: Context) -> Stage:
+def plain_sort_stage(argument: object, context: Context) -> Stage:
     return sort_stage(argument, None, context)
 
 
 @stage("$count")
-def count_stage(argument: Any, _context: Context) -> Stage:
+def count_stage(argument: object, _context: Context) -> Stage:
     if not isinstance(argument, str) or not argument or argument.startswith("$") or "." in argument:
         raise fail(40156, "the count field must be a non-empty string without '$' in front and without '.'")
 
@@ -217,7 +217,7 @@ def count_stage(argument: Any, _context: Context) -> Stage:
 
 
 @stage("$sample")
-def sample_stage(argument: Any, _context: Context) -> Stage:
+def sample_stage(argument: object, _context: Context) -> Stage:
     if not isinstance(argument, Mapping) or set(argument) != {"size"}:
         raise fail(28745, "the $sample stage specification must be an object with the field 'size'")
     size = count_of("$sample", argument["size"], 0)
@@ -236,7 +236,7 @@ def sample_stage(argument: Any, _context: Context) -> Stage:
 
 
 @stage("$documents")
-def documents_stage(argument: Any, context: Context) -> Stage:
+def documents_stage(argument: object, context: Context) -> Stage:
     evaluate = compile_evaluate(argument, context.variables)
 
     def run(_documents: Iterable[Document]) -> Iterator[Document]:
@@ -249,7 +249,7 @@ def documents_stage(argument: Any, context: Context) -> Stage:
 
 
 @stage("$facet")
-def facet_stage(argument: Any, context: Context) -> Stage:
+def facet_stage(argument: object, context: Context) -> Stage:
     if not isinstance(argument, Mapping) or not argument:
         raise fail(40169, "the $facet specification must be a non-empty object")
     for pipeline in argument.values():
@@ -269,7 +269,7 @@ def facet_stage(argument: Any, context: Context) -> Stage:
 
 
 @stage("$out")
-def out_stage(argument: Any, context: Context) -> Stage:
+def out_stage(argument: object, context: Context) -> Stage:
     if isinstance(argument, Mapping) and "timeseries" in argument:
         raise CommandNotSupported("$out: timeseries is not supported")
     if not isinstance(argument, str) and not (isinstance(argument, Mapping) and set(argument) == {"db", "coll"}):
@@ -287,7 +287,7 @@ def out_stage(argument: Any, context: Context) -> Stage:
 
 @stage("$merge")
 def merge_stage(argument: Any, context: Context) -> Stage:
-    specification: dict[str, Any] = {"into": argument} if isinstance(argument, str) else dict(argument)
+    specification: Document = {"into": argument} if isinstance(argument, str) else dict(argument)
     for key in specification:
         if key not in ("into", "on", "let", "whenMatched", "whenNotMatched"):
             raise fail(40415, f"BSON field '$merge.{key}' is an unknown field.")

@@ -23,14 +23,14 @@ from phantomdb.frontends.document.values import MISSING, Document, order_key
 _DOCUMENTS_MAX = 500_000  # that $densify may add, as in MongoDB
 
 
-def _key_of(fields: Any, name: str) -> Any:
+def _key_of(fields: object, name: str) -> dict[str, str]:
     if not isinstance(fields, list | tuple) or not all(isinstance(item, str) for item in fields):
         raise FailedToParse(f"{name}: partitionByFields must be an array of strings")
     return {str(index): f"${path}" for index, path in enumerate(fields)}
 
 
 @stage("$densify")
-def densify_stage(argument: Any, context: Context) -> Stage:
+def densify_stage(argument: object, context: Context) -> Stage:
     if not isinstance(argument, Mapping) or "field" not in argument or not isinstance(argument.get("range"), Mapping):
         raise fail(5733201, "the $densify stage needs 'field' and 'range'")
     by_fields, range_ = argument.get("partitionByFields", []), argument["range"]
@@ -63,7 +63,7 @@ def densify_stage(argument: Any, context: Context) -> Stage:
             return add_units(start, unit, index * int(values.number_of(step)))
         return combine(lambda a, b: a + b, start, combine(lambda a, b: a * b, step, index))
 
-    def series(start: Any, stop: Any, is_closed: bool) -> Iterator[Any]:
+    def series(start: object, stop: object, is_closed: bool) -> Iterator[object]:
         for index in itertools.count():
             value = at(start, index)
             if order_key(value) > order_key(stop) or (not is_closed and order_key(value) == order_key(stop)):
@@ -132,8 +132,8 @@ def fill_stage(argument: Any, context: Context) -> Stage:
         if "partitionByFields" in argument
         else (argument.get("partitionBy"))
     )
-    windows: dict[str, Any] = {}
-    constants: dict[str, Any] = {}
+    windows: Document = {}
+    constants: Document = {}
     for path, item in argument["output"].items():
         if not isinstance(item, Mapping) or set(item) not in ({"value"}, {"method"}):
             raise fail(6050202, "a field of $fill's output needs either 'value' or 'method'")

@@ -6,7 +6,6 @@ import math
 import sys
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
 
 from phantomdb.core.query.workspace import SpillPartitions
 from phantomdb.frontends.document.errors import CommandNotSupported
@@ -16,7 +15,7 @@ from phantomdb.frontends.document.expressions.compiler import compile_evaluate
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.stages.accumulators import Accumulator, compile_accumulator
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
-from phantomdb.frontends.document.values import MISSING, Document, order_key
+from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 
 GROUP_BYTES = 400  # estimate for a group, and for each of its accumulators
 MOST_DEPTH = 8  # of parts that are split again
@@ -25,7 +24,7 @@ MOST_DEPTH = 8  # of parts that are split again
 class Gatherer:
     """The accumulators of the fields of a group."""
 
-    def __init__(self, fields: Mapping[str, Any], context: Context) -> None:
+    def __init__(self, fields: Mapping[str, object], context: Context) -> None:
         self.context = context
         self.accumulators: list[tuple[str, Accumulator]] = []
         for name, specification in fields.items():
@@ -44,14 +43,14 @@ class Gatherer:
             if not isinstance(state, First) or not state.is_set:  # it may fail for later documents
                 state.add(accumulator.evaluate(document, scope))
 
-    def result(self, group: Any, states: list[State]) -> Document:
+    def result(self, group: object, states: list[State]) -> Document:
         document = {"_id": group}
         for (name, _), state in zip(self.accumulators, states, strict=True):
             document[name] = state.result()
         return document
 
 
-def _with_null(key: Any) -> Any:
+def _with_null(key: object) -> object:
     """A key with several fields leaves missing ones out. One with a single field has null instead, as in MongoDB."""
     if not isinstance(key, Mapping) or len(key) != 1 or str(next(iter(key))).startswith("$"):
         return key
@@ -59,7 +58,7 @@ def _with_null(key: Any) -> Any:
 
 
 @stage("$group")
-def group_stage(argument: Any, context: Context) -> Stage:
+def group_stage(argument: object, context: Context) -> Stage:
     if not isinstance(argument, Mapping):
         raise fail(15947, "a group's fields must be specified in an object")
     if "_id" not in argument:
@@ -72,7 +71,7 @@ def group_stage(argument: Any, context: Context) -> Stage:
 
     def run(documents: Iterable[Document], depth: int = 0) -> Iterator[Document]:
         """Computes the groups that fit into memory, and writes the documents of all others to parts on disk."""
-        groups: dict[Any, tuple[Any, list[State]]] = {}
+        groups: dict[OrderKey, tuple[object, list[State]]] = {}
         spilled: SpillPartitions | None = None
         size = 0
         for document in documents:
@@ -96,7 +95,7 @@ def group_stage(argument: Any, context: Context) -> Stage:
 
 
 @stage("$sortByCount")
-def sort_by_count_stage(argument: Any, context: Context) -> Stage:
+def sort_by_count_stage(argument: object, context: Context) -> Stage:
     if not (isinstance(argument, str) and argument.startswith("$")) and not (
         isinstance(argument, Mapping) and next(iter(argument), "").startswith("$")
     ):
@@ -109,7 +108,7 @@ def sort_by_count_stage(argument: Any, context: Context) -> Stage:
     return run
 
 
-def _output(argument: Mapping[str, Any]) -> Mapping[str, Any]:
+def _output(argument: Mapping[str, object]) -> Mapping[str, object]:
     output = argument.get("output", {"count": {"$sum": 1}})
     if not isinstance(output, Mapping):
         raise fail(40196, "The 'output' field must be an object")
@@ -117,7 +116,7 @@ def _output(argument: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 @stage("$bucket")
-def bucket_stage(argument: Any, context: Context) -> Stage:
+def bucket_stage(argument: object, context: Context) -> Stage:
     """A bucket includes its lower bound, but not its upper one."""
     if not isinstance(argument, Mapping):
         raise fail(40201, "Argument to $bucket stage must be an object")
@@ -149,7 +148,7 @@ def bucket_stage(argument: Any, context: Context) -> Stage:
     group_by = compile_evaluate(argument["groupBy"], context.variables)
     gatherer = Gatherer(_output(argument), context)
 
-    def bucket_of(document: Document) -> Any:
+    def bucket_of(document: Document) -> object:
         index = bisect_right(keys, order_key(evaluated(group_by, document, context))) - 1
         if 0 <= index < len(keys) - 1:
             return boundaries[index]
@@ -158,7 +157,7 @@ def bucket_stage(argument: Any, context: Context) -> Stage:
         return default
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
-        groups: dict[Any, tuple[Any, list[State]]] = {}
+        groups: dict[OrderKey, tuple[object, list[State]]] = {}
         for document in documents:
             bucket = bucket_of(document)
             key = order_key(bucket)
@@ -172,7 +171,7 @@ def bucket_stage(argument: Any, context: Context) -> Stage:
 
 
 @stage("$bucketAuto")
-def bucket_auto_stage(argument: Any, context: Context) -> Stage:
+def bucket_auto_stage(argument: object, context: Context) -> Stage:
     """Buckets with about equal numbers of documents; equal values stay together."""
     if not isinstance(argument, Mapping):
         raise fail(40240, "The argument to $bucketAuto must be an object")
@@ -201,7 +200,7 @@ def bucket_auto_stage(argument: Any, context: Context) -> Stage:
         ]
         held.sort(key=lambda item: item[0])
         start, number, size = 0, 0, max(math.floor(len(held) / count + 0.5), 1)
-        buckets: list[tuple[Any, Any, list[State]]] = []
+        buckets: list[tuple[object, object, list[State]]] = []
         while start < len(held):
             end = min(start + size, len(held)) if number + 1 < count else len(held)
             while end < len(held) and held[end][0] == held[end - 1][0]:

@@ -8,23 +8,23 @@ With arrays this may give too many documents, but never too few: the filter of t
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import is_regex
-from phantomdb.frontends.document.values import Document, order_key
+from phantomdb.frontends.document.values import Document, OrderKey, order_key
 
 MOST_DOCUMENTS = 100_000  # kept, as bytes
 
 
 class DocumentsByField:
-    """`is_whole`: it has all documents; otherwise it must not be used."""
+    """A hash table of documents by the value at a path. It may be used only if `is_whole` says that it has all
+    documents."""
 
     def __init__(self, documents: Iterable[Document], path: str) -> None:
         self._steps = tuple(path.split("."))
         self._documents: list[bytes] = []
-        self._by_key: dict[Any, list[int]] = {}
+        self._by_key: dict[OrderKey, list[int]] = {}
         self._ambiguous: set[int] = set()  # documents with arrays or objects at the path
         self.is_whole = not any(step.isdigit() for step in self._steps)
         for number, document in enumerate(documents if self.is_whole else ()):
@@ -39,11 +39,12 @@ class DocumentsByField:
                 self._by_key.setdefault(key, []).append(number)
 
     @staticmethod
-    def serves(wanted: list[Any]) -> bool:
-        """Not null, which also matches missing fields, and not a regex, which may be a pattern or a value."""
+    def serves(wanted: list[object]) -> bool:
+        """Whether the table can find these values. It cannot find null, which also matches missing fields, nor a regex,
+        which may be a pattern or a value."""
         return not any(value is None or is_regex(value) for value in wanted)
 
-    def find(self, wanted: list[Any], filter_: Mapping[str, Any]) -> Iterator[Document]:
+    def find(self, wanted: list[object], filter_: Mapping[str, object]) -> Iterator[Document]:
         """The documents that have one of the values, in their original order."""
         numbers = sorted({number for value in wanted for number in self._by_key.get(order_key(value), ())})
         test = None if self._ambiguous.isdisjoint(numbers) else compile_filter(filter_).matches
@@ -53,7 +54,7 @@ class DocumentsByField:
                 yield document
 
 
-def _leaves(value: Any, steps: tuple[str, ...]) -> Iterator[Any]:
+def _leaves(value: object, steps: tuple[str, ...]) -> Iterator[object]:
     """All values that a path leads to: arrays and their elements."""
     if isinstance(value, list):
         if not steps:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import FailedToParse
@@ -26,10 +25,10 @@ from phantomdb.frontends.document.stages.base import (
 )
 from phantomdb.frontends.document.stages.hashed import DocumentsByField
 from phantomdb.frontends.document.stages.order import reordered
-from phantomdb.frontends.document.values import MISSING, Document, order_key
+from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 
 
-def equality(path: str, wanted: list[Any]) -> Mapping[str, Any]:
+def equality(path: str, wanted: list[object]) -> Mapping[str, object]:
     """A filter for documents with one of the values at the path; missing counts as null, and a regex is a value."""
     regexes = [item for item in wanted if is_regex(item)]
     if not regexes:
@@ -38,19 +37,19 @@ def equality(path: str, wanted: list[Any]) -> Mapping[str, Any]:
     return {"$or": [{path: {"$in": others}}, *({path: {"$eq": item}} for item in regexes)]}
 
 
-def local_values(document: Document, steps: tuple[str, ...]) -> list[Any]:
+def local_values(document: Document, steps: tuple[str, ...]) -> list[object]:
     """The values to look up for a local field: an array gives each of its elements."""
     return [value for value in path_values(document, steps) if value is not MISSING and not isinstance(value, Empty)]
 
 
-def _check_texts(stage_name: str, argument: Mapping[str, Any], keys: tuple[str, ...]) -> None:
+def _check_texts(stage_name: str, argument: Mapping[str, object], keys: tuple[str, ...]) -> None:
     for key in keys:
         if not isinstance(argument.get(key), str | None):
             raise FailedToParse(f"{stage_name} argument '{key}: {argument[key]!r:.60}' must be a string")
 
 
 @stage("$lookup")
-def lookup_stage(argument: Any, context: Context) -> Stage:
+def lookup_stage(argument: object, context: Context) -> Stage:
     if not isinstance(argument, Mapping):
         raise FailedToParse("the $lookup stage specification must be an Object")
     for key in argument:
@@ -140,14 +139,14 @@ def _reader(
     return lambda: run(read(name, filter_, context.variables, sort, limit))
 
 
-def _with(value: Any, steps: tuple[str, ...], result: list[Document]) -> Document:
+def _with(value: object, steps: tuple[str, ...], result: list[Document]) -> Document:
     """A document with the result at a path; values on the way that are not objects are replaced."""
     document = value if isinstance(value, dict) else {}
     return {**document, steps[0]: result if len(steps) == 1 else _with(document.get(steps[0]), steps[1:], result)}
 
 
 @stage("$graphLookup")
-def graph_lookup_stage(argument: Any, context: Context) -> Stage:
+def graph_lookup_stage(argument: object, context: Context) -> Stage:
     if not isinstance(argument, Mapping):
         raise fail(40327, "the $graphLookup stage specification must be an object")
     for key in argument:
@@ -182,18 +181,18 @@ def graph_lookup_stage(argument: Any, context: Context) -> Stage:
     depth_field = argument.get("depthField")
     target_steps = tuple(argument["as"].split("."))
 
-    def search(wanted: list[Any]) -> list[Document]:
-        by_id: dict[Any, Document] = {}
-        asked: set[Any] = set()
+    def search(wanted: list[object]) -> list[Document]:
+        by_id: dict[OrderKey, Document] = {}
+        asked: set[OrderKey] = set()
         depth = 0
         while wanted and (most is None or depth <= most):
             asked.update(map(order_key, wanted))
-            filter_: Mapping[str, Any] = equality(to, wanted)
+            filter_: Mapping[str, object] = equality(to, wanted)
             if None in wanted:  # unlike in $lookup, null does not find a missing field
                 filter_ = {"$and": [filter_, {to: {"$exists": True}}]}
             if restriction is not None:
                 filter_ = {"$and": [filter_, restriction]}
-            following: dict[Any, Any] = {}
+            following: dict[OrderKey, object] = {}
             for document in find(name, filter_):
                 key = order_key(document.get("_id"))
                 if key in by_id:
@@ -213,15 +212,15 @@ def graph_lookup_stage(argument: Any, context: Context) -> Stage:
     return run
 
 
-def _spread(value: Any) -> list[Any]:
+def _spread(value: object) -> list[object]:
     if value is MISSING:
         return []
     return value if isinstance(value, list) else [value]
 
 
 @stage("$unionWith")
-def union_with_stage(argument: Any, context: Context) -> Stage:
-    specification: Any = {"coll": argument} if isinstance(argument, str) else argument
+def union_with_stage(argument: object, context: Context) -> Stage:
+    specification: object = {"coll": argument} if isinstance(argument, str) else argument
     if not isinstance(specification, Mapping):
         raise FailedToParse(
             f"the $unionWith stage specification must be an object or string, but found {values.type_name(argument)}"

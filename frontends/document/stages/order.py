@@ -10,21 +10,24 @@ documents that are dropped anyway."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.frontends.document.filters.conjuncts import has_operators
-from phantomdb.frontends.document.stages.base import ONE_FOR_ONE, Pipeline, check_form
+from phantomdb.frontends.document.stages.base import ONE_FOR_ONE, Pipeline, check_stages
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
 
 PathMapping = Callable[[str], str | None]  # a path after a stage -> the path before it; None: the stage computes it
 _COMPARED = ("$eq", "$in", "$gt", "$gte", "$lt", "$lte")
 
 
 def reordered(pipeline: Pipeline) -> Pipeline:
-    """The pipeline in its best order; the same list if nothing moves. Raises the errors of check_form()."""
-    check_form(pipeline)
+    """The pipeline in its best order; the same list if nothing moves. Raises the errors of check_stages()."""
+    check_stages(pipeline)
     if not any("$match" in item or "$limit" in item for item in pipeline[1:]):
         return pipeline
-    done: list[Mapping[str, Any]] = []
+    done: list[Mapping[str, object]] = []
     for item in pipeline:
         if isinstance(item.get("$match"), Mapping):
             stays = [part for part in _parts(item["$match"]) if not _moved(done, part)]
@@ -40,7 +43,7 @@ def reordered(pipeline: Pipeline) -> Pipeline:
     return done
 
 
-def _parts(filter_: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
+def _parts(filter_: Mapping[str, object]) -> Iterator[Mapping[str, object]]:
     """The conditions of a filter, which must all hold."""
     for name, value in filter_.items():
         if (
@@ -55,7 +58,7 @@ def _parts(filter_: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
             yield {name: value}
 
 
-def _moved(done: list[Mapping[str, Any]], part: Mapping[str, Any]) -> bool:
+def _moved(done: list[Mapping[str, object]], part: Mapping[str, object]) -> bool:
     """Moves a condition as far to the front as possible; False: it stays at the end."""
     best = None
     for index in range(len(done) - 1, -1, -1):
@@ -74,10 +77,10 @@ def _moved(done: list[Mapping[str, Any]], part: Mapping[str, Any]) -> bool:
     return True
 
 
-def _read_before(part: Mapping[Any, Any], before: PathMapping, is_key: bool) -> Mapping[str, Any] | None:
+def _read_before(part: Mapping[Any, object], before: PathMapping, is_key: bool) -> Mapping[str, object] | None:
     """A condition as it must be before a stage; None: it cannot move. `is_key`: the stage groups documents by the path,
     for which a missing value counts as null."""
-    condition: dict[str, Any] = {}
+    condition: Document = {}
     for name, value in part.items():
         if name in ("$and", "$or", "$nor"):
             if not isinstance(value, list | tuple) or not all(isinstance(item, Mapping) for item in value):
@@ -123,7 +126,7 @@ def _leaves_alone(*paths: Any) -> PathMapping | None:
     return lambda path: None if _root(path) in roots else path
 
 
-def _renamed(path: str, names: Mapping[str, Any]) -> str | None:
+def _renamed(path: str, names: Mapping[str, object]) -> str | None:
     """The path before a stage that renames fields by {"town": "$city"}."""
     name, dot, rest = path.partition(".")
     source = names.get(name)
@@ -132,14 +135,14 @@ def _renamed(path: str, names: Mapping[str, Any]) -> str | None:
     return source[1:] + dot + rest
 
 
-def _added(argument: Any) -> PathMapping | None:
+def _added(argument: object) -> PathMapping | None:
     if not isinstance(argument, Mapping) or not all(isinstance(name, str) for name in argument):
         return None
     roots = {_root(name) for name in argument}
     return lambda path: _renamed(path, argument) if _root(path) in roots else path
 
 
-def _projected(argument: Any) -> PathMapping | None:
+def _projected(argument: object) -> PathMapping | None:
     if not isinstance(argument, Mapping) or not all(isinstance(name, str) for name in argument):
         return None
     flags = {name: bool(value) for name, value in argument.items() if isinstance(value, bool | int | float)}
@@ -164,7 +167,7 @@ def _projected(argument: Any) -> PathMapping | None:
     return before
 
 
-def _unwound(argument: Any) -> PathMapping | None:
+def _unwound(argument: object) -> PathMapping | None:
     options = argument if isinstance(argument, Mapping) else {"path": argument}
     path = options.get("path")
     if not isinstance(path, str) or path[:1] != "$":
@@ -173,7 +176,7 @@ def _unwound(argument: Any) -> PathMapping | None:
     return _leaves_alone(path[1:], *([] if index is None else [index]))
 
 
-def _grouped(argument: Any) -> PathMapping | None:
+def _grouped(argument: object) -> PathMapping | None:
     key = argument.get("_id") if isinstance(argument, Mapping) else None
     if isinstance(key, str):
         return lambda path: _renamed(path, {"_id": key}) if _root(path) == "_id" else None
@@ -182,7 +185,7 @@ def _grouped(argument: Any) -> PathMapping | None:
     return lambda path: _renamed(path[4:], key) if path.startswith("_id.") else None
 
 
-_MAPPINGS: dict[str, Callable[[Any], PathMapping | None]] = {
+_MAPPINGS: dict[str, Callable[[object], PathMapping | None]] = {
     "$sort": lambda argument: _leaves_alone(),
     "$set": _added,
     "$addFields": _added,

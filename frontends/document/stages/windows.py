@@ -8,7 +8,7 @@ from __future__ import annotations
 import datetime
 import math
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from msgspec import Struct
@@ -25,7 +25,7 @@ from phantomdb.frontends.document.scores import scored_like
 from phantomdb.frontends.document.sorting import compile_sort_key, sort_fields
 from phantomdb.frontends.document.stages.accumulators import ACCUMULATORS, compile_accumulator
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
-from phantomdb.frontends.document.values import MISSING, Document, order_key
+from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 
 UNBOUNDED, CURRENT = "unbounded", "current"
 _UNIT_MS = {
@@ -38,7 +38,7 @@ _UNIT_MS = {
 }
 
 Rows = list[Document]
-Compute = Callable[[Rows], list[Any]]  # sorted partition -> a value for each document
+Compute = Callable[[Rows], Sequence[object]]  # sorted partition -> a value for each document
 
 
 class Output(Struct, frozen=True, dict=True):
@@ -70,7 +70,7 @@ def _position(bound: Any, index: int, count: int, is_lower: bool) -> int:
     return max(index + offset, 0) if is_lower else min(index + offset + 1, count)
 
 
-def _bounds(window: Mapping[str, Any], key: str) -> tuple[Any, Any]:
+def _bounds(window: Mapping[str, object], key: str) -> tuple[object, object]:
     bounds = window[key]
     if not isinstance(bounds, list | tuple) or len(bounds) != 2:
         raise FailedToParse(f"Window bounds must be a 2-element array: {bounds!r:.60}")
@@ -88,7 +88,7 @@ def _bounds(window: Mapping[str, Any], key: str) -> tuple[Any, Any]:
     )
 
 
-def compile_frames(window: Mapping[str, Any] | None, output: Output) -> Callable[[Rows], list[tuple[int, int]]]:
+def compile_frames(window: Mapping[str, object] | None, output: Output) -> Callable[[Rows], list[tuple[int, int]]]:
     """A function that gives the first and last position of the frame of each document in a partition."""
     if window is None or not window:
         return lambda rows: [(0, len(rows))] * len(rows)
@@ -132,7 +132,7 @@ def compile_frames(window: Mapping[str, Any] | None, output: Output) -> Callable
     return frames
 
 
-def _shifted(value: Any, bound: Any, unit: str | None) -> Any:
+def _shifted(value: Any, bound: Any, unit: str | None) -> object:
     if bound == CURRENT:
         return value
     if unit is None:
@@ -143,13 +143,13 @@ def _shifted(value: Any, bound: Any, unit: str | None) -> Any:
 # -------------------------------------------------------------------- functions
 
 
-def _accumulating(name: str, argument: Any, window: Mapping[str, Any] | None, output: Output) -> Compute:
+def _accumulating(name: str, argument: object, window: Mapping[str, Any] | None, output: Output) -> Compute:
     accumulator = compile_accumulator({name: argument}, output.context.variables, output.context.variables)
     frames = compile_frames(window, output)
     # MongoDB gives a moving sum of longs as an int where it fits.
     is_narrowed = name == "$sum" and window and window.get("documents", window.get("range"))[0] != UNBOUNDED
 
-    def compute(rows: Rows) -> list[Any]:
+    def compute(rows: Rows) -> list[object]:
         adds = [accumulator.evaluate(row, output.context.scope(row)) for row in rows]
         results: list[Any] = []
         growing, done = accumulator.start(), 0  # for frames that begin with the partition
@@ -168,14 +168,14 @@ def _accumulating(name: str, argument: Any, window: Mapping[str, Any] | None, ou
     return compute
 
 
-def _ranking(name: str, argument: Any, output: Output) -> Compute:
+def _ranking(name: str, argument: object, output: Output) -> Compute:
     if argument != {}:
         raise fail(5371603, f"{name} must be specified with '{{}}' as the value")
     output.need_sort(name)
     key = compile_sort_key(output.sort_by or {})
 
-    def compute(rows: Rows) -> list[Any]:
-        ranks: list[Any] = []
+    def compute(rows: Rows) -> list[int]:
+        ranks: list[int] = []
         dense, last = 0, None
         for index, row in enumerate(rows):
             here = key(row)
@@ -193,7 +193,7 @@ def _ranking(name: str, argument: Any, output: Output) -> Compute:
     return compute
 
 
-def _shift(argument: Any, output: Output) -> Compute:
+def _shift(argument: object, output: Output) -> Compute:
     if not isinstance(argument, Mapping) or not {"output", "by"} <= set(argument) <= {"output", "by", "default"}:
         raise FailedToParse("$shift requires 'output' and 'by', and may have 'default'")
     output.need_sort("$shift")
@@ -202,7 +202,7 @@ def _shift(argument: Any, output: Output) -> Compute:
         raise FailedToParse("'$shift:by' field must be an integer")
     default = evaluated(compile_evaluate(argument.get("default")), {}, output.context)
 
-    def compute(rows: Rows) -> list[Any]:
+    def compute(rows: Rows) -> list[object]:
         outputs = [evaluated(evaluate, row, output.context) for row in rows]
         return [outputs[index + by] if 0 <= index + by < len(rows) else default for index in range(len(rows))]
 
@@ -211,8 +211,8 @@ def _shift(argument: Any, output: Output) -> Compute:
 
 def _point(
     row: Document, path: tuple[str, ...], evaluate: Evaluate, output: Output, unit: str | None
-) -> tuple[float, Any]:
-    """(position of a document on the axis in the unit, its value)"""
+) -> tuple[float, object]:
+    """Returns the position of a document on the axis, in `unit`, and its value."""
     value = get_path(row, path)
     if isinstance(value, datetime.datetime) != (unit is not None):
         raise fail(5624901, "$derivative and $integral take a 'unit' just when the sortBy field is a Date")
@@ -224,7 +224,7 @@ def _point(
     return float(values.number_of(value)), evaluate(row, output.context.scope(row))
 
 
-def _slope(name: str, argument: Any, window: Mapping[str, Any] | None, output: Output) -> Compute:
+def _slope(name: str, argument: object, window: Mapping[str, object] | None, output: Output) -> Compute:
     """$derivative: the rate between the ends of the frame. $integral: the area, by trapezoids."""
     if not isinstance(argument, Mapping) or "input" not in argument:
         raise FailedToParse(f"{name} expects an object with 'input'")
@@ -239,16 +239,16 @@ def _slope(name: str, argument: Any, window: Mapping[str, Any] | None, output: O
         (compile_frames(window, output)),
     )
 
-    def compute(rows: Rows) -> list[Any]:
+    def compute(rows: Rows) -> list[object]:
         points = [_point(row, path, evaluate, output, unit) for row in rows]
-        results: list[Any] = []
+        results: list[object] = []
         for start, end in frames(rows):
             if name == "$derivative":
                 (x, a), (y, b) = (points[start], points[end - 1]) if end > start else ((0.0, None), (0.0, None))
-                usable = end - start > 1 and x != y and values.is_number(a) and values.is_number(b)
-                results.append(
-                    combine(lambda p, q: p / q, combine(lambda p, q: p - q, b, a), y - x) if usable else None
-                )
+                if end - start > 1 and x != y and values.is_number(a) and values.is_number(b):
+                    results.append(combine(lambda p, q: p / q, combine(lambda p, q: p - q, b, a), y - x))
+                else:
+                    results.append(None)
             else:
                 results.append(_area([point for point in points[start:end] if values.is_number(point[1])]))
         return results
@@ -256,7 +256,7 @@ def _slope(name: str, argument: Any, window: Mapping[str, Any] | None, output: O
     return compute
 
 
-def _area(points: list[tuple[float, Any]]) -> Any:
+def _area(points: list[tuple[float, Any]]) -> object:
     total: Any = None if not points else 0.0
     for (x, a), (y, b) in zip(points, points[1:], strict=False):
         total = combine(
@@ -280,8 +280,8 @@ def _moving_average(argument: Any, output: Output) -> Compute:
             raise FailedToParse("'alpha' must be between 0 and 1 (exclusive)")
     evaluate = compile_evaluate(argument["input"], output.context.variables)
 
-    def compute(rows: Rows) -> list[Any]:
-        results: list[Any] = []
+    def compute(rows: Rows) -> list[object]:
+        results: list[object] = []
         average: Any = None
         for row in rows:
             value = evaluate(row, output.context.scope(row))
@@ -301,15 +301,15 @@ def _moving_average(argument: Any, output: Output) -> Compute:
     return compute
 
 
-def _covariance(name: str, argument: Any, window: Mapping[str, Any] | None, output: Output) -> Compute:
+def _covariance(name: str, argument: object, window: Mapping[str, object] | None, output: Output) -> Compute:
     if not isinstance(argument, list | tuple) or len(argument) != 2:
         raise FailedToParse(f"{name} expects an array of two expressions")
     first, second = (compile_evaluate(item, output.context.variables) for item in argument)
     frames, is_sample = compile_frames(window, output), name == "$covarianceSamp"
 
-    def compute(rows: Rows) -> list[Any]:
+    def compute(rows: Rows) -> list[object]:
         pairs = [(first(row, scope), second(row, scope)) for row in rows for scope in (output.context.scope(row),)]
-        results: list[Any] = []
+        results: list[object] = []
         for start, end in frames(rows):
             usable = [
                 (float(values.number_of(a)), float(values.number_of(b)))
@@ -328,13 +328,13 @@ def _covariance(name: str, argument: Any, window: Mapping[str, Any] | None, outp
     return compute
 
 
-def _carried(argument: Any, output: Output) -> Compute:
+def _carried(argument: object, output: Output) -> Compute:
     """$locf: the last value that was neither null nor missing."""
     evaluate = compile_evaluate(argument, output.context.variables)
 
-    def compute(rows: Rows) -> list[Any]:
-        results: list[Any] = []
-        last: Any = None
+    def compute(rows: Rows) -> list[object]:
+        results: list[object] = []
+        last: object = None
         for row in rows:
             value = evaluate(row, output.context.scope(row))
             last = last if is_null(value) else value
@@ -344,7 +344,7 @@ def _carried(argument: Any, output: Output) -> Compute:
     return compute
 
 
-def _linear(argument: Any, output: Output) -> Compute:
+def _linear(argument: object, output: Output) -> Compute:
     """$linearFill: interpolates between the nearest values, by the field of the sort."""
     evaluate, path = compile_evaluate(argument, output.context.variables), output.only_path
 
@@ -356,11 +356,11 @@ def _linear(argument: Any, output: Output) -> Compute:
             raise fail(605001, "$linearFill needs a sortBy field of numbers or dates")
         return float(values.number_of(value))
 
-    def compute(rows: Rows) -> list[Any]:
+    def compute(rows: Rows) -> list[object]:
         filled = [evaluated(evaluate, row, output.context) for row in rows]
-        known = [index for index, value in enumerate(filled) if value is not None]
+        present = [index for index, value in enumerate(filled) if value is not None]
         positions = [position(row) for row in rows]
-        for left, right in zip(known, known[1:], strict=False):
+        for left, right in zip(present, present[1:], strict=False):
             for index in range(left + 1, right):
                 share = (positions[index] - positions[left]) / (positions[right] - positions[left])
                 step = combine(lambda a, b: a * b, combine(lambda a, b: a - b, filled[right], filled[left]), share)
@@ -386,7 +386,7 @@ WINDOW_FUNCTIONS: tuple[str, ...] = (
 UNSUPPORTED_WINDOW_FUNCTIONS = ("$minMaxScaler",)
 
 
-def compile_output(specification: Any, output: Output) -> Compute:
+def compile_output(specification: object, output: Output) -> Compute:
     if not isinstance(specification, Mapping):
         raise FailedToParse("$setWindowFields 'output' fields must be objects")
     window = specification.get("window")
@@ -418,7 +418,7 @@ def compile_output(specification: Any, output: Output) -> Compute:
 
 def partitions(documents: Iterable[Document], by: Evaluate, context: Context) -> Iterator[Rows]:
     """The partitions in the order of their keys."""
-    groups: dict[Any, Rows] = {}
+    groups: dict[OrderKey, Rows] = {}
     for document in documents:
         value = evaluated(by, document, context)
         if isinstance(value, list):

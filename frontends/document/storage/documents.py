@@ -13,7 +13,7 @@ import itertools
 import struct
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from bson import ObjectId
 from msgspec import Struct
@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.rows.index_search import EntryReader
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.objects import Index
+    from phantomdb.core.frontends.documents import Hint
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.frontends.document.search.text import TextSearch
 
@@ -110,10 +111,10 @@ class Documents:
         self.first_batch = FIRST_BATCH
         self.check: Callable[[], None] | None = None  # called regularly while reading; may raise
 
-    def aim(self, command: str, update: Any = None) -> None:
+    def aim(self, command: str, update: object = None) -> None:
         """Says that the documents found from now on are for an "update", which is given, or a "delete"."""
 
-    def find(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> Iterator[Match]:
+    def find(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> Iterator[Match]:
         """The matching documents, as they are at the call, in the order of `sort`, up to `limit`."""
         if filter_.text is not None:
             return self._find_text(filter_, sort, limit, hint)
@@ -125,7 +126,7 @@ class Documents:
         wanted = [path.partition(".")[0] for path, _ in sort]
         return self.sorted(self.read(access, filter_, wanted), lambda match: key(match.document), limit)
 
-    def sorted(self, matches: Iterator[Match], key: Callable[[Match], Any], limit: int = 0) -> Iterator[Match]:
+    def sorted(self, matches: Iterator[Match], key: Callable[[Match], object], limit: int = 0) -> Iterator[Match]:
         """The documents in the order of their keys, up to `limit`."""
         return self.engine.workspace.sort(matches, key, _pack, self._unpack, limit)
 
@@ -140,11 +141,11 @@ class Documents:
         row_key, data = packed[_HEAD.size : _HEAD.size + size], packed[_HEAD.size + size :]
         return Match(row_key, self.whole(row_key, data), position, None, data, None if score < 0 else score)
 
-    def documents(self, filter_: Filter, sort: Sort, skip: int, limit: int, hint: Any) -> Iterator[Document] | None:
+    def documents(self, filter_: Filter, sort: Sort, skip: int, limit: int, hint: Hint) -> Iterator[Document] | None:
         """find() without row keys and positions, which is faster; None: not for this filter and sort."""
         return None
 
-    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
+    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> AccessPath:
         raise NotImplementedError
 
     def read(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None = None) -> Iterator[Match]:
@@ -166,13 +167,13 @@ class Documents:
         """The document of a Match, with all fields."""
         raise NotImplementedError
 
-    def count(self, filter_: Filter, hint: Any = None) -> int:
+    def count(self, filter_: Filter, hint: Hint = None) -> int:
         return sum(1 for _ in self.find(filter_, (), 0, hint))
 
     # ---- searching
 
     def entry_reader(self, index: Index) -> EntryReader:
-        """For one search of an index, after which the caller closes it."""
+        """Returns a reader for one search of an index. The caller closes it."""
         return index_search.EntryReader(self.core, self.check)
 
     def require_fields_of(self, filter_: Filter, sort: Sort = ()) -> None:
@@ -212,12 +213,12 @@ class Documents:
             size = min(size + FIRST_BATCH, MOST_BATCH)
 
     def read_keys(self, row_keys: Sequence[bytes], filter_: Filter) -> Iterator[Match]:
-        """Those of some documents that match."""
+        """Yields the documents with these row keys that match the filter."""
         if filter_.text is None:
             return self.read(self.at_keys(row_keys), filter_)
         return self._by_text(filter_, set(row_keys))
 
-    def _find_text(self, filter_: Filter, sort: Sort, limit: int, hint: Any) -> Iterator[Match]:
+    def _find_text(self, filter_: Filter, sort: Sort, limit: int, hint: Hint) -> Iterator[Match]:
         if hint is not None or NATURAL in dict(sort):
             raise BadValue("$text is not allowed with a hint, or with the $natural sort order")
         self.require_fields_of(filter_, sort)
@@ -257,8 +258,8 @@ class Documents:
 
     # ---- writing
 
-    def insert(self, document: Mapping[str, Any], *, validates: bool = True) -> Any:
-        """Adds a document and returns its _id, which is generated if missing. DuplicateKey,
+    def insert(self, document: Mapping[str, object], *, validates: bool = True) -> object:
+        """Adds a document and returns its _id, which is generated if missing. Raises DuplicateKey or
         DocumentValidationFailure."""
         raise NotImplementedError
 
@@ -271,10 +272,10 @@ class Documents:
         return document
 
     def remove(self, match: Match) -> bool:
-        """False: a trigger has kept it."""
+        """Deletes a document. Returns False if a trigger has kept it."""
         raise NotImplementedError
 
-    def insert_all(self, documents: Sequence[Mapping[str, Any]]) -> list[Any]:
+    def insert_all(self, documents: Sequence[Mapping[str, object]]) -> list[object]:
         """insert() of each, without validation."""
         return [self.insert(document, validates=False) for document in documents]
 
@@ -288,7 +289,7 @@ class Documents:
     def rollback_to(self, mark: int) -> None:
         raise NotImplementedError
 
-    def explain(self, filter_: Filter, sort: Sort, limit: int, hint: Any) -> Document:
+    def explain(self, filter_: Filter, sort: Sort, limit: int, hint: Hint) -> Document:
         """A short form of MongoDB's answer: the chosen access path, and how many documents it examines."""
         table = self.table.table
         plan: Document
@@ -345,7 +346,7 @@ class RowDocuments(Documents):
         self._mark = 0  # of the transaction before the writer's first change
         self.log = None if table.table.cap is None else CappedLog(rows, table.table)
 
-    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
+    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> AccessPath:
         self._keep_time(filter_)
         return choose(
             self.rows.transaction.core,
@@ -405,7 +406,7 @@ class RowDocuments(Documents):
             self._mark = self.mark()
         return self._writer
 
-    def insert(self, document: Mapping[str, Any], *, validates: bool = True) -> Any:
+    def insert(self, document: Mapping[str, object], *, validates: bool = True) -> object:
         added: Document = {ID: document[ID], **document} if ID in document else self.table.with_id(document)
         self.validate(added, validates)
         with translated(self.table, added):
@@ -501,7 +502,7 @@ class PlainDocuments(Documents):
         self.core, self.plain, self._writer = core, table.plain, writer
         self._clock = utc_now if rows is None else lambda: rows.now
 
-    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
+    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> AccessPath:
         self._keep_time(filter_)
         return choose(self.core, self.table, filter_, sort, limit, hint, self.engine.statistics.of(self.table.table))
 
@@ -528,13 +529,13 @@ class PlainDocuments(Documents):
                 return Matcher(("and", alive, filter_.tree))
         return filter_.matcher if filter_.tree != TRUE else None
 
-    def find(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> Iterator[Match]:
+    def find(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> Iterator[Match]:
         if filter_.is_id and hint is None and self.table.layout.expiry is None:
             entry = self.plain.get(self.core, filter_.equalities[0][1], ROWS)
             return iter(()) if entry is None else iter((Match(entry[0], entry[2], -1, None, entry[1]),))
         return super().find(filter_, sort, limit, hint)
 
-    def documents(self, filter_: Filter, sort: Sort, skip: int, limit: int, hint: Any) -> Iterator[Document] | None:
+    def documents(self, filter_: Filter, sort: Sort, skip: int, limit: int, hint: Hint) -> Iterator[Document] | None:
         if filter_.text is not None:
             return None
         access = self.access_path(filter_, sort, skip + limit if limit else 0, hint)
@@ -567,7 +568,7 @@ class PlainDocuments(Documents):
                 yield Match(row_key, document, position, None, data)
             size = min(size * 4, MOST_BATCH)
 
-    def count(self, filter_: Filter, hint: Any = None) -> int:
+    def count(self, filter_: Filter, hint: Hint = None) -> int:
         if filter_.text is not None:
             is_alone = hint is None and filter_.otherwise is None and self._matcher(filter_) is None
             with self._text_search(filter_) as search:
@@ -585,7 +586,7 @@ class PlainDocuments(Documents):
             raise NotPlain
         return self._writer
 
-    def insert(self, document: Mapping[str, Any], *, validates: bool = True) -> Any:
+    def insert(self, document: Mapping[str, object], *, validates: bool = True) -> object:
         added: Document = (
             document
             if type(document) is dict and ID in document
@@ -597,7 +598,7 @@ class PlainDocuments(Documents):
         self.changed_count += 1
         return added[ID]
 
-    def insert_all(self, documents: Sequence[Mapping[str, Any]]) -> list[Any]:
+    def insert_all(self, documents: Sequence[Mapping[str, object]]) -> list[object]:
         added: list[Document] = []
         for document in documents:
             if type(document) is not dict:

@@ -7,7 +7,7 @@ take long. A call that would scan everything asks the planner for the visible ro
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.access.rights import denied
 from phantomdb.core.access.rows import GuardedRows, hide_values
@@ -23,6 +23,7 @@ from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.index_search import EntryReader
     from phantomdb.core.catalog.objects import Index
+    from phantomdb.core.frontends.documents import Hint
     from phantomdb.core.indexes.keys import Row
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.values import Document
@@ -39,7 +40,7 @@ class GuardedDocuments(RowDocuments):
         self._hidden = self._rights.hidden_columns(table.table)
         self._command = "select"
 
-    def aim(self, command: str, update: Any = None) -> None:
+    def aim(self, command: str, update: object = None) -> None:
         self._rights.require(command, self.table.table, ())
         self._command = command
         if isinstance(update, Mapping):
@@ -81,7 +82,7 @@ class GuardedDocuments(RowDocuments):
             ]
         )
 
-    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
+    def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> AccessPath:
         self.require_fields_of(filter_, sort)
         access = super().access_path(filter_, sort, limit, hint)
         if any(
@@ -133,6 +134,6 @@ class GuardedDocuments(RowDocuments):
             hide_values(error, self._rights, self._guarded.catalog)
             raise
 
-    def explain(self, filter_: Filter, sort: Sort, limit: int, hint: Any) -> Document:
+    def explain(self, filter_: Filter, sort: Sort, limit: int, hint: Hint) -> Document:
         self._rights.require_statistics("explain", [self.table.table])
         return super().explain(filter_, sort, limit, hint)

@@ -37,13 +37,14 @@ ROWS_PER_CHECK = 1000  # of the call's limit
 
 
 def may_measure(session: Session, rows: RowTransaction, table: Table) -> bool:
-    """Figures would tell a role of the rows and columns that are hidden from it."""
+    """Statistics would tell a role of the rows and columns that are hidden from it."""
     rights = session.identity.limited_rights(rows.catalog)
     return rights is None or rights.sees_all(table)
 
 
 class Measures:
-    """The figures of one table, each computed when it is first needed. InsufficientPrivilege: see may_measure()."""
+    """The statistics of one table, each computed when it is first needed. Raises InsufficientPrivilege unless
+    may_measure() allows it."""
 
     def __init__(self, session: Session, rows: RowTransaction, table: Table) -> None:
         if not may_measure(session, rows, table):
@@ -55,7 +56,7 @@ class Measures:
         self._is_sampled = self._counted.row_count > MEASURED_ROWS
 
     def of_documents(self) -> tuple[int, int]:
-        """(number, bytes as BSON)"""
+        """Returns the number of the table's documents, and their bytes as BSON."""
         table = self._table.table
         if table.cap is not None:
             return CappedLog(self._rows, table).totals()[:2]
@@ -108,7 +109,7 @@ class Measures:
 
 
 def total_of(documents: Iterable[Document]) -> tuple[int, int]:
-    """(number, bytes as BSON)"""
+    """Returns the number of the documents, and their bytes as BSON."""
     count = size = 0
     for document in documents:
         count, size = count + 1, size + bson_size(document)

@@ -30,13 +30,14 @@ def schemas(session: Session, catalog: Catalog) -> list[int]:
         return []
     exposed = session.identity.exposed_schemas
     path = [name for name in session.search_path if name != TEMPORARY_SCHEMA and (exposed is None or name in exposed)]
-    known = (catalog.schema(database.id, name) for name in path)
-    return [schema.id for schema in known if schema is not None]
+    schemas = (catalog.schema(database.id, name) for name in path)
+    return [schema.id for schema in schemas if schema is not None]
 
 
 def find(session: Session, catalog: Catalog, name: str) -> Table | None:
-    """The table behind a collection. CommandNotSupportedOnView: the name is that of a view, so a call that can read
-    views asks find_view() first, or catches this. WrongObjectType: it is that of a SQL view or a sequence."""
+    """The table behind a collection. Raises CommandNotSupportedOnView if the name is that of a view, so a call that can
+    read views asks find_view() first, or catches this. Raises WrongObjectType if it is that of a SQL view or a
+    sequence."""
     table = catalog.find(schemas(session, catalog), name)
     if table is None and find_view(session, catalog, name) is not None:
         raise CommandNotSupportedOnView(f"Namespace {session.name}.{name} is a view, not a collection")
@@ -73,7 +74,8 @@ def table_in(session: Session, rows: RowTransaction, name: str) -> Table | None:
 def create(
     session: Session, rows: RowTransaction, name: str, validator: str = "", *, least: Role = Role.ADMIN
 ) -> Table:
-    """A new collection, in the transaction of `rows`. InsufficientPrivilege: the session's role is below `least`."""
+    """A new collection, in the transaction of `rows`. Raises InsufficientPrivilege if the session's role is below
+    `least`."""
     schema = schema_to_create_in(session, rows.catalog)
     change = session.define(
         rows, lambda catalog: create_table(catalog, schema, collection(name, validator)), least=least
@@ -82,7 +84,7 @@ def create(
 
 
 def check_name(name: str) -> None:
-    """Checks a name by PyMongo's rules. InvalidName."""
+    """Checks a name by PyMongo's rules. Raises InvalidName."""
     if not isinstance(name, str):
         raise TypeError(f"name must be an instance of str, not {type(name).__name__}")
     if not name or ".." in name:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from decimal import Decimal
-from typing import Any
+from typing import TYPE_CHECKING
 
 import bson
 from bson.binary import UuidRepresentation
@@ -18,11 +18,14 @@ from bson.codec_options import CodecOptions, TypeRegistry
 
 from phantomdb.frontends.document.errors import DocumentTooLarge
 
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
+
 DOCUMENT_BYTES_MAX = 16 << 20
 _is_limited = ContextVar("is_limited", default=False)
 
 
-def _storable(value: Any) -> Any:
+def _storable(value: object) -> object:
     """Converts a value that only SQL writes into documents to a type of BSON."""
     if isinstance(value, Decimal):
         return bson.Decimal128(value)
@@ -31,7 +34,7 @@ def _storable(value: Any) -> Any:
     return str(value)
 
 
-OPTIONS: CodecOptions[dict[str, Any]] = CodecOptions(
+OPTIONS: CodecOptions[Document] = CodecOptions(
     document_class=dict,
     uuid_representation=UuidRepresentation.STANDARD,
     type_registry=TypeRegistry(fallback_encoder=_storable),
@@ -48,7 +51,7 @@ def limited_sizes() -> Iterator[None]:
         _is_limited.reset(token)
 
 
-def check_size(document: Mapping[str, Any], old: Mapping[str, Any] | None = None) -> None:
+def check_size(document: Mapping[str, object], old: Mapping[str, object] | None = None) -> None:
     """DocumentTooLarge, inside limited_sizes(). One that is too large already, `old`, may change without growing."""
     if (
         _is_limited.get()
@@ -58,5 +61,5 @@ def check_size(document: Mapping[str, Any], old: Mapping[str, Any] | None = None
         raise DocumentTooLarge(f"the document would have {size} bytes, and may have {DOCUMENT_BYTES_MAX}")
 
 
-def bson_size(document: Mapping[str, Any]) -> int:
+def bson_size(document: Mapping[str, object]) -> int:
     return len(bson.encode(document, codec_options=OPTIONS))

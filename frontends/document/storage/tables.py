@@ -14,7 +14,7 @@ import copy
 import datetime
 import itertools
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from bson import ObjectId, Regex
@@ -83,7 +83,7 @@ class DocumentTable:
         self.validator = Validator(loads(self.table.validator)) if self.table.validator else None
         self.has_partial_indexes = any(index.predicate is not None for index in self.table.indexes)
         self.keys = engine.tables.committed_keys()
-        self.shapes: Bounded[Any, Any] = Bounded(CACHED_SHAPES)
+        self.shapes: Bounded[Hashable, Any] = Bounded(CACHED_SHAPES)
         self.locale = default_locale(self.table)
 
     # ---- indexes, for access.py
@@ -132,12 +132,14 @@ class DocumentTable:
         """Whether its entries have the order in which documents are sorted by the path."""
         raise NotImplementedError
 
-    def ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: Any, high: Any) -> list[ByteRange] | None:
+    def ranges(
+        self, keys: OrderedKeys, equal: Sequence[Sequence[object]], low: object, high: object
+    ) -> list[ByteRange] | None:
         """The ranges of keys whose first values are each one of `equal`, and whose next one is between the bounds.
         None: a value does not have the column's type."""
         raise NotImplementedError
 
-    def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], denied: Conjunct) -> list[ByteRange]:
+    def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[object]], denied: Conjunct) -> list[ByteRange]:
         """The ranges of keys for whose next value the condition `denied` is false."""
         raise NotImplementedError
 
@@ -147,8 +149,8 @@ class DocumentTable:
 
     # ---- rows
 
-    def check_id(self, identity: Any) -> None:
-        """InvalidIdField: an _id cannot have this class."""
+    def check_id(self, identity: object) -> None:
+        """Raises InvalidIdField if an _id cannot have the class of this value."""
         if isinstance(identity, list | tuple | Regex | re.Pattern):
             raise InvalidIdField(f"The '_id' value cannot be of type {values.type_name(identity)}")
 
@@ -168,7 +170,7 @@ class DocumentTable:
         """The row key of the document with this _id; None: no document can have it."""
         raise NotImplementedError
 
-    def with_id(self, document: Mapping[str, Any]) -> Document:
+    def with_id(self, document: Mapping[str, object]) -> Document:
         """A new document that has no _id yet."""
         raise NotImplementedError
 
@@ -198,11 +200,11 @@ class CollectionTable(DocumentTable):
             path = tuple(map(str, part.path)) or (ID,)
             try:
                 last = now - span
-            except OverflowError:  # no moment is that old
+            except OverflowError:  # no date is that old
                 continue
             gone: Tree = (
                 "or",
-                *(("lte", path, encode_document(moment)) for moment in (last, last.replace(tzinfo=None), last.date())),
+                *(("lte", path, encode_document(when)) for when in (last, last.replace(tzinfo=None), last.date())),
             )
             predicate = None if index.index.predicate is None else tree_in(index.index.predicate)
             rules.append(gone if predicate is None else ("and", predicate, gone))
@@ -243,7 +245,9 @@ class CollectionTable(DocumentTable):
     def is_ordered(self, index: Index | None, path: str) -> bool:
         return index is None or all(part.nulls_first != part.is_descending for part in index.columns)
 
-    def ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: Any, high: Any) -> list[ByteRange] | None:
+    def ranges(
+        self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: object, high: object
+    ) -> list[ByteRange] | None:
         null = JSON_NULL if keys is self.layout.keys else None
         low, high = (None if bound is None else _native(bound, null) for bound in (low, high))
         ranges = set()
@@ -254,7 +258,7 @@ class CollectionTable(DocumentTable):
                 ranges.add(class_range(keys, chosen, low, high))
         return sorted(ranges)
 
-    def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], denied: Conjunct) -> list[ByteRange]:
+    def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[object]], denied: Conjunct) -> list[ByteRange]:
         null = JSON_NULL if keys is self.layout.keys else None
         bound = _native(denied.value, null)
         chosen = [[_native(value, null) for value in alternatives] for alternatives in equal]
@@ -266,7 +270,7 @@ class CollectionTable(DocumentTable):
             }
         )
 
-    def with_id(self, document: Mapping[str, Any]) -> Document:
+    def with_id(self, document: Mapping[str, object]) -> Document:
         return {ID: ObjectId(), **document}
 
     def identity(self, document: Document, row: Row) -> Any:
@@ -287,7 +291,7 @@ class SqlTable(DocumentTable):
         return self.encoded_change(row_key, row if self._with_documents is None else self._with_documents(row))
 
     def encoded_change(self, row_key: bytes, row: Row) -> bytes:
-        fields: dict[str, Any] = {}
+        fields: Document = {}
         cells: Sequence[object] = row
         if not self.has_own_id and all(cells[position] is not HIDDEN for position in self._key_positions):
             fields[ID] = self._identity(row_key, row)
@@ -296,14 +300,14 @@ class SqlTable(DocumentTable):
                 fields[name] = _dated(value)
         return encode_document(fields)
 
-    def _identity(self, row_key: bytes, row: Row) -> Any:
+    def _identity(self, row_key: bytes, row: Row) -> object:
         if self.layout.has_hidden_key:
             return self.layout.keys.codec.decode(row_key)[0] if row_key else None
         if len(self._key_positions) == 1:
             return _dated(row[self._key_positions[0]])
         return {self.names[position]: _dated(row[position]) for position in self._key_positions}
 
-    def with_id(self, document: Mapping[str, Any]) -> Document:
+    def with_id(self, document: Mapping[str, object]) -> Document:
         return dict(document)
 
     def with_key_of(self, old: Document, new: Document) -> Document:
@@ -325,7 +329,7 @@ class SqlTable(DocumentTable):
             self._take_identity(identity, stored)
         # Documents show some values with less precision than the column has: unchanged ones keep the old row's value.
         before = {} if old is None else values.decode(self.encoded(b"", old))
-        row: list[Any] = []
+        row: list[object] = []
         for position, column in enumerate(self.table.columns):
             value = stored.get(column.name, MISSING)
             is_hidden = column.name not in before  # from the session's role
@@ -349,7 +353,7 @@ class SqlTable(DocumentTable):
             )
         return row
 
-    def _take_identity(self, identity: Any, stored: dict[str, Any]) -> None:
+    def _take_identity(self, identity: object, stored: Document) -> None:
         """A new document may also name its key as _id."""
         if self.layout.has_hidden_key:
             raise InvalidIdField(f'the _id of table "{self.table.name}", which has no primary key, is given by it')
@@ -434,8 +438,8 @@ class SqlTable(DocumentTable):
         return sorted({keys.range(chosen, low, high) for chosen in itertools.product(*exact)})
 
 
-def _dated(value: Any) -> Any:
-    """A value of a column as one of a document: days and moments become BSON's dates, in UTC."""
+def _dated(value: object) -> object:
+    """A value of a column as one of a document: dates and timestamps become BSON's dates, in UTC."""
     if value is JSON_NULL:
         return None
     if isinstance(value, datetime.datetime):
@@ -445,13 +449,13 @@ def _dated(value: Any) -> Any:
     return value
 
 
-def _native(value: Any, null: Any) -> Any:
+def _native(value: object, null: object) -> Any:
     """A value in core's classes."""
-    native: Any = decode_document(values.encode(value))
+    native: object = decode_document(values.encode(value))
     return null if native is None else native
 
 
-def _assigned(name: str, value: Any, target: Type) -> Any:
+def _assigned(name: str, value: object, target: Type) -> Any:
     """A value of a document converted for a column. TypeMismatch, and the errors of casts."""
     if target.kind is Kind.JSON:
         return value
@@ -473,7 +477,7 @@ def _assigned(name: str, value: Any, target: Type) -> Any:
     return caster(source, target, False)(value)
 
 
-def _exactly(value: Any, target: Type) -> Any:
+def _exactly(value: object, target: Type) -> Any:
     """The value of a column that equals a value of a document; MISSING: there is none."""
     if value is None:
         return None
@@ -495,9 +499,9 @@ class _Tables(dict[int, DocumentTable]):
 
 def document_table(engine: QueryEngine, table: Table) -> DocumentTable:
     """The shared object for a definition of a table."""
-    known = engine.shared(_Tables)
-    documents = known.get(table.id)
+    cache = engine.shared(_Tables)
+    documents = cache.get(table.id)
     if documents is None or documents.table is not table:
         layout = engine.tables.layouts.of(table)
-        documents = known[table.id] = (CollectionTable if table.is_flexible else SqlTable)(engine, layout)
+        documents = cache[table.id] = (CollectionTable if table.is_flexible else SqlTable)(engine, layout)
     return documents

@@ -45,7 +45,7 @@ class Update:
     paths: tuple[str, ...] | None = None  # that it may change; None: any
 
     def apply(self, document: Document, position: int | None = None) -> Document:
-        """A changed copy. ImmutableField: the update would change _id."""
+        """A changed copy. Raises ImmutableField if the update would change _id."""
         changed = self.change(document, position, False)
         _check_id(document, changed)
         return changed
@@ -64,7 +64,7 @@ class Update:
         return False
 
 
-def _is_same(old: Any, new: Any) -> bool:
+def _is_same(old: object, new: object) -> bool:
     with collated(None):
         return values.equal(old, new)
 
@@ -78,8 +78,8 @@ def _check_id(before: Document, after: Document) -> None:
 @of_some_depth
 def compile_update(
     update: Specification,
-    array_filters: Sequence[Mapping[str, Any]] | None = None,
-    variables: Mapping[str, Any] | None = None,
+    array_filters: Sequence[Mapping[str, object]] | None = None,
+    variables: Mapping[str, object] | None = None,
 ) -> Update:
     """Raises MongoDB's errors: FailedToParse for an unknown operator, ConflictingUpdateOperators and so on.
     `variables`: those of `let`, for a pipeline."""
@@ -128,7 +128,7 @@ class ReplacementUpdate(Update):
 class PipelineUpdate(Update):
     gives_all = True
 
-    def __init__(self, stages: Sequence[Mapping[str, Any]], variables: Mapping[str, Any]) -> None:
+    def __init__(self, stages: Sequence[Mapping[str, object]], variables: Mapping[str, object]) -> None:
         from phantomdb.frontends.document.stages.compiler import Context, compile_pipeline
 
         for stage in stages:
@@ -149,8 +149,8 @@ class PipelineUpdate(Update):
 _FAST = {"$set": (str, int, float, bool), "$inc": (int, float)}
 
 
-def fast_update(update: Any) -> FastUpdate | None:
-    """None: it is another kind of update."""
+def fast_update(update: object) -> FastUpdate | None:
+    """Returns the fast implementation of an update with one operator and one field; None for any other update."""
     if type(update) is not dict or len(update) != 1:
         return None
     ((operator, fields),) = update.items()
@@ -168,7 +168,7 @@ def fast_update(update: Any) -> FastUpdate | None:
 class FastUpdate(Update):
     """$set or $inc of one field with a plain value, in an object. OperatorUpdate does all else."""
 
-    def __init__(self, update: Mapping[str, Any], is_sum: bool, steps: list[str], value: Any) -> None:
+    def __init__(self, update: Mapping[str, object], is_sum: bool, steps: list[str], value: Any) -> None:
         self._update, self._is_sum, self._steps, self._value = update, is_sum, steps, value
         self.paths = (".".join(steps),)
 
@@ -213,7 +213,7 @@ class _Step(Struct, frozen=True):
 
 
 class OperatorUpdate(Update):
-    def __init__(self, update: Mapping[str, Any], array_filters: Sequence[Mapping[str, Any]]) -> None:
+    def __init__(self, update: Mapping[str, object], array_filters: Sequence[Mapping[str, object]]) -> None:
         self.chosen = _compile_array_filters(array_filters)
         used: set[str] = set()
         steps: list[_Step] = []
@@ -279,7 +279,7 @@ class OperatorUpdate(Update):
             raise BadValue(f"Too many positional (i.e. '$') elements found in path '{path}'")
         return used
 
-    def _rename(self, source: str, target: Any) -> _Step:
+    def _rename(self, source: str, target: object) -> _Step:
         if not isinstance(target, str):
             raise BadValue(f"The 'to' field for $rename must be a string: {source}: {target!r:.60}")
         self._check_path(target)
@@ -345,8 +345,8 @@ def _path_order(steps: tuple[str, ...]) -> list[tuple[int, int, str]]:
 
 
 def _check_conflicts(paths: Iterable[tuple[str, ...]]) -> None:
-    """ConflictingUpdateOperators: a path equals another or leads into it, or an array has both chosen elements and
-    other paths."""
+    """Raises ConflictingUpdateOperators if a path equals another or leads into it, or if an array has both chosen
+    elements and other paths."""
     seen: set[tuple[str, ...]] = set()
     takes_elements: dict[tuple[str, ...], bool] = {}
     for path in sorted(paths):
@@ -361,8 +361,8 @@ def _check_conflicts(paths: Iterable[tuple[str, ...]]) -> None:
         seen.add(path)
 
 
-def _compile_array_filters(array_filters: Sequence[Mapping[str, Any]]) -> dict[str, Callable[[Any], bool]]:
-    chosen: dict[str, Callable[[Any], bool]] = {}
+def _compile_array_filters(array_filters: Sequence[Mapping[str, object]]) -> dict[str, Callable[[object], bool]]:
+    chosen: dict[str, Callable[[object], bool]] = {}
     for item in array_filters:
         if not isinstance(item, Mapping):
             raise TypeError(f"an array filter must be an instance of dict, not {type(item).__name__}")
@@ -384,7 +384,7 @@ def _compile_array_filters(array_filters: Sequence[Mapping[str, Any]]) -> dict[s
     return chosen
 
 
-def _element_test(name: str, filter_: Filter) -> Callable[[Any], bool]:
+def _element_test(name: str, filter_: Filter) -> Callable[[object], bool]:
     return lambda element: filter_.matches({name: element})
 
 

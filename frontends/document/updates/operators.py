@@ -30,16 +30,16 @@ class Operation(Struct, frozen=True):
     is_lenient: bool = False  # whether its path may lead into a value without fields
 
 
-def set_(_path: str, value: Any) -> Operation:
+def set_(_path: str, value: object) -> Operation:
     new = stored(value)
     return Operation(lambda _old: new)
 
 
-def unset(_path: str, _value: Any) -> Operation:
+def unset(_path: str, _value: object) -> Operation:
     return Operation(lambda _old: MISSING, creates=False, is_lenient=True)
 
 
-def _number(name: str, path: str, operand: Any) -> Any:
+def _number(name: str, path: str, operand: object) -> Any:
     value = stored(operand)
     if not values.is_number(value):
         raise TypeMismatch(
@@ -52,7 +52,7 @@ def _number(name: str, path: str, operand: Any) -> Any:
 def _arithmetic(name: str, path: str, value: Any, function: Callable[[Any, Any], Any], start: Any) -> Operation:
     amount = _number(name, path, value)
 
-    def change(old: Any) -> Any:
+    def change(old: Any) -> object:
         if old is MISSING:
             old = start
         elif not values.is_number(old):
@@ -78,11 +78,11 @@ def mul(path: str, value: Any) -> Operation:
     return _arithmetic("$mul", path, value, lambda a, b: a * b, 0)
 
 
-def _extreme(value: Any, sign: int) -> Operation:
+def _extreme(value: object, sign: int) -> Operation:
     new = stored(value)
     key = order_key(new)
 
-    def change(old: Any) -> Any:
+    def change(old: object) -> object:
         if old is MISSING:
             return new
         other = order_key(old)
@@ -91,15 +91,15 @@ def _extreme(value: Any, sign: int) -> Operation:
     return Operation(change)
 
 
-def min_(_path: str, value: Any) -> Operation:
+def min_(_path: str, value: object) -> Operation:
     return _extreme(value, -1)
 
 
-def max_(_path: str, value: Any) -> Operation:
+def max_(_path: str, value: object) -> Operation:
     return _extreme(value, 1)
 
 
-def current_date(path: str, value: Any) -> Operation:
+def current_date(path: str, value: object) -> Operation:
     kind = "date"
     if isinstance(value, Mapping):
         if set(value) != {"$type"}:
@@ -116,11 +116,11 @@ def current_date(path: str, value: Any) -> Operation:
             f"or a $type expression ({{$type: 'timestamp/date'}}) ({path})"
         )
 
-    def change(_old: Any) -> Any:
-        moment = utc_now()
+    def change(_old: object) -> object:
+        when = utc_now()
         if kind == "timestamp":
-            return Timestamp(int(moment.timestamp()), moment.microsecond + 1)  # two within a second differ
-        return moment.replace(tzinfo=None, microsecond=moment.microsecond // 1000 * 1000)
+            return Timestamp(int(when.timestamp()), when.microsecond + 1)  # two within a second differ
+        return when.replace(tzinfo=None, microsecond=when.microsecond // 1000 * 1000)
 
     return Operation(change)
 
@@ -128,7 +128,7 @@ def current_date(path: str, value: Any) -> Operation:
 # -------------------------------------------------------------------- arrays
 
 
-def _array(name: str, path: str, old: Any) -> list[Any]:
+def _array(name: str, path: str, old: object) -> list[object]:
     if old is MISSING:
         return []
     if not isinstance(old, list):
@@ -136,7 +136,7 @@ def _array(name: str, path: str, old: Any) -> list[Any]:
     return old
 
 
-def push(path: str, value: Any) -> Operation:
+def push(path: str, value: object) -> Operation:
     if not (isinstance(value, Mapping) and "$each" in value):
         new = stored(value)
         return Operation(lambda old: [*_array("$push", path, old), new])
@@ -152,7 +152,7 @@ def push(path: str, value: Any) -> Operation:
         raise BadValue(f"The value for $slice must be an integer value but was given type: {values.type_name(slice_)}")
     order = _push_order(value["$sort"]) if "$sort" in value else None
 
-    def change(old: Any) -> Any:
+    def change(old: object) -> object:
         array = list(_array("$push", path, old))
         if index is None:
             array += items
@@ -168,7 +168,7 @@ def push(path: str, value: Any) -> Operation:
     return Operation(change)
 
 
-def _each(name: str, items: Any) -> list[Any]:
+def _each(name: str, items: object) -> list[object]:
     if not isinstance(items, list | tuple):
         raise BadValue(
             f"The argument to $each in {name} must be an array but it was of type: {values.type_name(items)}"
@@ -176,7 +176,7 @@ def _each(name: str, items: Any) -> list[Any]:
     return [stored(item) for item in items]
 
 
-def _push_order(specification: Any) -> Callable[[list[Any]], list[Any]]:
+def _push_order(specification: object) -> Callable[[list[object]], list[object]]:
     if not isinstance(specification, Mapping):
         if whole(specification) not in (1, -1):
             raise BadValue("The $sort element value must be either 1 or -1")
@@ -189,7 +189,7 @@ def _push_order(specification: Any) -> Callable[[list[Any]], list[Any]]:
     return compile_element_sort(specification)
 
 
-def add_to_set(path: str, value: Any) -> Operation:
+def add_to_set(path: str, value: object) -> Operation:
     if isinstance(value, Mapping) and next(iter(value), "") == "$each":
         if len(value) > 1:
             raise BadValue(
@@ -199,7 +199,7 @@ def add_to_set(path: str, value: Any) -> Operation:
     else:
         items = [stored(value)]
 
-    def change(old: Any) -> Any:
+    def change(old: object) -> object:
         array = _array("$addToSet", path, old)
         keys = {order_key(item) for item in array}
         added = []
@@ -213,12 +213,12 @@ def add_to_set(path: str, value: Any) -> Operation:
     return Operation(change)
 
 
-def pop(path: str, value: Any) -> Operation:
+def pop(path: str, value: object) -> Operation:
     end = whole(value)
     if end not in (1, -1):
         raise FailedToParse(f"$pop expects 1 or -1, found: {value!r:.40}")
 
-    def change(old: Any) -> Any:
+    def change(old: object) -> object:
         if old is MISSING:
             return MISSING
         if not isinstance(old, list):
@@ -228,8 +228,8 @@ def pop(path: str, value: Any) -> Operation:
     return Operation(change, creates=False)
 
 
-def _removing(name: str, is_gone: Callable[[Any], bool]) -> Operation:
-    def change(old: Any) -> Any:
+def _removing(name: str, is_gone: Callable[[object], bool]) -> Operation:
+    def change(old: object) -> object:
         if old is MISSING:
             return MISSING
         if not isinstance(old, list):
@@ -254,7 +254,7 @@ def pull(_path: str, value: Any) -> Operation:
     return _removing("$pull", lambda item: order_key(item) == key)
 
 
-def pull_all(_path: str, value: Any) -> Operation:
+def pull_all(_path: str, value: object) -> Operation:
     if not isinstance(value, list | tuple):
         raise BadValue(f"$pullAll requires an array argument but was given a {values.type_name(value)}")
     keys = {order_key(stored(item)) for item in value}
@@ -264,7 +264,7 @@ def pull_all(_path: str, value: Any) -> Operation:
 # -------------------------------------------------------------------- bits
 
 
-def bit(path: str, value: Any) -> Operation:
+def bit(path: str, value: object) -> Operation:
     if not isinstance(value, Mapping):
         raise BadValue(
             "The $bit modifier is not compatible with a "
@@ -284,7 +284,7 @@ def bit(path: str, value: Any) -> Operation:
                 f"'{values.type_name(operand)}' is not supported here: {{{name}: {operand!r:.40}}}"
             )
 
-    def change(old: Any) -> Any:
+    def change(old: object) -> object:
         new = 0 if old is MISSING else old
         if not isinstance(new, int) or isinstance(new, bool):
             raise BadValue(f"Cannot apply $bit to a value of non-integral type: '{path}' is of {values.type_name(old)}")
@@ -295,7 +295,7 @@ def bit(path: str, value: Any) -> Operation:
     return Operation(change)
 
 
-OPERATORS: dict[str, Callable[[str, Any], Operation]] = {
+OPERATORS: dict[str, Callable[[str, object], Operation]] = {
     "$set": set_,
     "$setOnInsert": set_,
     "$unset": unset,

@@ -42,7 +42,8 @@ class Find(NamedTuple):
 
 
 def _parts(data: bytes) -> tuple[int, bytes, bytes] | None:
-    """(number, bytes around the filter, filter) of a message; None: it is not such a find."""
+    """Splits a find into the message's number, the bytes around the filter, and the filter. None for a message that
+    cannot be cached."""
     if len(data) <= _COMMAND_AT + 20 or not data.startswith(_NAME, _COMMAND_AT):
         return None
     length, number, _, kind, flags, section, size = _HEAD.unpack_from(data)

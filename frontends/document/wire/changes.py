@@ -17,7 +17,7 @@ from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
 
 
-def insert(context: Context, command: Command) -> dict[str, Any]:
+def insert(context: Context, command: Command) -> Document:
     collection, documents = context.collection(command), _list(command, "documents")
     is_ordered = command.take("ordered", True)
     validates = not command.take("bypassDocumentValidation", False)
@@ -36,7 +36,7 @@ def insert(context: Context, command: Command) -> dict[str, Any]:
     return {"n": len(documents), "ok": 1.0}
 
 
-def update(context: Context, command: Command) -> dict[str, Any]:
+def update(context: Context, command: Command) -> Document:
     collection, statements = context.collection(command), _list(command, "updates")
     validates, let, is_ordered = _common(command)
     command.done()
@@ -62,7 +62,7 @@ def update(context: Context, command: Command) -> dict[str, Any]:
     return _failed(result["nMatched"] + result["nUpserted"], result, **details)
 
 
-def delete(context: Context, command: Command) -> dict[str, Any]:
+def delete(context: Context, command: Command) -> Document:
     collection, statements = context.collection(command), _list(command, "deletes")
     validates, let, is_ordered = _common(command)
     command.done()
@@ -77,8 +77,9 @@ def _list(command: Command, name: str) -> list[Any]:
     return items
 
 
-def _common(command: Command) -> tuple[bool, dict[str, Any] | None, bool]:
-    """(whether to validate documents, variables, whether to stop at the first error)"""
+def _common(command: Command) -> tuple[bool, Document | None, bool]:
+    """Takes the options that all writes have: whether to validate documents, the variables, and whether to stop at the
+    first error."""
     return (
         not command.take("bypassDocumentValidation", False),
         command.take_variables(),
@@ -108,11 +109,11 @@ class _Refused:
 
 def run(
     collection: Collection,
-    statements: Sequence[tuple[str, dict[str, Any]]],
+    statements: Sequence[tuple[str, Document]],
     is_ordered: bool,
     validates: bool,
-    let: dict[str, Any] | None,
-) -> dict[str, Any]:
+    let: Document | None,
+) -> Document:
     """Runs changes and returns PyMongo's raw result with their errors. `statements`: (kind, fields), where the kind is
     "insert", "update" or "delete"."""
     requests = bulk.Requests(validates, let)
@@ -134,11 +135,11 @@ def run(
     return result
 
 
-def _add_insert(requests: bulk.Requests, statement: dict[str, Any]) -> None:
+def _add_insert(requests: bulk.Requests, statement: Document) -> None:
     requests.add_insert(statement["document"])
 
 
-def _add_update(requests: bulk.Requests, statement: dict[str, Any]) -> None:
+def _add_update(requests: bulk.Requests, statement: Document) -> None:
     rest = dict(statement)
     filter_, change = rest.pop("q"), rest.pop("u")
     is_many, upsert = bool(rest.pop("multi", False)), bool(rest.pop("upsert", False))
@@ -153,7 +154,7 @@ def _add_update(requests: bulk.Requests, statement: dict[str, Any]) -> None:
         requests.add_replace(filter_, change, upsert, **options)
 
 
-def _add_delete(requests: bulk.Requests, statement: dict[str, Any]) -> None:
+def _add_delete(requests: bulk.Requests, statement: Document) -> None:
     rest = dict(statement)
     filter_, limit = rest.pop("q"), rest.pop("limit", 0)
     collation, hint = rest.pop("collation", None), rest.pop("hint", None)
@@ -161,7 +162,7 @@ def _add_delete(requests: bulk.Requests, statement: dict[str, Any]) -> None:
     requests.add_delete(filter_, limit, collation, hint)
 
 
-def _refuse(name: str, options: dict[str, Any]) -> None:
+def _refuse(name: str, options: Document) -> None:
     for option, value in options.items():
         if value:
             raise CommandNotSupported(f"{name}: the argument {option} is not supported")
@@ -170,7 +171,7 @@ def _refuse(name: str, options: dict[str, Any]) -> None:
 _ADD = {"insert": _add_insert, "update": _add_update, "delete": _add_delete}
 
 
-def _write_error(index: int, error: DocumentError) -> dict[str, Any]:
+def _write_error(index: int, error: DocumentError) -> Document:
     details = error.details or {}
     return {
         "index": index,
@@ -180,7 +181,7 @@ def _write_error(index: int, error: DocumentError) -> dict[str, Any]:
     }
 
 
-def _failed(count: int, result: dict[str, Any], **others: Any) -> dict[str, Any]:
+def _failed(count: int, result: Document, **others: object) -> Document:
     """An answer with the errors of `result`, if any."""
     answer = {"n": count, **others, "ok": 1.0}
     if errors := result.get("writeErrors"):
@@ -188,7 +189,7 @@ def _failed(count: int, result: dict[str, Any], **others: Any) -> dict[str, Any]
     return answer
 
 
-def find_and_modify(context: Context, command: Command) -> dict[str, Any]:
+def find_and_modify(context: Context, command: Command) -> Document:
     collection = context.collection(command)
     filter_, change = command.take("query", {}), command.take("update")
     removes, upsert, gives_new = command.take("remove"), command.take("upsert", False), command.take("new", False)

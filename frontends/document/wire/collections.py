@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from bson import Int64
 
@@ -15,11 +15,14 @@ from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
 from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, ChangeCursor, TailCursor
 
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
+
 _COUNT = {"$group": {"_id": 1, "n": {"$sum": 1}}}  # PyMongo's count_documents()
 _NO_COLLECTION = "aggregate"  # the collection's name if the pipeline begins with $documents
 
 
-def find(context: Context, command: Command) -> dict[str, Any]:
+def find(context: Context, command: Command) -> Document:
     collection = context.collection(command)
     filter_, options = command.take("filter"), _find_options(command)
     count, is_single = command.take("batchSize"), command.take("singleBatch", False)
@@ -38,9 +41,7 @@ def find(context: Context, command: Command) -> dict[str, Any]:
     return context.first_batch(command, iter(collection.find(filter_, **options)), count, is_single=is_single)
 
 
-def _tail(
-    context: Context, command: Command, options: dict[str, Any], count: int | None, *, awaits: bool
-) -> dict[str, Any]:
+def _tail(context: Context, command: Command, options: Document, count: int | None, *, awaits: bool) -> Document:
     session = context.session  # which the cursor keeps, while the context goes on with another
     collection = DocumentDatabase(lambda: session).collection(command.collection)
     tail, namespace = collection.find(**options)._tail(), f"{command.database}.{command.value}"
@@ -48,7 +49,7 @@ def _tail(
     return context.keep(command, cursor, cursor.batch(FIRST_BATCH if count is None else count, 0))
 
 
-def _find_options(command: Command) -> dict[str, Any]:
+def _find_options(command: Command) -> Document:
     options = {
         "projection": command.take("projection"),
         "skip": command.take("skip"),
@@ -62,7 +63,7 @@ def _find_options(command: Command) -> dict[str, Any]:
     return {name: value for name, value in options.items() if value}
 
 
-def aggregate(context: Context, command: Command) -> dict[str, Any]:
+def aggregate(context: Context, command: Command) -> Document:
     pipeline, options = command.take("pipeline"), command.take("cursor", {})
     if not isinstance(pipeline, list):
         raise FailedToParse("'pipeline' must be an array")
@@ -89,7 +90,7 @@ def aggregate(context: Context, command: Command) -> dict[str, Any]:
     return context.first_batch(command, documents, options.get("batchSize"))
 
 
-def _watch(context: Context, command: Command, pipeline: list[Any], options: dict[str, Any]) -> dict[str, Any]:
+def _watch(context: Context, command: Command, pipeline: list[Any], options: Document) -> Document:
     stream_options = dict(pipeline[0]["$changeStream"])
     is_everywhere = bool(stream_options.pop("allChangesForCluster", False))
     names = {
@@ -122,7 +123,7 @@ def _watch(context: Context, command: Command, pipeline: list[Any], options: dic
         raise
 
 
-def get_more(context: Context, command: Command) -> dict[str, Any]:
+def get_more(context: Context, command: Command) -> Document:
     command.take("collection")
     count = command.take("batchSize")
     command.done()
@@ -131,7 +132,7 @@ def get_more(context: Context, command: Command) -> dict[str, Any]:
     )
 
 
-def kill_cursors(context: Context, command: Command) -> dict[str, Any]:
+def kill_cursors(context: Context, command: Command) -> Document:
     numbers, user = set(command.take("cursors", [])), context.session.identity.user
     command.done()
     killed = context.cursors.kill(lambda number, cursor: number in numbers and cursor.user == user)
@@ -144,7 +145,7 @@ def kill_cursors(context: Context, command: Command) -> dict[str, Any]:
     }
 
 
-def count(context: Context, command: Command) -> dict[str, Any]:
+def count(context: Context, command: Command) -> Document:
     collection = context.collection(command)
     filter_, skip, limit = command.take("query", {}), command.take("skip", 0), command.take("limit", 0)
     hint, collation = command.take("hint"), command.take("collation")
@@ -158,7 +159,7 @@ def count(context: Context, command: Command) -> dict[str, Any]:
     return {"n": number, "ok": 1.0}
 
 
-def distinct(context: Context, command: Command) -> dict[str, Any]:
+def distinct(context: Context, command: Command) -> Document:
     collection = context.collection(command)
     key, filter_, hint = command.take("key"), command.take("query"), command.take("hint")
     collation = command.take("collation")
@@ -166,7 +167,7 @@ def distinct(context: Context, command: Command) -> dict[str, Any]:
     return {"values": collection.distinct(key, filter_, hint=hint, collation=collation), "ok": 1.0}
 
 
-def explain(context: Context, command: Command) -> dict[str, Any]:
+def explain(context: Context, command: Command) -> Document:
     """The plan of a find, count or aggregate."""
     if not isinstance(command.value, dict):
         raise FailedToParse("explain: a command is expected")

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.frontends.document.cursor import refuse_others
 from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse, InvalidOptions
 from phantomdb.frontends.document.expressions.compiler import compile_expression
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
 
 # Options of sessions and of read and write concerns. Every read sees all acknowledged commits, whatever it asks for.
 _OF_SERVERS = (
@@ -27,10 +30,10 @@ _OF_SERVERS = (
 
 
 class Command:
-    """`value`: the value of the command's name, mostly a collection. take() removes an option, so that done() finds the
-    unknown ones."""
+    """A command of a client. `value` is the value under the command's name, mostly a collection. take() removes an
+    option, so that done() finds the unknown ones."""
 
-    def __init__(self, document: dict[str, Any]) -> None:
+    def __init__(self, document: Document) -> None:
         if not document:
             raise FailedToParse("a command is a document whose first name is that of the command")
         self.name = next(iter(document))
@@ -58,19 +61,19 @@ class Command:
 
     @property
     def collection(self) -> str:
-        """The name of the collection. FailedToParse: the value is not a name."""
+        """The name of the collection. Raises FailedToParse if the value is not a name."""
         if not isinstance(self.value, str) or not self.value:
             raise FailedToParse(f"{self.name}: the name of a collection is expected, not {self.value!r}")
         return self.value
 
-    def take(self, name: str, default: Any = None) -> Any:
+    def take(self, name: str, default: object = None) -> Any:
         value = self._options.pop(name, None)
         return default if value is None else value
 
     def peek(self, name: str) -> Any:
         return self._options.get(name)
 
-    def take_variables(self) -> dict[str, Any] | None:
+    def take_variables(self) -> Document | None:
         """The variables of `let`, which are constants or constant expressions."""
         variables = self.take("let")
         return variables and {
@@ -78,20 +81,20 @@ class Command:
             for name, value in variables.items()
         }
 
-    def all(self) -> dict[str, Any]:
+    def all(self) -> Document:
         """Takes all remaining options."""
         options, self._options = self._options, {}
         return options
 
-    def give(self, options: dict[str, Any]) -> None:
+    def give(self, options: Document) -> None:
         """Puts back the options that all() has taken."""
         self._options = dict(options)
 
     def done(self) -> None:
-        """CommandNotSupported: an option was not taken."""
+        """Raises CommandNotSupported if an option with an effect was not taken."""
         refuse_others(self.name, self._options)
 
 
-def session_of(lsid: Any) -> bytes | None:
+def session_of(lsid: object) -> bytes | None:
     identity = lsid.get("id") if isinstance(lsid, dict) else None
     return getattr(identity, "bytes", None) or (bytes(identity) if isinstance(identity, bytes) else None)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown, CorruptionError, NotLeader, PhantomError
 from phantomdb.core.roles import Role
@@ -62,7 +62,7 @@ _CONTROL = {
 
 
 class DocumentConnection:
-    """`login`: (key or None) -> core session."""
+    """One connection that speaks MongoDB's protocol. `login` returns the core session for a key, or for None."""
 
     def __init__(self, login: Callable[[str | None], Session], node: Node) -> None:
         self.is_open = True
@@ -74,8 +74,8 @@ class DocumentConnection:
 
     def receive(self, data: bytes) -> bytes:
         """Adds received bytes and returns the answer to the first message, or b"" if it is incomplete or needs none.
-        While has_more is true, receive(b"") answers the next one. CorruptionError, LimitExceeded: close the
-        connection."""
+        While has_more is true, receive(b"") answers the next one. After CorruptionError or LimitExceeded the connection
+        must be closed."""
         self._received += data
         request = next(requests(self._received), None)
         return b"" if request is None else self._answer(request)
@@ -215,7 +215,8 @@ class DocumentConnection:
             return self._run_once(session, context, command, run, command.number)
 
     def _require_leader(self, context: Context, command: Command) -> None:
-        """NotLeader, unless this node leads or a follower may answer. A cursor goes on at the node that has it."""
+        """Raises NotLeader unless this node leads or a follower may answer. A cursor goes on at the node that has
+        it."""
         numbers = (
             [command.value]
             if command.name == "getMore"
@@ -321,7 +322,7 @@ def _shared(context: Context) -> Shared:
 
 
 def _operations_of(command: Command) -> tuple[str, int]:
-    """(kind, number) for the opcounters of serverStatus."""
+    """Returns the kind and the number of a command's operations, for the opcounters of serverStatus."""
     if command.name in _STATEMENTS:
         statements = command.peek(_STATEMENTS[command.name])
         return command.name, len(statements) if isinstance(statements, list) else 1
@@ -330,7 +331,7 @@ def _operations_of(command: Command) -> tuple[str, int]:
 
 def _only_reads(command: Command) -> bool:
     """Whether a follower can answer the command."""
-    pipeline: Any = command.peek("pipeline")
+    pipeline: object = command.peek("pipeline")
     return (command.name in _READS and not command.peek("tailable")) or (
         command.name == "aggregate"
         and isinstance(pipeline, list)

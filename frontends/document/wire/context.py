@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.definition import create_database
 from phantomdb.core.roles import Role
@@ -15,6 +15,7 @@ from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, Cursors, Open
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.command import Command
 
 COLLECTIONS_MAX = 1000  # that a context caches
@@ -29,7 +30,7 @@ class Context:
         self._collections: Bounded[tuple[str, str], Collection] = Bounded(COLLECTIONS_MAX)
 
     def collection(self, command: Command) -> Collection:
-        """The collection of a command. InvalidName."""
+        """The collection of a command. Raises InvalidName."""
         key = command.database, command.collection
         collection = self._collections.get(key)
         if collection is None:
@@ -52,8 +53,8 @@ class Context:
                 )
 
     def first_batch(
-        self, command: Command, documents: Iterator[Any], count: int | None, *, is_single: bool = False
-    ) -> dict[str, Any]:
+        self, command: Command, documents: Iterator[Document], count: int | None, *, is_single: bool = False
+    ) -> Document:
         """The answer with the first documents; a cursor keeps the others."""
         close = getattr(documents, "close", lambda: None)
         cursor = OpenCursor(documents, f"{command.database}.{command.value}", self.session.identity.user, close)
@@ -66,7 +67,7 @@ class Context:
             cursor.close()
         return self.keep(command, cursor, batch)
 
-    def keep(self, command: Command, cursor: OpenCursor, batch: tuple[list[bytes], dict[str, Any]]) -> dict[str, Any]:
+    def keep(self, command: Command, cursor: OpenCursor, batch: tuple[list[bytes], Document]) -> Document:
         number = 0
         if not cursor.is_done:
             cursor.session, cursor.client_session = self.session, command.session

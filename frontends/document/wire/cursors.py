@@ -6,7 +6,7 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from bson import Int64
 
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.watching import ChangeStream
 
 IDLE_S = 600.0  # after which an idle cursor is closed, as in MongoDB
@@ -29,7 +30,7 @@ FIRST_BATCH = 101  # documents
 class OpenCursor:
     """Documents that a client fetches in batches. `close`: releases the snapshot."""
 
-    def __init__(self, documents: Iterator[Any], namespace: str, user: str, close: Callable[[], object]) -> None:
+    def __init__(self, documents: Iterator[Document], namespace: str, user: str, close: Callable[[], object]) -> None:
         self._documents, self.namespace, self.user, self._close = documents, namespace, user, close
         self.mutex = threading.Lock()  # held while a batch is fetched
         self.used_s = time.monotonic()
@@ -39,8 +40,8 @@ class OpenCursor:
         self.cancellation: Cancellation | None = None  # of the command that opened it; its reads check that
         self.client_session: bytes | None = None
 
-    def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], dict[str, Any]]:
-        """(next documents, other fields of the answer)"""
+    def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], Document]:
+        """Returns the next documents as BSON, and the other fields of the answer."""
         encoded_documents: list[bytes] = []
         size = 0
         while not self.is_done:
@@ -75,9 +76,9 @@ class ChangeCursor(OpenCursor):
         super().__init__(events, namespace, user, events.close)
         self._events, self._term = events, term
 
-    def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], dict[str, Any]]:
-        """NotLeader: the node no longer leads. It may be cut off and hear of no more changes, so the client must
-        resume at the leader."""
+    def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], Document]:
+        """Returns the next events. Raises NotLeader if the node no longer leads: it may be cut off and hear of no more
+        changes, so the client must resume at the leader."""
         events: list[bytes] = []
         size, deadline = 0, time.monotonic() + (1.0 if max_time_ms is None else max_time_ms / 1000)
         while len(events) < (FIRST_BATCH if count is None else count) and size < BATCH_BYTES // 2:
@@ -100,8 +101,8 @@ class TailCursor(OpenCursor):
         super().__init__(tail, namespace, user, tail.close)
         self._tail, self._term, self._awaits = tail, term, awaits
 
-    def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], dict[str, Any]]:
-        """NotLeader: as for a change stream."""
+    def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], Document]:
+        """Returns the next documents. Raises NotLeader if the node no longer leads, as a change stream does."""
         documents: list[bytes] = []
         size, deadline = 0, time.monotonic() + (AWAIT_S if max_time_ms is None else max_time_ms / 1000)
         while len(documents) != count:
@@ -121,9 +122,7 @@ class TailCursor(OpenCursor):
         return documents, {}
 
 
-def batch_answer(
-    cursor: OpenCursor, number: int, batch: tuple[list[bytes], dict[str, Any]], name: str
-) -> dict[str, Any]:
+def batch_answer(cursor: OpenCursor, number: int, batch: tuple[list[bytes], Document], name: str) -> Document:
     documents, more = batch
     return {
         "cursor": with_array(
@@ -154,7 +153,7 @@ class Cursors:
 
     def more(
         self, number: int, user: str, count: int | None, max_time_ms: int | None, running: Cancellation | None = None
-    ) -> dict[str, Any]:
+    ) -> Document:
         """The next batch of a cursor, for the command that `running` ends. May raise CursorNotFound."""
         cursor = self._cursors.get(number)
         if cursor is None or cursor.user != user:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from pymongo.operations import IndexModel
 
@@ -16,28 +16,31 @@ from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
 
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
+
 MAIN = "main"  # the database that always exists
 
 
-def run_shared(context: Context, command: Command) -> dict[str, Any]:
+def run_shared(context: Context, command: Command) -> Document:
     """A command that a database in this process has, too."""
     return context.documents.command({command.name: command.value, **command.all()})
 
 
-def data_size(context: Context, command: Command) -> dict[str, Any]:
-    """It names its database itself."""
+def data_size(context: Context, command: Command) -> Document:
+    """Runs dataSize, which names its database in its namespace."""
     context.session.name = command.collection.partition(".")[0]
     return run_shared(context, command)
 
 
-def drop(context: Context, command: Command) -> dict[str, Any]:
+def drop(context: Context, command: Command) -> Document:
     collection = context.collection(command)
     command.done()
     collection.drop()
     return {"ns": f"{command.database}.{command.value}", "ok": 1.0}
 
 
-def drop_whole_database(context: Context, command: Command) -> dict[str, Any]:
+def drop_whole_database(context: Context, command: Command) -> Document:
     """Drops a database with everything in it."""
     command.done()
     session, name = context.session, command.database
@@ -58,7 +61,7 @@ def drop_whole_database(context: Context, command: Command) -> dict[str, Any]:
     return {"dropped": name, "ok": 1.0}
 
 
-def list_collections(context: Context, command: Command) -> dict[str, Any]:
+def list_collections(context: Context, command: Command) -> Document:
     options, filter_ = command.take("cursor", {}), command.take("filter")
     names_only = command.take("nameOnly")
     command.take("authorizedCollections")
@@ -75,14 +78,14 @@ def list_collections(context: Context, command: Command) -> dict[str, Any]:
     return context.first_batch(command, iter(entries), options.get("batchSize"))
 
 
-def create(context: Context, command: Command) -> dict[str, Any]:
+def create(context: Context, command: Command) -> Document:
     if (index := command.take("idIndex")) is not None and index.get("key") != {"_id": 1}:
         raise BadValue("idIndex: every collection has the index {_id: 1}, with the collation of the collection")
     context.make_database()
     return run_shared(context, command)
 
 
-def rename(context: Context, command: Command) -> dict[str, Any]:
+def rename(context: Context, command: Command) -> Document:
     source, target = command.collection.partition(".")[::2], str(command.take("to")).partition(".")[::2]
     drops = command.take("dropTarget", False)
     command.done()
@@ -93,7 +96,7 @@ def rename(context: Context, command: Command) -> dict[str, Any]:
     return {"ok": 1.0}
 
 
-def shard(context: Context, command: Command) -> dict[str, Any]:
+def shard(context: Context, command: Command) -> Document:
     """The commands of sharding go to the database admin, and name their own."""
     if command.name != "enableSharding":
         context.session.name = command.collection.partition(".")[0]
@@ -101,7 +104,7 @@ def shard(context: Context, command: Command) -> dict[str, Any]:
     return run_shared(context, command)
 
 
-def create_indexes(context: Context, command: Command) -> dict[str, Any]:
+def create_indexes(context: Context, command: Command) -> Document:
     collection, wanted = context.collection(command), command.take("indexes", [])
     command.take("ignoreUnknownIndexOptions")  # not honoured: an option may change what the index means
     command.done()
@@ -124,12 +127,12 @@ def create_indexes(context: Context, command: Command) -> dict[str, Any]:
     }
 
 
-def create_search_indexes(context: Context, command: Command) -> dict[str, Any]:
+def create_search_indexes(context: Context, command: Command) -> Document:
     context.make_database()
     return run_shared(context, command)
 
 
-def drop_indexes(context: Context, command: Command) -> dict[str, Any]:
+def drop_indexes(context: Context, command: Command) -> Document:
     collection, doomed = context.collection(command), command.take("index")
     command.done()
     before = len(list(collection.list_indexes()))
@@ -138,7 +141,7 @@ def drop_indexes(context: Context, command: Command) -> dict[str, Any]:
     return {"nIndexesWas": before, "ok": 1.0}
 
 
-def list_indexes(context: Context, command: Command) -> dict[str, Any]:
+def list_indexes(context: Context, command: Command) -> Document:
     collection, options = context.collection(command), command.take("cursor", {})
     command.done()
     indexes = list(collection.list_indexes())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from bson.errors import BSONError
 from pymongo.errors import BulkWriteError, OperationFailure, PyMongoError
@@ -12,6 +12,7 @@ from phantomdb.core.errors.statements import InsufficientPrivilege, StatementCan
 from phantomdb.frontends.document.errors import DocumentError
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.command import Command
 
 # MongoDB's code and name for errors that are not DocumentErrors.
@@ -79,9 +80,9 @@ class UnsatisfiableWriteConcern(DocumentError):
     number, code_name, phantom_code = 100, "UnsatisfiableWriteConcern", "document_write_concern"
 
 
-def failure(error: BaseException, command: Command | None = None) -> dict[str, Any]:
+def failure(error: BaseException, command: Command | None = None) -> Document:
     """The answer to a command that has failed."""
-    reply: dict[str, Any] = {"ok": 0.0, "errmsg": str(error).partition(", full error: ")[0]}
+    reply: Document = {"ok": 0.0, "errmsg": str(error).partition(", full error: ")[0]}
     if isinstance(error, OperationFailure) and not isinstance(error, BulkWriteError):
         reply |= {"code": error.code or 8, "codeName": getattr(error, "code_name", "UnknownError")}
         reply |= {

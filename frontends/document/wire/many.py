@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import itertools
-from typing import Any
+from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.errors import FailedToParse
 from phantomdb.frontends.document.wire.changes import run
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
 
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
+
 _COUNTS = ("nInserted", "nMatched", "nModified", "nUpserted", "nDeleted")
 
 
-def bulk_write(context: Context, command: Command) -> dict[str, Any]:
+def bulk_write(context: Context, command: Command) -> Document:
     """Successive changes of one collection are one transaction, unless the client wants the result of each change."""
     operations, names = command.take("ops", []), [item["ns"] for item in command.take("nsInfo", [])]
     is_ordered, errors_only = command.take("ordered", True), command.take("errorsOnly", False)
@@ -60,13 +63,13 @@ def bulk_write(context: Context, command: Command) -> dict[str, Any]:
     return {**context.first_batch(command, iter(results), len(results)), "nErrors": error_count, **counts}
 
 
-def _collection_index(operation: dict[str, Any]) -> int:
+def _collection_index(operation: Document) -> int:
     """The index of the collection in nsInfo."""
     return int(next(iter(operation.values())))
 
 
-def _statement(operation: dict[str, Any]) -> tuple[str, dict[str, Any]]:
-    """(kind, fields) as in the commands for one collection."""
+def _statement(operation: Document) -> tuple[str, Document]:
+    """Returns the kind and the fields of an operation of bulkWrite, as the commands for one collection have them."""
     kind, *_ = operation
     fields = {name: value for name, value in operation.items() if name != kind}
     if kind == "insert":
@@ -78,7 +81,7 @@ def _statement(operation: dict[str, Any]) -> tuple[str, dict[str, Any]]:
     raise FailedToParse(f"bulkWrite: unknown operation {kind!r}")
 
 
-def _result_of(index: int, operation: dict[str, Any], totals: dict[str, Any]) -> dict[str, Any]:
+def _result_of(index: int, operation: Document, totals: Document) -> Document:
     """The result of one change."""
     count = sum(totals[name] for name in _COUNTS if name != "nModified")
     result = {"ok": 1.0, "idx": index, "n": count}

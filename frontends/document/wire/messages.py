@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import bson
 from bson.dbref import DBRef
@@ -18,6 +18,9 @@ from bson.raw_bson import RawBSONDocument
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.frontends.document.errors import DocumentTooLarge
 from phantomdb.frontends.document.storage.sizes import OPTIONS
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
 
 MESSAGE_BYTES_MAX = 48_000_000  # as MongoDB has it
 _BATCH_BYTES_MAX = MESSAGE_BYTES_MAX - 10_000
@@ -40,8 +43,8 @@ class Request(NamedTuple):
         """The request as it was received."""
         return _HEAD.pack(_HEAD.size + len(self.data), self.number, 0, self.kind) + self.data
 
-    def document(self) -> dict[str, Any]:
-        """The command. InvalidBSON."""
+    def document(self) -> Document:
+        """The command. Raises InvalidBSON."""
         document = bson.decode(self.body, OPTIONS)
         for name, data in self.sequences.items():
             document[name] = bson.decode_all(data, OPTIONS)
@@ -50,7 +53,7 @@ class Request(NamedTuple):
         return document
 
 
-def _without_references(value: Any) -> Any:
+def _without_references(value: object) -> Any:
     """The value with DBRefs as objects, which they are in BSON."""
     if isinstance(value, DBRef):
         return _without_references(dict(value.as_doc()))
@@ -68,7 +71,8 @@ def has_message(received: bytearray) -> bool:
 
 
 def requests(received: bytearray) -> Iterator[Request]:
-    """Removes the complete messages from `received`. CorruptionError, LimitExceeded: the rest cannot be read."""
+    """Removes the complete messages from `received`. Raises CorruptionError or LimitExceeded if the rest cannot be
+    read."""
     while len(received) >= _HEAD.size:
         length, number, _, kind = _HEAD.unpack_from(received)
         if length > MESSAGE_BYTES_MAX:
@@ -119,7 +123,7 @@ def _message(number: int, data: bytes) -> Request:
     return Request(number, MESSAGE, not flags & _IS_ONE_WAY, body, sequences, data)
 
 
-def answer(request: Request, document: dict[str, Any]) -> bytes:
+def answer(request: Request, document: Document) -> bytes:
     """The message with an answer. Raises the errors of values that BSON cannot represent."""
     body = bson.encode(document, codec_options=OPTIONS)
     if len(body) > MESSAGE_BYTES_MAX - 100:
@@ -130,7 +134,7 @@ def answer(request: Request, document: dict[str, Any]) -> bytes:
     return _HEAD.pack(_HEAD.size + 5 + len(body), 0, request.number, MESSAGE) + _TWO.pack(0, 0) + body
 
 
-def answer_to_head(received: bytearray, document: dict[str, Any]) -> bytes:
+def answer_to_head(received: bytearray, document: Document) -> bytes:
     """The answer to the request of which only the beginning was received."""
     if len(received) < _HEAD.size:
         return b""
@@ -148,8 +152,8 @@ def refused(data: bytes, why: str) -> bytes:
     )
 
 
-def sendable(document: dict[str, Any]) -> bytes:
-    """A document for a batch. DocumentTooLarge: the client would refuse the message, and never learn why."""
+def sendable(document: Document) -> bytes:
+    """A document for a batch. Raises DocumentTooLarge if the client would refuse the message, and never learn why."""
     data = bson.encode({"": document}, codec_options=OPTIONS)[6:-1]  # at the top, PyMongo would move _id first
     if len(data) > _BATCH_BYTES_MAX:
         raise DocumentTooLarge(
@@ -159,7 +163,7 @@ def sendable(document: dict[str, Any]) -> bytes:
     return data
 
 
-def with_array(name: str, documents: list[bytes], others: dict[str, Any]) -> RawBSONDocument:
+def with_array(name: str, documents: list[bytes], others: Document) -> RawBSONDocument:
     """The fields of `others`, and `name` with an array of encoded documents."""
     items = b"".join([b"\x03%d\0%b" % (index, document) for index, document in enumerate(documents)])
     members = (

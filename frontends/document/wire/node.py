@@ -31,14 +31,15 @@ class Node(Protocol):
         """Whether callers log in, and so may have different roles."""
 
     def topology(self) -> Topology | None:
-        """None: the server stands alone. It never waits."""
+        """Returns the nodes of the cluster without waiting; None if the server stands alone."""
 
     def require(self, *, reads_anywhere: bool, in_transaction: bool = False) -> None:
-        """Returns once this node has all acknowledged commits. NotLeader: another node must answer. A leader that hands
-        over lets only the commands of open transactions go on."""
+        """Returns once this node has all acknowledged commits. Raises NotLeader if another node must answer. A leader
+        that hands over lets only the commands of open transactions go on."""
 
     def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
-        """The leader's answer to a request; None: it cannot be asked from here. CommitUnknown: it did not answer."""
+        """The leader's answer to a request; None: it cannot be asked from here. Raises CommitUnknown if the leader did
+        not answer."""
 
     def newest_receipt(self, session: Session, name: bytes) -> int:
         """The number of the session's last committed write or transaction; -1: there is none."""

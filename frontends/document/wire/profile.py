@@ -10,13 +10,16 @@ import datetime
 import itertools
 import threading
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.roles import Role
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
 
 COLLECTION = "system.profile"
 KEPT = 1000
@@ -42,7 +45,7 @@ def profiles_of(context: Context) -> Profiles:
     return context.session.engine.shared(Profiles)
 
 
-def set_level(context: Context, command: Command) -> dict[str, Any]:
+def set_level(context: Context, command: Command) -> Document:
     """Sets the level and returns the one before. -1: leaves it unchanged."""
     level, slow_ms = command.value, command.take("slowms")
     command.done()
@@ -60,7 +63,7 @@ def set_level(context: Context, command: Command) -> dict[str, Any]:
     return answer
 
 
-def note(context: Context, command: Command, document: dict[str, Any], duration_s: float, hides_values: bool) -> None:
+def note(context: Context, command: Command, document: Document, duration_s: float, hides_values: bool) -> None:
     """Records a command after its run, if the level of its database says so."""
     profile, milliseconds = profiles_of(context).get(command.database), int(duration_s * 1000)
     if (
@@ -91,7 +94,7 @@ def note(context: Context, command: Command, document: dict[str, Any], duration_
         collection.delete_one({"_id": number - KEPT})
 
 
-def _shape(value: Any) -> Any:
+def _shape(value: object) -> Any:
     """The names in a value, with "?" for all else."""
     if isinstance(value, dict):
         return {name: _shape(item) for name, item in value.items()}

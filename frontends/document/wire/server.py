@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime
-from typing import Any
+from typing import TYPE_CHECKING
 
 from bson import Int64, ObjectId
 
@@ -19,12 +19,15 @@ from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.frontends.document.wire.sessions import IDLE_MINUTES
 from phantomdb.frontends.document.wire.shared import OPERATIONS, Shared
 
+if TYPE_CHECKING:
+    from phantomdb.frontends.document.values import Document
+
 WIRE_VERSION = 25  # documents have the semantics of MongoDB 8.0
 SET_NAME = "phantomdb"
 HELLOS = ("hello", "isMaster", "ismaster")
 
 
-def hello(name: str, topology: Topology | None) -> dict[str, Any]:
+def hello(name: str, topology: Topology | None) -> Document:
     """Presents a cluster as a replica set, whose primary drivers follow. A server that stands alone is presented as
     MongoDB's router: drivers send no retryable writes to a standalone, and a replica set has to know its address."""
     now = datetime.datetime.now(datetime.UTC)
@@ -44,9 +47,9 @@ def hello(name: str, topology: Topology | None) -> dict[str, Any]:
     }
 
 
-def _replica_set(topology: Topology, now: datetime.datetime) -> dict[str, Any]:
+def _replica_set(topology: Topology, now: datetime.datetime) -> Document:
     """A follower catches up before each read, so it is never stale; without a leader it cannot read."""
-    fields: dict[str, Any] = {
+    fields: Document = {
         "setName": SET_NAME,
         "setVersion": 1,
         "hosts": topology.addresses,
@@ -74,7 +77,7 @@ def check_write_concern(copies: int | str, topology: Topology | None) -> None:
         )
 
 
-def build_info() -> dict[str, Any]:
+def build_info() -> Document:
     return {
         "version": VERSION,
         "versionArray": [8, 0, 0, 0],
@@ -86,7 +89,7 @@ def build_info() -> dict[str, Any]:
     }
 
 
-def server_status(context: Context, command: Command, shared: Shared) -> dict[str, Any]:
+def server_status(context: Context, command: Command, shared: Shared) -> Document:
     """Connections, commands and cursors are those of MongoDB's protocol at this node."""
     sections = command.all()
     status = context.documents.command({command.name: 1, **sections})
@@ -100,7 +103,7 @@ def server_status(context: Context, command: Command, shared: Shared) -> dict[st
     return status
 
 
-def connection_status(context: Context, *, has_keys: bool) -> dict[str, Any]:
+def connection_status(context: Context, *, has_keys: bool) -> Document:
     """Who is logged in; on a server without keys, nobody."""
     session = context.session
     users = [{"user": session.identity.user, "db": "$external"}] if has_keys and session.identity.user else []
@@ -108,7 +111,7 @@ def connection_status(context: Context, *, has_keys: bool) -> dict[str, Any]:
     return {"authInfo": {"authenticatedUsers": users, "authenticatedUserRoles": roles}, "ok": 1.0}
 
 
-def settings(name: str) -> dict[str, Any]:
+def settings(name: str) -> Document:
     """A short answer to the requests that tools send when they connect."""
     if name == "getCmdLineOpts":
         return {"argv": ["phantomdb"], "parsed": {}, "ok": 1.0}

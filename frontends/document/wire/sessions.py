@@ -114,7 +114,8 @@ class ClientSession:
         return self.transaction
 
     def commit(self, node: Node, context: Context, number: int) -> None:
-        """Commits the transaction, unless that is done. NoSuchTransaction: it is not committed, and never will be."""
+        """Commits the transaction, unless that is done. Raises NoSuchTransaction if it is not committed, and never will
+        be."""
         if self._advance(node, context, number):
             return
         session = self.require(node, context, number).session

@@ -37,7 +37,7 @@ class Shared:
             self.connections.add(connection)
 
     def count(self, kind: str, number: int = 1) -> None:
-        """`kind`: one of OPERATIONS."""
+        """Counts operations of a kind, which is one of OPERATIONS."""
         with self._mutex:
             self.operations[kind] += number
 

@@ -17,7 +17,6 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any
 
 from graphql import FieldNode, GraphQLError
 from msgspec import Struct
@@ -189,7 +188,8 @@ def rows_of(
 def select_rows(
     rows: Selection, nodes: Sequence[FieldNode], arguments: Arguments, test: plan.Expression | None
 ) -> tuple[Selection, plan.Node, JsonShape]:
-    """(rows, their plan, shape of the list) for the arguments of a list and the `test` of rows_of()."""
+    """Compiles a list field from its arguments and the `test` of rows_of(). Returns the rows, their plan and the shape
+    of the list."""
     source, compiler = rows.source, rows.compiler
     compiler.meter.add_list(arguments.get("limit"))
     shape = compiler.object(rows, source, compiler.schema.object_type(source.entity), nodes)
@@ -199,7 +199,7 @@ def select_rows(
     return rows, node, compiler.list_shape(shape)
 
 
-def _count(builder: Builder, count: Any) -> plan.Expression | None:
+def _count(builder: Builder, count: object) -> plan.Expression | None:
     return None if count is None else value_of(builder, count, INT)
 
 
@@ -225,7 +225,7 @@ def _rows_read(compiler: Compiler, arguments: Arguments) -> plan.Expression | No
 # -------------------------------------------------------------------- where
 
 
-def where(source: RowSource, conditions: Mapping[str, Any] | None) -> plan.Expression | None:
+def where(source: RowSource, conditions: Arguments | None) -> plan.Expression | None:
     """All conditions of a where; None: there are none."""
     builder = source.builder
     terms: list[plan.Expression | None] = []
@@ -244,9 +244,7 @@ def where(source: RowSource, conditions: Mapping[str, Any] | None) -> plan.Expre
     return builder.both(*terms)
 
 
-def _attribute_condition(
-    source: RowSource, attribute: Attribute, tests: Mapping[str, Any] | None
-) -> plan.Expression | None:
+def _attribute_condition(source: RowSource, attribute: Attribute, tests: Arguments | None) -> plan.Expression | None:
     if tests is None or not attribute.members:
         return None if tests is None else condition(source.builder, source.value(attribute), attribute, dict(tests))
     return source.builder.both(
@@ -254,7 +252,7 @@ def _attribute_condition(
     )
 
 
-def _exists(source: RowSource, relation: Relation, tests: Mapping[str, Any]) -> plan.Expression:
+def _exists(source: RowSource, relation: Relation, tests: Arguments) -> plan.Expression:
     """Whether a row of the relation passes."""
     target = RowSource(source.compiler, source.compiler.schema.entities[relation.target])
     test = source.builder.both(join_condition(source, target, relation), where(target, tests))
@@ -262,7 +260,7 @@ def _exists(source: RowSource, relation: Relation, tests: Mapping[str, Any]) -> 
     return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, plan.Filter(target.node(), test), ())
 
 
-def _aggregate_test(source: RowSource, relation: Relation, conditions: Mapping[str, Any]) -> plan.Expression:
+def _aggregate_test(source: RowSource, relation: Relation, conditions: Arguments) -> plan.Expression:
     """Whether the rows of a relation, taken together, pass the conditions."""
     target = RowSource(source.compiler, source.compiler.schema.entities[relation.target])
     groups = Groups(target)
@@ -274,9 +272,9 @@ def _aggregate_test(source: RowSource, relation: Relation, conditions: Mapping[s
     return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, node, ())
 
 
-def require_conditions(entity: Entity, conditions: Mapping[str, Any], entities: Mapping[int, Entity]) -> None:
-    """GraphQLError: the where of a mutation names something without testing it, as when a program has no value for it.
-    Without that test more rows would pass. {} stands for all rows, and for any row of a relation."""
+def require_conditions(entity: Entity, conditions: Arguments, entities: Mapping[int, Entity]) -> None:
+    """Raises GraphQLError if the where of a mutation names something without testing it, as when a program has no value
+    for it: without that test more rows would pass. {} stands for all rows, and for any row of a relation."""
     for name, tests in conditions.items():
         if name in CONNECTIVES:
             parts = tests if isinstance(tests, list) else [tests]
@@ -296,7 +294,7 @@ def require_conditions(entity: Entity, conditions: Mapping[str, Any], entities: 
             require_conditions(entities[entity.relations[name].target], tests, entities)
 
 
-def _require_tests(path: str, attribute: Attribute, tests: Mapping[str, Any] | None) -> None:
+def _require_tests(path: str, attribute: Attribute, tests: Arguments | None) -> None:
     if not tests:
         raise _missing_condition(path)
     members = {item.name: item for item in attribute.members}
@@ -307,8 +305,8 @@ def _require_tests(path: str, attribute: Attribute, tests: Mapping[str, Any] | N
             raise _missing_condition(f"{path}.{name}")
 
 
-def require_aggregates(name: str, conditions: Mapping[str, Any]) -> None:
-    """GraphQLError: an aggregate has no test."""
+def require_aggregates(name: str, conditions: Arguments) -> None:
+    """Raises GraphQLError if an aggregate in the where of a mutation has no test."""
     tests = [
         inner
         for function, item in conditions.items()
@@ -326,7 +324,7 @@ def _missing_condition(name: str) -> GraphQLError:
 # -------------------------------------------------------------------- orderBy
 
 
-def order_of(rows: Selection, order: Sequence[Mapping[str, Any]]) -> list[plan.SortKey]:
+def order_of(rows: Selection, order: Sequence[Arguments]) -> list[plan.SortKey]:
     """The keys of orderBy, or else the score of a search; then the primary key, so that the order of rows is always the
     same. Joins the other tables that orderBy names to `rows`."""
     keys: dict[plan.Expression, plan.SortKey] = {}
@@ -359,9 +357,9 @@ def order_of(rows: Selection, order: Sequence[Mapping[str, Any]]) -> list[plan.S
 
 
 def _aggregate_key(
-    rows: Selection, source: RowSource, relation: Relation, order: Mapping[str, Any]
-) -> tuple[plan.Expression, Any]:
-    """(expression, order) for rows that are ordered by an aggregate over a relation."""
+    rows: Selection, source: RowSource, relation: Relation, order: Arguments
+) -> tuple[plan.Expression, object]:
+    """Returns the expression and the order for rows that are ordered by an aggregate over a relation."""
     [(function, value)] = order.items()
     name = ""
     if isinstance(value, dict):

@@ -65,7 +65,7 @@ DEFAULT_PAGE_ROWS = 100  # without `first` and `last`
 PAGE_ARGUMENTS = ("first", "last")  # numbers on which a plan depends
 
 
-def _read_cursor(text: Any) -> PackedValues:
+def _read_cursor(text: object) -> PackedValues:
     """The tag is a checksum of the order."""
     return unpack(text, "a cursor of a connection")
 
@@ -173,7 +173,7 @@ class ConnectionField(SchemaField, Struct, frozen=True):
 
 
 def _size(arguments: Arguments) -> tuple[int, bool]:
-    """(rows of the page, whether it counts from the end)"""
+    """Returns the number of rows of a page, and whether they are counted from the end."""
     first, last = arguments.get("first"), arguments.get("last")
     if first is not None and last is not None:
         raise GraphQLError("ask for the first rows or for the last ones, not for both")
@@ -183,10 +183,10 @@ def _size(arguments: Arguments) -> tuple[int, bool]:
     return size, last is not None
 
 
-def _page(index: int, total: int, size: int, is_backward: bool, has_cursor: bool) -> Callable[[Any], Any]:
+def _page(index: int, total: int, size: int, is_backward: bool, has_cursor: bool) -> Callable[[object], object]:
     """A function from the outer row to (rows, has a next page, has a previous page, first row, last row, total)."""
 
-    def page(row: Any) -> Any:
+    def page(row: Any) -> object:
         rows = row[index]
         is_more = len(rows) > size
         rows = rows[:size]
@@ -242,13 +242,15 @@ class _Shapes:
             },
         )
 
-    def _object(self, type_: Any, selected: dict[str, list[FieldNode]], known: dict[str, Any]) -> ObjectShape:
+    def _object(
+        self, type_: GraphQLObjectType, selected: dict[str, list[FieldNode]], compilers: dict[str, Any]
+    ) -> ObjectShape:
         members = []
         for name, fields in selected.items():
             if fields[0].name.value == "__typename":
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{type_.name}"'), False))
             else:
-                index, shape, is_nullable = known[fields[0].name.value](fields)
+                index, shape, is_nullable = compilers[fields[0].name.value](fields)
                 members.append((name, index, WHOLE_ROW, shape, is_nullable))
         return ObjectShape(members)
 
@@ -339,7 +341,7 @@ def _after_cursor(
     return test
 
 
-def _cursor_literal(source: RowSource, cursor_value: tuple[Any, Type]) -> plan.Expression:
+def _cursor_literal(source: RowSource, cursor_value: tuple[object, Type]) -> plan.Expression:
     return value_of(source.builder, cursor_value[0], cursor_value[1])
 
 

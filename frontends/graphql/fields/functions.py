@@ -63,14 +63,15 @@ def function_field(schema: SchemaBase, routine: Routine) -> GraphQLField:
 
 
 def _row_shape(routine: Routine) -> JsonShape:
-    """For a row with one value. A function without a result gives true, although its value in SQL may be NULL."""
+    """Returns the shape of a row with one value. A function without a result gives true, although its value in SQL may
+    be NULL."""
     if routine.result == VOID:
         return ConstantShape("true")
     return ConvertedShape(itemgetter(0), shape_of(routine.result), True)
 
 
 def _values_shape(compiler: Compiler, routine: Routine) -> JsonShape:
-    """For rows with one value each."""
+    """Returns the shape of a list of rows with one value each."""
     return compiler.list_shape(_row_shape(routine), has_nulls=True)
 
 

@@ -23,6 +23,7 @@ from graphql import (
     GraphQLError,
     GraphQLField,
     GraphQLInputObjectType,
+    GraphQLInputType,
     GraphQLInt,
     GraphQLList,
     GraphQLNonNull,
@@ -101,7 +102,7 @@ def _kinds(entity: Entity) -> list[tuple[int, str, Key | None]]:
 def _arguments(schema: SchemaBase, entity: Entity, verb: str, key: Key | None) -> dict[str, GraphQLArgument]:
     inputs = schema.inputs
 
-    def several(type_: Any) -> GraphQLArgument:
+    def several(type_: GraphQLInputType) -> GraphQLArgument:
         return GraphQLArgument(GraphQLNonNull(GraphQLList(GraphQLNonNull(type_))))
 
     if verb == "insert":
@@ -132,7 +133,7 @@ def _constant(name: str) -> str:
 
 
 def _require_variables(node: ValueNode, type_: Any, variables: VariableValues) -> None:
-    """GraphQLError: a where in the text has a variable without a value. Its condition would be left out."""
+    """Raises GraphQLError if a where in the text has a variable without a value, whose condition would be left out."""
     type_ = get_named_type(type_)
     if isinstance(node, ListValueNode):
         for item in node.values:
@@ -199,7 +200,8 @@ class CompiledMutation(Struct, frozen=True):
 
 
 class MutationField(SchemaField, Struct, frozen=True):
-    """`verb`: insert, update, upsert or delete. `key`: identifies the single row of the field."""
+    """A field of Mutation. `verb` is insert, update, upsert or delete. `key` identifies the row of a field that changes
+    only one."""
 
     entity: Entity
     verb: str

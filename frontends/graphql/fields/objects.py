@@ -60,7 +60,7 @@ class ObjectField(SchemaField, Struct, frozen=True):
 
 
 def _shape(compiler: Compiler, item: Attribute, type_: Any, nodes: Sequence[FieldNode]) -> JsonShape:
-    known = {inner.name: inner for inner in item.members}
+    by_name = {inner.name: inner for inner in item.members}
     members: list[tuple[str, int, int, JsonShape, bool]] = []
     names: list[str] = []  # of the selected fields in the document
     for name, fields in compiler.collect_subfields(type_, nodes).items():
@@ -68,7 +68,7 @@ def _shape(compiler: Compiler, item: Attribute, type_: Any, nodes: Sequence[Fiel
         if what == "__typename":
             members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{type_.name}"'), False))
             continue
-        inner = known[what]
+        inner = by_name[what]
         with compiler.meter.field({}):
             shape = (
                 _shape(compiler, inner, type_.fields[what].type, fields)
@@ -78,7 +78,7 @@ def _shape(compiler: Compiler, item: Attribute, type_: Any, nodes: Sequence[Fiel
         members.append((name, len(names), WHOLE_ROW, shape, True))
         names.append(inner.path[-1])
 
-    def row(value: Any) -> tuple[Any, ...] | None:
+    def row(value: object) -> tuple[object, ...] | None:
         if value is JSON_NULL:
             return None
         if not isinstance(value, dict):

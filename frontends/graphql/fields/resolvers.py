@@ -76,7 +76,7 @@ class Context:
     def __init__(self, session: Session) -> None:
         self.session = session
 
-    def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
+    def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
         """Runs a SQL statement, as Database.sql() does."""
         result: Result = frontend("sql").session(self.session).execute_stored(text, parameters)
         return result.for_programs()
@@ -122,7 +122,8 @@ class Resolver(Struct, frozen=True):
 
 
 def resolver(owner: str, function: Function, roles: Iterable[str] = ()) -> Resolver:
-    """InvalidDefinition: an annotation is missing, or GraphQL has no type for it."""
+    """Describes a Python function as a field of the type `owner`. Raises InvalidDefinition if an annotation is missing,
+    or if GraphQL has no type for it."""
     hints = typing.get_type_hints(function)
     parameters = [item for item in inspect.signature(function).parameters.values() if item.name != CONTEXT]
     is_root = owner in ("Query", "Mutation")
@@ -156,8 +157,8 @@ def resolver(owner: str, function: Function, roles: Iterable[str] = ()) -> Resol
     )
 
 
-def _type_of(function: Function, hint: Any, name: str) -> tuple[Type, bool]:
-    """(type, whether it may be None) of an annotation."""
+def _type_of(function: Function, hint: object, name: str) -> tuple[Type, bool]:
+    """Returns the type for an annotation, and whether the annotation allows None."""
     if get_origin(hint) in (typing.Union, types.UnionType):
         others = [part for part in get_args(hint) if part is not type(None)]
         if len(others) == 1:
@@ -173,7 +174,7 @@ def _type_of(function: Function, hint: Any, name: str) -> tuple[Type, bool]:
     return type_, hint in (Any, object)
 
 
-def _shape(resolver: Resolver, function: Callable[[Any], Any]) -> JsonShape:
+def _shape(resolver: Resolver, function: Callable[[Any], object]) -> JsonShape:
     return ConvertedShape(function, loose_shape_of(resolver.type), resolver.is_nullable)
 
 
@@ -227,7 +228,8 @@ class ResolverField(SchemaField, Struct, frozen=True):
 
 
 def computed_field(resolver: Resolver, entity: Entity) -> GraphQLField:
-    """InvalidDefinition: a parameter is not an attribute of the entity."""
+    """Returns the field that a resolver adds to an entity. Raises InvalidDefinition if a parameter is not an attribute
+    of the entity."""
     for name in resolver.attributes:
         if name not in entity.attributes:
             raise InvalidDefinition(f"{entity.type_name}.{resolver.name} asks for {name}, which is not a column of it")

@@ -218,7 +218,7 @@ class _LiveSteps(SubscribedField):
         self.name, self.nodes, self.query, self.shape, self.key = name, nodes, query, shape, key
 
 
-def _steps(most: int | None, update: LiveUpdate) -> tuple[int, bool, list[Any]]:
+def _steps(most: int | None, update: LiveUpdate) -> tuple[int, bool, list[object]]:
     """The value that the shape of a steps field writes."""
     if most is not None and update.size > most:
         raise GraphQLError(
@@ -291,24 +291,24 @@ class ChangesField(SchemaField):
         batch_shape = ConvertedShape(
             lambda batch: (batch.timestamp, [tuple(change) for change in batch.changes]), shape, False
         )
-        known = {entity.name: number for number, entity in schema.entities.items() if entity.attributes}
-        for number in list(known.values()):  # names of fields have no dot, so these are different
+        ids_by_name = {entity.name: number for number, entity in schema.entities.items() if entity.attributes}
+        for number in list(ids_by_name.values()):  # names of fields have no dot, so these are different
             relation = schema.catalog.relation(number)
-            known[f"{schema.catalog.schema_by_id(relation.schema).name}.{relation.name}"] = number
+            ids_by_name[f"{schema.catalog.schema_by_id(relation.schema).name}.{relation.name}"] = number
         return _Changes(
             name,
             nodes,
             batch_shape,
             schema.catalog,
             frozenset(names),
-            known,
+            ids_by_name,
             arguments.get("tables"),
             arguments.get("since"),
             arguments.get("begin"),
         )
 
 
-def _kind(change: tuple[Any, ...]) -> str:
+def _kind(change: tuple[object, ...]) -> str:
     """The kind of a RowChange."""
     _, key, old, new = change
     return "TRUNCATED" if key is None else "DELETED" if new is None else "INSERTED" if old is None else "UPDATED"
@@ -327,8 +327,8 @@ class _RowWriter:
         if table.is_flexible:
             return json_writer.write(_JSON.shape, {"_id": row[0], **({} if row[1] is HIDDEN else row[1])})[0].decode()
         key = table.id, *(index for index, value in enumerate(row) if value is HIDDEN)
-        known, shape = self._shapes.get(key, (None, None))
-        if known is not table or shape is None:
+        cached_table, shape = self._shapes.get(key, (None, None))
+        if cached_table is not table or shape is None:
             shape = ObjectShape(
                 [
                     (name, index, WHOLE_ROW, shape_of(in_documents(column.type)), True)
@@ -346,7 +346,7 @@ class _Changes(SubscribedField, Struct, frozen=True):
     shape: JsonShape
     catalog: Catalog
     all: frozenset[int]  # tables
-    known: dict[str, int]  # tables and views by name
+    ids_by_name: dict[str, int]  # tables and views by name
     tables: Any
     since: Any
     begin: Any
@@ -365,9 +365,9 @@ class _Changes(SubscribedField, Struct, frozen=True):
         return changes
 
     def _tables(self, name: str) -> frozenset[int]:
-        if name not in self.known:
+        if name not in self.ids_by_name:
             raise GraphQLError(f'there is no table with the field "{name}"')
-        tables = self.catalog.tables_below(self.known[name])
+        tables = self.catalog.tables_below(self.ids_by_name[name])
         if not tables or not tables <= self.all:
             raise GraphQLError(
                 f'"{name}" reads no table of this database whose keys the role may read, so its changes '
@@ -383,16 +383,17 @@ def _object(
     compiler: Compiler,
     type_: GraphQLObjectType,
     nodes: Sequence[FieldNode],
-    known: dict[str, tuple[int, JsonShape | Callable[[Sequence[FieldNode]], JsonShape]]],
+    available: dict[str, tuple[int, JsonShape | Callable[[Sequence[FieldNode]], JsonShape]]],
 ) -> ObjectShape:
-    """`known`: field -> (index of its value, shape or a function from the selected subfields to the shape)."""
+    """Returns the shape of the selected fields of an object. `available` has for each field the index of its value, and
+    its shape or a function from the selected subfields to the shape."""
     members: list[tuple[str, int, int, JsonShape, bool]] = []
     for name, fields in compiler.collect_subfields(type_, nodes).items():
         field = fields[0].name.value
         if field == "__typename":
             members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{type_.name}"'), False))
             continue
-        index, shape = known[field]
+        index, shape = available[field]
         is_nullable = not isinstance(type_.fields[field].type, GraphQLNonNull)
         members.append((name, index, WHOLE_ROW, shape if isinstance(shape, JsonShape) else shape(fields), is_nullable))
     return ObjectShape(members)

@@ -15,7 +15,7 @@ updates, connections and insertions, so that no new row is deleted."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
 
@@ -33,7 +33,7 @@ from phantomdb.core.values.json_text import store_in_order as json_of_document
 from phantomdb.frontends.graphql.fields.basic import require_conditions, where
 from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter
-from phantomdb.frontends.graphql.planning.compiler import Compiler, RowSource, Run, Selection
+from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, Run, Selection
 from phantomdb.frontends.graphql.planning.conditions import Slot, value_of
 from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
@@ -79,9 +79,7 @@ class MutationWriter:
 
     # ---------------------------------------------------------------- new rows
 
-    def insert(
-        self, entity: Entity, rows: Sequence[Mapping[str, Any]], links: Sequence[Values] | None = None
-    ) -> Written:
+    def insert(self, entity: Entity, rows: Sequence[Arguments], links: Sequence[Values] | None = None) -> Written:
         """Inserts rows, and the rows of their relations. `links`: for each, the values that refer to its outer row."""
         self._note(entity, len(rows))
         self._require_room(len(rows))
@@ -104,7 +102,7 @@ class MutationWriter:
         return written
 
     def _insert_parents(
-        self, relation: Relation, parents: Sequence[Mapping[str, Any] | None], values: Sequence[Values]
+        self, relation: Relation, parents: Sequence[Arguments | None], values: Sequence[Values]
     ) -> None:
         """Inserts the parent of each row that has one, and makes the row's `values` refer to it."""
         target = self._schema.entities[relation.target]
@@ -115,8 +113,8 @@ class MutationWriter:
                 _refer(relation, own, target, row)
 
     def _insert_children(self, entity: Entity, relation: Relation, children: Sequence[Any], written: Written) -> None:
-        """`children`: for each written row, what the request has under the relation."""
-        rows: list[Mapping[str, Any]] = []
+        """Inserts related rows. `children` has, for each written row, what the request has under the relation."""
+        rows: list[Arguments] = []
         links: list[Values] = []
         for below, (_, row) in zip(children, written, strict=True):
             if below is not None:
@@ -126,7 +124,7 @@ class MutationWriter:
         if rows:
             self.insert(self._schema.entities[relation.target], rows, links)
 
-    def upsert(self, entity: Entity, rows: Sequence[Mapping[str, Any]], index: int) -> Written:
+    def upsert(self, entity: Entity, rows: Sequence[Arguments], index: int) -> Written:
         """Inserts rows, or updates the rows with the same key."""
         written: Written = []
         self._note(entity, len(rows))
@@ -167,8 +165,8 @@ class MutationWriter:
         self,
         entity: Entity,
         keys: Sequence[bytes],
-        changes: Mapping[str, Any],
-        increments: Mapping[str, Any] | None = None,
+        changes: Arguments,
+        increments: Arguments | None = None,
     ) -> list[bytes]:
         """Updates rows and returns their new keys."""
         if len(keys) > 1 and (
@@ -205,7 +203,7 @@ class MutationWriter:
 
     # ---------------------------------------------------------------- relations of existing rows
 
-    def _with_references(self, entity: Entity, inputs: Mapping[str, Any]) -> Values:
+    def _with_references(self, entity: Entity, inputs: Arguments) -> Values:
         """The values of a row, including the references to the rows that it is connected to."""
         values = _values(entity, inputs)
         for relation in entity.relations.values():
@@ -221,7 +219,7 @@ class MutationWriter:
                     _refer(relation, values, target, None)
         return values
 
-    def _write_related(self, entity: Entity, inputs: Mapping[str, Any], old: Row | None, row: Row) -> None:
+    def _write_related(self, entity: Entity, inputs: Arguments, old: Row | None, row: Row) -> None:
         """Runs the actions on the relations of a row, after the row is written. `old`: the row before that."""
         for name, relation in entity.relations.items():
             actions, target = inputs.get(name), self._schema.entities[relation.target]
@@ -236,9 +234,7 @@ class MutationWriter:
                 self._step()
                 self.delete(target, self._related(target, relation, entity, old))
 
-    def _write_children(
-        self, target: Entity, relation: Relation, actions: Mapping[str, Any], entity: Entity, row: Row
-    ) -> None:
+    def _write_children(self, target: Entity, relation: Relation, actions: Arguments, entity: Entity, row: Row) -> None:
         link = _link(entity, row, relation)
         if actions.get("delete") is not None:
             self._step()
@@ -255,13 +251,13 @@ class MutationWriter:
             self.insert(target, actions["insert"], [link] * len(actions["insert"]))
 
     def _related(
-        self, target: Entity, relation: Relation, entity: Entity, row: Row, conditions: Mapping[str, Any] | None = None
+        self, target: Entity, relation: Relation, entity: Entity, row: Row, conditions: Arguments | None = None
     ) -> list[bytes]:
         """Keys of the rows that are related to a row and pass a where."""
         values = [_value_of(entity, row, own) for own in relation.attributes]
         return [] if None in values else self._search(target, conditions or {}, relation.target_attributes, values)
 
-    def _one(self, entity: Entity, conditions: Mapping[str, Any]) -> tuple[bytes, Row]:
+    def _one(self, entity: Entity, conditions: Arguments) -> tuple[bytes, Row]:
         """The single row that passes a where."""
         keys = self._search(entity, conditions)
         row = self._run.rows.get(self._run.rows.layout(entity.table.id), keys[0]) if len(keys) == 1 else None
@@ -272,14 +268,14 @@ class MutationWriter:
     def _search(
         self,
         entity: Entity,
-        conditions: Mapping[str, Any],
+        conditions: Arguments,
         attributes: Sequence[Attribute] = (),
-        values: Sequence[Any] = (),
+        values: Sequence[object] = (),
     ) -> list[bytes]:
         """Keys of the rows that pass a where and have the values."""
         parameters, types = list(values), tuple(map(type_of, values))
-        test, form = with_slots(conditions, self._schema.inputs.where(entity), parameters)
-        searches, key = self._schema.searches, (entity.relation.id, form, attributes, types)
+        test, structure = with_slots(conditions, self._schema.inputs.where(entity), parameters)
+        searches, key = self._schema.searches, (entity.relation.id, structure, attributes, types)
         query = searches.get(key)
         if query is None:
             require_conditions(entity, conditions, self._schema.entities)
@@ -297,14 +293,14 @@ class MutationWriter:
         return [key for (key,) in result.fetchall()]
 
 
-def changes_of(arguments: Mapping[str, Any]) -> tuple[Mapping[str, Any], Mapping[str, Any] | None]:
-    """`set` and `inc` of an update. GraphQLError: it has neither."""
+def changes_of(arguments: Arguments) -> tuple[Arguments, Arguments | None]:
+    """`set` and `inc` of an update. Raises GraphQLError if it has neither."""
     if arguments.get("set") is None and arguments.get("inc") is None:
         raise GraphQLError("an update needs set or inc")
     return arguments.get("set") or {}, arguments.get("inc")
 
 
-def _incremented(entity: Entity, values: Values, increments: Mapping[str, Any]) -> Callable[[Row], list[Any]]:
+def _incremented(entity: Entity, values: Values, increments: Arguments) -> Callable[[Row], list[object]]:
     """_changed(), with numbers added to those of the row. NULL stays NULL, as in SQL; a field that a document lacks
     counts as 0, as in MongoDB."""
     steps = [(entity.attributes[name], step) for name, step in increments.items() if step is not None]
@@ -312,14 +308,14 @@ def _incremented(entity: Entity, values: Values, increments: Mapping[str, Any]) 
         if (item.column, item.path) in values:
             raise GraphQLError(f"{item.name} is in both set and inc: leave one of them out")
 
-    def change(old: Row) -> list[Any]:
+    def change(old: Row) -> list[object]:
         sums = {(item.column, item.path): _sum(item, _value_of(entity, old, item), step) for item, step in steps}
         return _changed(entity, values | sums)(old)
 
     return change
 
 
-def _sum(item: Attribute, value: Any, step: Any) -> Any:
+def _sum(item: Attribute, value: object, step: object) -> object:
     if value is None:
         return step if item.path else None
     if isinstance(value, bool) or not isinstance(value, int | float | Decimal):
@@ -332,7 +328,7 @@ def _sum(item: Attribute, value: Any, step: Any) -> Any:
     return total if item.path else caster(plus.result, item.type)(total)
 
 
-def _as_lists(actions: Mapping[str, Any]) -> dict[str, Any]:
+def _as_lists(actions: Arguments) -> dict[str, object]:
     """The action on the single row that refers to another, in the form of actions on several rows."""
     [(verb, what)] = actions.items()
     match verb:
@@ -364,14 +360,14 @@ def _refer(relation: Relation, values: Values, target: Entity, row: Row | None) 
         values[own.column, own.path] = None if row is None else _value_of(target, row, other)
 
 
-def _value_of(entity: Entity, row: Row, attribute: Attribute) -> Any:
+def _value_of(entity: Entity, row: Row, attribute: Attribute) -> object:
     value = row[next(index for index, column in enumerate(entity.table.columns) if column.id == attribute.column)]
     for name in attribute.path:
         value = value.get(name) if isinstance(value, dict) else None
     return value
 
 
-def _values(entity: Entity, inputs: Mapping[str, Any]) -> Values:
+def _values(entity: Entity, inputs: Arguments) -> Values:
     """The attributes' values in a request, as columns and documents store them."""
     values: Values = {}
     grants = entity.grants
@@ -386,11 +382,11 @@ def _values(entity: Entity, inputs: Mapping[str, Any]) -> Values:
     return values
 
 
-def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[Any]]:
+def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[object]]:
     """A function from a row, or None for a new one, to the row with new values."""
     columns = entity.table.columns
 
-    def change(old: Row | None) -> list[Any]:
+    def change(old: Row | None) -> list[object]:
         row = [DEFAULT] * len(columns) if old is None else list(old)
         for index, column in enumerate(columns):
             if (column.id, ()) in values:
@@ -408,7 +404,7 @@ def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[Any]
     return change
 
 
-def _with(document: Any, path: tuple[str, ...], value: Any) -> dict[str, Any]:
+def _with(document: object, path: tuple[str, ...], value: object) -> dict[str, Any]:
     """A copy of a document with another value at a path."""
     members = document if isinstance(document, dict) else {}
     return {**members, path[0]: value if len(path) == 1 else _with(members.get(path[0]), path[1:], value)}

@@ -37,7 +37,8 @@ def value_call(outer: RowSource, routine: Routine, arguments: Arguments) -> plan
 
 
 def rows_call(outer: RowSource, routine: Routine, arguments: Arguments) -> plan.TableFunction:
-    """It has a column for each of the result's, or a single one."""
+    """Returns the call of a function as a source of rows, with a column for each field of a composite result, or else a
+    single one."""
     result = routine.result
     fields = (
         [("value", result)]
@@ -76,11 +77,11 @@ def _whole_row(source: RowSource) -> plan.Expression:
     entity = source.entity
     composite = source.compiler.schema.catalog.composite(entity.relation.id)
     assert composite is not None
-    known = {item.column: item for item in entity.attributes.values()}
+    by_column = {item.column: item for item in entity.attributes.values()}
     return source.builder.row(
         composed(composite),
         [
-            source.value(known[number]) if number in known else plan.Literal(type_, None)
+            source.value(by_column[number]) if number in by_column else plan.Literal(type_, None)
             for number, type_ in zip(_numbers(entity), composite.types, strict=True)
         ],
     )

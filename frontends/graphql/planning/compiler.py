@@ -61,7 +61,9 @@ SCHEMA_FIELD = "phantomdb"  # in the extensions of each field of the schema
 WHOLE_ROW = -1  # in place of the index of a column: the row itself
 
 Fields = dict[str, list[FieldNode]]  # by response key
-Arguments = Mapping[str, Any]
+Arguments = Mapping[
+    str, Any
+]  # the arguments of a field, or the members of an input object, as graphql-core has coerced them
 
 
 class Run(Struct):
@@ -245,11 +247,11 @@ class Selection(Struct):
 
     def computed(self, value: plan.Expression, name: str = "") -> plan.Column:
         """A column with the value of an expression, computed once."""
-        known = next((item.column for item in self.items if item.expression == value), None)
-        if known is None:
-            known = self.source.builder.column(value.type, name)
-            self.items.append(plan.Item(known, value))
-        return known
+        column = next((item.column for item in self.items if item.expression == value), None)
+        if column is None:
+            column = self.source.builder.column(value.type, name)
+            self.items.append(plan.Item(column, value))
+        return column
 
     def join(self, left: RowSource, relation: Relation) -> RowSource:
         """Joins the single row of a relation."""
@@ -257,11 +259,11 @@ class Selection(Struct):
 
     def join_as(self, kind: type[S], left: RowSource, relation: Relation) -> S:
         """Joins a source of another class, which has at most one row for each row of `left`."""
-        known = (id(left), relation.name)
-        if known not in self._joined:
-            right = self._joined[known] = kind(self.compiler, self.compiler.schema.entities[relation.target])
+        key = (id(left), relation.name)
+        if key not in self._joined:
+            right = self._joined[key] = kind(self.compiler, self.compiler.schema.entities[relation.target])
             self.joins.append((right, join_condition(left, right, relation)))
-        return cast("S", self._joined[known])
+        return cast("S", self._joined[key])
 
     def with_joins(self, node: plan.Node) -> plan.Node:
         for source, test in self.joins:
@@ -349,7 +351,7 @@ class Compiler:
         self.common_tables = count(1 << 20)  # above the numbers of those in inlined functions
         self.calls_routines = False
         self.tables: set[int] = set()  # that the current root field reads
-        self.as_of: plan.Expression | None = None  # ... as of this moment
+        self.as_of: plan.Expression | None = None  # ... as of this timestamp
         self.reads_types = False  # whether fields are read with their known types
 
     def collect_fields(self, type_: GraphQLObjectType, sets: Iterable[SelectionSetNode]) -> Fields:
@@ -396,8 +398,8 @@ class Compiler:
         """Compiles a root field into a CompiledField or an object with the same methods."""
         self.tables.clear()
         arguments = self.arguments(definition, nodes[0])
-        moment = arguments.get("asOf")
-        self.as_of = None if moment is None else value_of(self.builder, moment, TIMESTAMPTZ)
+        timestamp = arguments.get("asOf")
+        self.as_of = None if timestamp is None else value_of(self.builder, timestamp, TIMESTAMPTZ)
         schema_field: SchemaField = definition.extensions[SCHEMA_FIELD]
         with self.meter.field(arguments):
             return schema_field.root(self, name, nodes, arguments)

@@ -39,7 +39,7 @@ class Slot(Struct, frozen=True):
 
 
 class Operator(Struct, frozen=True):
-    """`build`: (builder, tested value, operand) -> condition."""
+    """An operator of a where. `build` makes the condition from the builder, the tested value and the operand."""
 
     takes: Takes
     description: str
@@ -255,7 +255,7 @@ def at_path(builder: Builder, value: Expression, path: Any) -> Expression:
     return plan.Field(JSON, builder.cast(value, JSON) if value.type == JSON_TEXT else value, tuple(path))
 
 
-def _at_path(builder: Builder, value: Expression, tests: dict[str, Any]) -> Expression | None:
+def _at_path(builder: Builder, value: Expression, tests: dict[str, object]) -> Expression | None:
     """All tests of the value at a path."""
     inner = at_path(builder, value, tests["path"])
     return builder.both(
@@ -271,7 +271,7 @@ _ANYTHING = Attribute("", JSON, True, 0)
 
 
 def _test(
-    builder: Builder, value: Expression, name: str, operator: Operator, operand: Any, attribute: Attribute
+    builder: Builder, value: Expression, name: str, operator: Operator, operand: object, attribute: Attribute
 ) -> Expression:
     if operand is None:
         if name in ("eq", "ne"):

@@ -3,7 +3,7 @@ filtered or ordered by an aggregate over a relation (fields/basic.py)."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from decimal import Decimal
 from typing import Any
 
@@ -13,7 +13,7 @@ from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape, ValueShape
 from phantomdb.core.plans import plan
 from phantomdb.core.values import NUMERIC, Kind
-from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, RowSource, Selection
+from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Arguments, Compiler, RowSource, Selection
 from phantomdb.frontends.graphql.planning.conditions import combine_conditions, condition, of_class
 from phantomdb.frontends.graphql.schema.aggregate_functions import result_type
 from phantomdb.frontends.graphql.schema.model import CONNECTIVES, Attribute, Entity
@@ -93,7 +93,7 @@ class Groups:
     def _output(self, value: plan.Expression) -> int:
         return self.rows.output_index(value if isinstance(value, plan.Column) else self.rows.computed(value, "label"))
 
-    def having(self, conditions: Mapping[str, Any] | None) -> plan.Expression | None:
+    def having(self, conditions: Arguments | None) -> plan.Expression | None:
         terms: list[plan.Expression | None] = []
         for function, tests in (conditions or {}).items():
             if tests is None:

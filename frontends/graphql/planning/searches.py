@@ -101,7 +101,7 @@ class RankedSource(ScoredSource):
     def _words(
         self, indexed: plan.Expression, searchable: Searchable, value: object
     ) -> tuple[plan.Expression, plan.Expression]:
-        """(whether a row has the words, its distance)"""
+        """Returns the expressions for whether a row has the words, and for its distance."""
         call, words = self.builder.call, self.builder.cast(value_of(self.builder, value, TEXT), TEXT)
         language = [] if searchable.configuration is None else [self.builder.literal(searchable.configuration)]
         query = call("websearch_to_tsquery", [*language, words])
@@ -115,7 +115,8 @@ class RankedSource(ScoredSource):
     def _near(
         self, indexed: plan.Expression, searchable: Searchable, value: object
     ) -> tuple[plan.Expression, plan.Expression]:
-        """(whether a row has a vector, its distance). The value passes through the index's expression, as a row's."""
+        """Returns the expressions for whether a row has a vector, and for its distance. The given value passes through
+        the index's expression, as a row's does."""
         builder, column = self.builder, self.column(searchable.columns[0])
         given = builder.cast(value_of(builder, value, input_type(column.type)), column.type, is_explicit=False)
         distance = builder.call(searchable.ranking, [indexed, _with_columns(searchable.expression, lambda _: given)])

@@ -1,6 +1,6 @@
 """Turns the values of a request into parameters, so that a request with other values reuses its plans.
 
-    {miles: {gt: 500}, id: {in: [1, 2]}}   ->   {miles: {gt: Slot(0)}, id: {in: Slot(1)}}    its form: miles{gt} id{in}
+    {miles: {gt: 500}, id: {in: [1, 2]}}   ->   {miles: {gt: Slot(0)}, id: {in: Slot(1)}}    structure: miles{gt} id{in}
                                                 parameters  [500, [1, 2]]
 
 Cursors and ids of nodes are PackedValues: several values in one opaque text.
@@ -36,13 +36,14 @@ from phantomdb.frontends.graphql.schema.enums import Labels
 
 
 class PackedValues(Struct, frozen=True):
-    """`tag`: what the values belong to; plans depend on it. `values`: (value or Slot, its type), None for NULL."""
+    """The values that pack() has put into a text. `tag` says what they belong to; plans depend on it. `values` are
+    pairs of a value or Slot and its type, or None for NULL."""
 
     tag: int | str
     values: tuple[tuple[Any, Type] | None, ...]
 
 
-def type_of(value: Any) -> Type:
+def type_of(value: object) -> Type:
     """The type of a row's value; `any` for classes that only documents have, such as ObjectId."""
     try:
         return type_of_value(value)
@@ -50,12 +51,12 @@ def type_of(value: Any) -> Type:
         return ANY
 
 
-def pack(tag: int | str, values: Iterable[Any]) -> str:
+def pack(tag: int | str, values: Iterable[object]) -> str:
     return base64.urlsafe_b64encode(encode_document([tag, *values])).decode()
 
 
 def unpack(text: Any, name: str) -> PackedValues:
-    """GraphQLError: the text is not a `name`."""
+    """The inverse of pack(). Raises GraphQLError, which calls the text a `name`, if it cannot be read."""
     try:
         decoded: Any = decode_document(base64.urlsafe_b64decode(text))
         tag, *values = decoded
@@ -67,12 +68,13 @@ def unpack(text: Any, name: str) -> PackedValues:
 
 
 def node_id(text: str) -> PackedValues:
-    """The id of a row; the tag is the name of the row's type. GraphQLError."""
+    """The id of a row; the tag is the name of the row's type. Raises GraphQLError."""
     return unpack(text, "the id of a node")
 
 
 def with_slots(value: Any, type_: Any, parameters: list[Any]) -> tuple[Any, Any]:
-    """(the value with a Slot in place of each parameter, its form), for an input of `type_`."""
+    """Returns an input of `type_` with a Slot in place of each parameter, and its structure, by which plans are
+    cached."""
     if value is None:
         return None, None
     if is_non_null_type(type_):
@@ -80,18 +82,18 @@ def with_slots(value: Any, type_: Any, parameters: list[Any]) -> tuple[Any, Any]
     if is_enum_type(type_) and not isinstance(type_, Labels):
         return value, repr(value)
     if is_input_object_type(type_):
-        slotted, form = {}, []
+        slotted, structure = {}, []
         for name, item in value.items():
             slotted[name], own = with_slots(item, type_.fields[name].type, parameters)
-            form.append((name, own))
-        return slotted, tuple(form)
+            structure.append((name, own))
+        return slotted, tuple(structure)
     if is_list_type(type_) and not isinstance(get_named_type(type_), GraphQLScalarType | Labels):
         pairs = [with_slots(item, type_.of_type, parameters) for item in value]
-        return [item for item, _ in pairs], ("list", *(form for _, form in pairs))
+        return [item for item, _ in pairs], ("list", *(structure for _, structure in pairs))
     if type_ is GraphQLID:
         value = node_id(value)
     if isinstance(value, PackedValues):
-        values: list[tuple[Any, Type] | None] = []
+        values: list[tuple[object, Type] | None] = []
         for pair in value.values:
             if pair is not None:
                 parameters.append(pair[0])

@@ -42,7 +42,7 @@ class Audience(NamedTuple):
 
 
 class SchemaBase(ABC):
-    """`entities`: by id of the table. `graphql`: graphql-core's schema."""
+    """What fields use of the schema. `entities` are by the id of their table; `graphql` is graphql-core's schema."""
 
     def __init__(
         self, catalog: Catalog, audience: Audience, entities: dict[int, Entity], types: TypeNames, graphql: LazySchema
@@ -57,7 +57,8 @@ class SchemaBase(ABC):
         self.cached_bytes = 0  # about what its parsed and compiled documents take (cache.py)
 
     def once(self, key: Hashable, make: Callable[[], T]) -> T:
-        """The same types for all fields that ask with this key."""
+        """Returns make(), which is called once for each key, so that all fields that ask with this key share their
+        types."""
         if key not in self._made:
             self._made[key] = make()
         return cast("T", self._made[key])

@@ -70,8 +70,8 @@ from phantomdb.frontends.graphql.schema.rights import entities_of, is_hidden
 from phantomdb.frontends.graphql.schema.routines import Routine, functions_of, routines
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 
-_MOMENT = scalar_of(TIMESTAMPTZ).graphql
-_AS_OF = GraphQLArgument(_MOMENT, description="Rows as they were at this moment.")
+_DATE_TIME = scalar_of(TIMESTAMPTZ).graphql
+_AS_OF = GraphQLArgument(_DATE_TIME, description="Rows as they were at this moment.")
 _NOBODY = 0  # the owner of fields that belong to no table
 _PATH = {"path": GraphQLArgument(GraphQLList(GraphQLNonNull(GraphQLString)))}  # to a value inside
 
@@ -81,7 +81,7 @@ class _RootNames:
     fields of documents."""
 
     def __init__(self, entities: Mapping[int, Entity], functions: Iterable[str]) -> None:
-        """`functions`: names of other fields of Mutation."""
+        """`functions` are the names of the other fields of Mutation."""
         self.rows: dict[str, int] = {}
         readable = {number: entity for number, entity in entities.items() if entity.attributes}
         for number, entity in readable.items():
@@ -150,22 +150,22 @@ class Schema(SchemaBase):
         self,
         catalog: Catalog,
         audience: Audience,
-        known: Callable[[Table], KnownFields],
+        infer_fields: Callable[[Table], KnownFields],
         resolvers: Sequence[Resolver] = (),
         previous: Schema | None = None,
     ) -> None:
-        """`previous`: an earlier schema with the same resolvers, whose unchanged parts are reused."""
+        """`previous` is an earlier schema with the same resolvers, whose unchanged parts are reused."""
         rights = rights_of(catalog, audience.role)
         self._resolvers = [resolver for resolver in resolvers if resolver.is_for(rights)]
-        self._known: dict[int, KnownFields] = {}  # of collections
+        self._inferred: dict[int, KnownFields] = {}  # of collections
 
         def remembered(table: Table) -> KnownFields:
-            return self._known.setdefault(table.id, known(table))
+            return self._inferred.setdefault(table.id, infer_fields(table))
 
         by_id = (
             None
             if previous is None or previous.catalog is not catalog
-            else renewed_entities(previous._all, previous._known, remembered)
+            else renewed_entities(previous._all, previous._inferred, remembered)
         )
         if by_id is None or previous is None:
             types, queries = TypeNames(), Names((*RESERVED_FIELDS, "_changes", *self._resolver_fields("Query")))

@@ -22,6 +22,7 @@ from graphql import (
     OperationDefinitionNode,
     StringValueNode,
     ValidationContext,
+    ValueNode,
     VariablesInAllowedPositionRule,
     get_named_type,
     type_from_ast,
@@ -42,14 +43,14 @@ class Labels(GraphQLEnumType):
     """An enum whose values are data: no plan depends on them. graphql-core 3.2 calls the first of the two methods, and
     3.3 the second."""
 
-    def parse_literal(self, value_node: Any, *more: Any, **named: Any) -> Any:
+    def parse_literal(self, value_node: ValueNode, *more: Any, **named: Any) -> Any:
         return super().parse_literal(_unquoted(value_node), *more, **named)
 
     def coerce_input_literal(self, value_node: Any, *more: Any, **named: Any) -> Any:
         return super().coerce_input_literal(_unquoted(value_node), *more, **named)
 
 
-def _unquoted(node: Any) -> Any:
+def _unquoted(node: ValueNode) -> Any:
     return EnumValueNode(value=node.value, loc=node.loc) if isinstance(node, StringValueNode) else node
 
 

@@ -42,7 +42,7 @@ KeptTypes = dict[str, tuple[Type, dict[str, Any]]]  # by name: the field's type,
 class _Entry(Struct):
     table: Table
     sampled: KnownFields
-    known: KnownFields
+    inferred: KnownFields
     kept: KeptTypes
 
 
@@ -82,7 +82,7 @@ class FieldTypes:
             self._term, self._entries = self._store.term, {}
         entry = self._entries.get(table.id)
         if entry is not None and entry.table is table and entry.sampled is sampled:
-            return entry.known
+            return entry.inferred
         kept = self._catalogs.shown_fields(table.id) if entry is None else entry.kept
         declared = fields_of_collection(table.enforced_validator, ())
         if rows is not None and rows.transaction.core.write_count:  # it may never be committed
@@ -91,9 +91,9 @@ class FieldTypes:
         if more != kept:
             with suppress(PhantomError):  # a read-only store still has types
                 self._catalogs.save_shown_fields(table.id, more)
-        known = known_fields(_merge(sampled, declared, more))
-        self._entries[table.id] = _Entry(table, sampled, known, more)
-        return known
+        inferred = known_fields(_merge(sampled, declared, more))
+        self._entries[table.id] = _Entry(table, sampled, inferred, more)
+        return inferred
 
 
 def _learn(sampled: Iterable[Field], kept: KeptTypes) -> KeptTypes:

@@ -128,7 +128,8 @@ class _CollectedTypes(TypeSet):
 
 
 class LazySchema(GraphQLSchema):
-    """`owner_of`: name of a type -> id of its table, if known. `common`: the types that belong to no table."""
+    """A schema that makes its types when they are asked for. `owner_of` gives the id of the table that a type's name
+    belongs to, if that is known. `common` gives the types that belong to no table."""
 
     def __init__(
         self,

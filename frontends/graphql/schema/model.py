@@ -19,7 +19,7 @@ from __future__ import annotations
 import itertools
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any
 
 from msgspec import Struct, field
@@ -173,7 +173,7 @@ class TypeNames:
         self._owners: dict[str, Any] = dict.fromkeys(
             name + ending for name in RESERVED_TYPES | {"JSONPath"} for ending in ("", "Where", "ListWhere")
         )
-        self._names: dict[Any, str] = {}
+        self._names: dict[Hashable, str] = {}
 
     def claim(self, entity: Entity, kinds: Iterable[str]) -> None:
         """Reserves the default names of an entity's types, unless another entity has them."""
@@ -268,7 +268,7 @@ class Entity(Struct, eq=False):
 
     @property
     def updated(self) -> Mapping[str, Attribute]:
-        """Those that an update may set. It finds its rows by their keys."""
+        """The attributes that an update may set. An update finds its rows by their keys."""
         return self._writable(self.attributes if self.grants is None else self.grants.updated if self.row_key else {})
 
     @property
@@ -283,7 +283,7 @@ class Entity(Struct, eq=False):
 
     @property
     def verbs(self) -> list[str]:
-        """Of its mutations."""
+        """The verbs of the entity's mutations."""
         if not isinstance(self.relation, Table):
             return []
         inserts, updates = self.grants is None or bool(self.inserted), self.grants is None or bool(self.updated)
@@ -335,7 +335,7 @@ def full_name(catalog: Catalog, item: Table | View | Function | Composite | Enum
 def entities(
     catalog: Catalog,
     database: str,
-    known: Callable[[Table], KnownFields],
+    infer_fields: Callable[[Table], KnownFields],
     types: TypeNames,
     names: Names,
     before: Mapping[int, Entity] | None = None,
@@ -351,7 +351,7 @@ def entities(
             if isinstance(relation, View):
                 add_view_columns(entity, relation)
             elif relation.is_flexible:
-                _add_fields(entity, known(relation))
+                _add_fields(entity, infer_fields(relation))
             elif before and (old := before.get(relation.id)) is not None and old.relation is relation:
                 entity.attributes, entity.keys, entity.searches = old.attributes, old.keys, old.searches
             else:
@@ -366,13 +366,13 @@ def entities(
 
 
 def renewed_entities(
-    by_id: Mapping[int, Entity], before: Mapping[int, KnownFields], known: Callable[[Table], KnownFields]
+    by_id: Mapping[int, Entity], before: Mapping[int, KnownFields], infer_fields: Callable[[Table], KnownFields]
 ) -> dict[int, Entity] | None:
     """The entities, with new ones for collections whose known fields have changed since `before`. None: build all
     again, because one of these has relations."""
     result = dict(by_id)
     for number, entity in by_id.items():
-        if entity.is_collection and (now := known(entity.table)).version != before[number].version:
+        if entity.is_collection and (now := infer_fields(entity.table)).version != before[number].version:
             if entity.relations:
                 return None
             result[number] = Entity(entity.relation, entity.full_name, entity.types, fields=entity.fields)
@@ -434,7 +434,7 @@ def _add_searches(entity: Entity) -> None:
         members[name if len(item.columns) == 1 else Names((*entity.attributes, *members)).take(name)] = item
 
 
-def _add_fields(entity: Entity, known: KnownFields) -> None:
+def _add_fields(entity: Entity, inferred: KnownFields) -> None:
     """Adds the attributes of a collection. A field that no validator declares is left out if its name is taken, because
     such fields change with the documents: requests can still read the whole document."""
     table = entity.table
@@ -442,7 +442,7 @@ def _add_fields(entity: Entity, known: KnownFields) -> None:
     assert key is not None and fields is not None
     names = Names((*RESERVED_ATTRIBUTES, FLEXIBLE_KEY, DOCUMENT))
     declared = {item.name: item for item in fields_of_collection(table.enforced_validator, ())}
-    for item in known:
+    for item in inferred:
         if item.name == FLEXIBLE_KEY:
             entity.attributes[FLEXIBLE_KEY] = Attribute(FLEXIBLE_KEY, item.type, False, key.id)
             entity.keys.append(Key("ById", (entity.attributes[FLEXIBLE_KEY],), table.id))
@@ -466,7 +466,7 @@ def _known_name(names: Names, item: Field) -> str | None:
     return None
 
 
-def _members(column: int, path: tuple[str, ...], known: Field, declared: Field | None) -> tuple[Attribute, ...]:
+def _members(column: int, path: tuple[str, ...], inferred: Field, declared: Field | None) -> tuple[Attribute, ...]:
     """The members of an object with declared fields: these, and those that its documents have. An object without
     declared fields has none: its documents may change, and requests that select its fields would become invalid."""
     if declared is None or declared.type != JSON or not declared.fields:
@@ -482,7 +482,7 @@ def _members(column: int, path: tuple[str, ...], known: Field, declared: Field |
                 (*path, item.name),
                 members=_members(column, (*path, item.name), item, inner.get(item.name)),
             )
-            for item in known.fields or declared.fields
+            for item in inferred.fields or declared.fields
             if (name := _known_name(names, item)) is not None
         ]
     )
@@ -496,9 +496,9 @@ def _by(items: Iterable[Attribute]) -> str:
 
 def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
     """Adds the relations of foreign keys and declared references, in both directions."""
-    known = [one for one in all_relations(catalog) if one.table.id in by_id and one.target.id in by_id]
+    references = [one for one in all_relations(catalog) if one.table.id in by_id and one.target.id in by_id]
     names = {number: Names((*RESERVED_ATTRIBUTES, *entity.attributes)) for number, entity in by_id.items()}
-    for reference in known:
+    for reference in references:
         entity, other = by_id[reference.table.id], by_id[reference.target.id]
         ends, others = _ends(entity, reference.places), _ends(other, reference.target_places)
         endings = ("",) if reference.is_unique else ROWS_FIELDS
@@ -514,8 +514,8 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
         entity.relations[name] = Relation(
             name, reference.target.id, ends, others, not reference.is_unique, is_nullable, True
         )
-    counts = Counter((one.table.id, one.target.id) for one in known)
-    for reference in known:
+    counts = Counter((one.table.id, one.target.id) for one in references)
+    for reference in references:
         entity, other = by_id[reference.target.id], by_id[reference.table.id]
         ends, others = _ends(entity, reference.target_places), _ends(other, reference.places)
         is_list = not is_unique(reference.table, reference.places)
@@ -524,15 +524,15 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
             name += _by(others)
         name = names[reference.target.id].take(name, endings)
         entity.relations[name] = Relation(name, reference.table.id, ends, others, is_list, True, False)
-    _add_relations_of_views(catalog, known, by_id, names)
+    _add_relations_of_views(catalog, references, by_id, names)
 
 
 def _add_relations_of_views(
-    catalog: Catalog, known: Sequence[Reference], by_id: dict[int, Entity], names: Mapping[int, Names]
+    catalog: Catalog, declared: Sequence[Reference], by_id: dict[int, Entity], names: Mapping[int, Names]
 ) -> None:
     """They are named after those of tables, and so take no name of these."""
     relations = [entity.relation for _, entity in sorted(by_id.items()) if not isinstance(entity.relation, Record)]
-    references = list(references_of_views(catalog, known, relations))
+    references = list(references_of_views(catalog, declared, relations))
     counts = Counter((source.relation, target.relation) for source, target in references)
     for refers in (True, False):
         for source, target in references:

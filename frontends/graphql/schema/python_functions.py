@@ -13,8 +13,8 @@ from phantomdb.frontends.graphql.schema.base import Audience
 
 
 def python_functions(catalog: Catalog, audience: Audience) -> Iterator[Function]:
-    """Those that the audience may call, except for aggregates. Their ids are negative, since the catalog does not have
-    them, and their `text` is the name by which a plan calls them."""
+    """Yields the functions that the audience may call, except for aggregates. Their ids are negative, since the catalog
+    does not have them, and their `text` is the name by which a plan calls them."""
     database = catalog.database(audience.database)
     schema = None if database is None else catalog.schema(database.id, DEFAULT_SCHEMA)
     if audience.functions is None or schema is None or not audience.exposes(catalog, schema.id):

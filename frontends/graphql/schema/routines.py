@@ -56,7 +56,7 @@ class Routine(Struct, eq=False):
 
     @property
     def endings(self) -> tuple[str, ...]:
-        """Of the names of its fields in Query or in the owner's type."""
+        """The endings of the names of the function's fields, in Query or in the owner's type."""
         return ROWS_FIELDS if self.function.is_set and self.entity is not None and not self.is_mutation else ("",)
 
 

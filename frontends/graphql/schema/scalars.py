@@ -78,7 +78,7 @@ from phantomdb.frontends.graphql.library import scalar_type
 
 
 class Scalar(Struct, frozen=True):
-    """`type`: the type of a request's value in the plan."""
+    """A scalar of the schema. `type` is the type that a request's value has in the plan."""
 
     graphql: GraphQLScalarType
     type: Type
@@ -96,13 +96,13 @@ def _scalar(
     """A scalar whose text core reads. `classes`: Python classes whose values are used as they are."""
     read = caster(TEXT, type_)
 
-    def from_text(text: str) -> Any:
+    def from_text(text: str) -> object:
         try:
             return read(text)
         except PhantomError as error:
             raise GraphQLError(f"{name} cannot represent it: {error}") from None
 
-    def from_value(value: Any) -> Any:
+    def from_value(value: object) -> object:
         if isinstance(value, str):
             return from_text(value)
         if isinstance(value, classes) and not isinstance(value, bool) and _fits(value, type_):
@@ -111,7 +111,7 @@ def _scalar(
             return from_text(str(value))
         raise GraphQLError(f"{name} cannot represent a {type(value).__name__}")
 
-    def from_literal(node: ValueNode, _variables: Any) -> Any:
+    def from_literal(node: ValueNode, _variables: object) -> object:
         if isinstance(node, StringValueNode) or (from_number and isinstance(node, IntValueNode | FloatValueNode)):
             return from_text(node.value)
         raise GraphQLError(f"{name} cannot represent a {node.kind.removesuffix('_value')} here", node)
@@ -151,7 +151,7 @@ def _duration(value: Interval) -> str:
     return f"P{date}{'T' if clock else ''}{clock}"
 
 
-def _foreign(value: Any) -> Any:
+def _foreign(value: object) -> object:
     """JSON for values that only documents have, such as ObjectIds."""
     if value is JSON_NULL:
         return None
@@ -163,7 +163,7 @@ def _foreign(value: Any) -> Any:
 _ENCODER = msgspec.json.Encoder(enc_hook=_foreign, decimal_format="number")
 
 
-def _document(value: Any) -> str:
+def _document(value: object) -> str:
     try:
         return _ENCODER.encode(value).decode()
     except OverflowError:  # an integer of more than 64 bits
@@ -184,7 +184,7 @@ _TIME = _scalar("LocalTime", TIME, "A time of day: 05:15:00.", (datetime.time,))
 _TIMESTAMP = _scalar(
     "LocalDateTime", TIMESTAMP, "A day and time without a zone: 2013-01-31T05:15:00.", (datetime.datetime,)
 )
-_MOMENT = _scalar(
+_DATE_TIME = _scalar(
     "DateTime",
     TIMESTAMPTZ,
     "A moment: 2013-01-31T10:15:00+00:00.",
@@ -198,7 +198,7 @@ JSON_SCALAR = scalar_type(
 )
 
 
-def _read_object_id(value: Any) -> Any:
+def _read_object_id(value: Any) -> object:
     from bson import ObjectId
     from bson.errors import InvalidId
 
@@ -234,7 +234,7 @@ _SCALARS: dict[str, Scalar] = {
     "Date": Scalar(_DATE, DATE, _ISO),
     "LocalTime": Scalar(_TIME, TIME, _ISO),
     "LocalDateTime": Scalar(_TIMESTAMP, TIMESTAMP, _ISO),
-    "DateTime": Scalar(_MOMENT, TIMESTAMPTZ, _ISO),
+    "DateTime": Scalar(_DATE_TIME, TIMESTAMPTZ, _ISO),
     "Duration": Scalar(_DURATION, INTERVAL, _quoted(_duration)),
     "UUID": Scalar(_UUID, UUID_TYPE, _quoted(str)),
     "JSON": Scalar(JSON_SCALAR, JSON, _JSON_SHAPE),
@@ -304,7 +304,7 @@ def identity_shape_of(type_: Type) -> JsonShape:
     )
 
 
-def _list_or_error(value: Any) -> list[Any] | None:
+def _list_or_error(value: object) -> list[object] | None:
     if value is JSON_NULL:
         return None
     if not isinstance(value, list):
@@ -312,12 +312,12 @@ def _list_or_error(value: Any) -> list[Any] | None:
     return value
 
 
-def _coercer(scalar: Scalar) -> Callable[[Any], Any]:
+def _coercer(scalar: Scalar) -> Callable[[object], object]:
     """Result coercion, as the specification allows it."""
     kind = scalar.type.kind
     classes = _CLASSES.get(kind, ())
 
-    def coerce(value: Any) -> Any:
+    def coerce(value: object) -> object:
         if value is None or value is JSON_NULL:
             return None
         if kind is Kind.OBJECT_ID and type(value).__name__ == "ObjectId":

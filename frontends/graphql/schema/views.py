@@ -42,8 +42,8 @@ class _Origin(NamedTuple):
 def references_of_views(
     catalog: Catalog, declared: Iterable[Reference], relations: Iterable[Table | View]
 ) -> Iterator[tuple[End, End]]:
-    """(the columns that refer, those that they refer to), of which at least one side is a view among `relations`, or a
-    materialized one."""
+    """Yields pairs of the columns that refer and the columns that they refer to. At least one side is a view among
+    `relations`, or a materialized one."""
     by_table: dict[int, list[_ViewColumns]] = defaultdict(list)
     for relation in relations:
         if isinstance(relation, View) or relation.materialized is not None:
@@ -157,12 +157,12 @@ class _ViewColumns:
 
     def _determine(self, columns: Collection[int], keys: Sequence[plan.Expression]) -> bool:
         """Whether each of the keys is one of the columns, or of a row whose key these hold."""
-        known = [origin for origin in map(self._origin, columns) if origin is not None]
+        origins = [origin for origin in map(self._origin, columns) if origin is not None]
 
         def follows(key: plan.Column) -> bool:
             origin = self._origin(key.id)
             return origin is not None and is_unique(
-                self._catalog.table(origin.table), [Place(one.column) for one in known if one.scan == origin.scan]
+                self._catalog.table(origin.table), [Place(one.column) for one in origins if one.scan == origin.scan]
             )
 
         return all(isinstance(key, plan.Column) and (key.id in columns or follows(key)) for key in keys)

@@ -123,7 +123,7 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
         return AsyncKeyValue(self._source)
 
     async def commit(self) -> int:
-        """Applies all writes at once; returns the commit timestamp. RetryableConflict: nothing was applied."""
+        """Applies all writes at once; returns the commit timestamp. After RetryableConflict nothing was applied."""
         return await self._source.commit()
 
     async def rollback(self) -> None:
@@ -221,7 +221,7 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         """async with db.listen("jobs") as jobs: async for notification in jobs"""
         return AsyncListener(NotificationFeed(channels, timeout_s), self._pool)
 
-    async def create_collection(self, name: str, **options: Any) -> AsyncCollection:
+    async def create_collection(self, name: str, **options: object) -> AsyncCollection:
         collection: AsyncCollection = await self.documents.create_collection(name, **options)
         return collection
 

@@ -46,7 +46,7 @@ class AsyncCursor:
 
     if TYPE_CHECKING:  # a type checker that saw __getattr__ would accept any name
 
-        def _set(self, *arguments: Any, **named: Any) -> Self: ...
+        def _set(self, *arguments: object, **named: object) -> Self: ...
 
         sort = skip = limit = hint = collation = max_time_ms = batch_size = comment = allow_disk_use = _set
         max_await_time_ms = _set
@@ -64,7 +64,7 @@ class AsyncCursor:
             if name not in _OPTIONS:
                 raise AttributeError(f"a cursor has no attribute {name!r}", name=name, obj=self)
 
-            def set_option(*arguments: Any, **named: Any) -> AsyncCursor:
+            def set_option(*arguments: object, **named: object) -> AsyncCursor:
                 getattr(self._cursor, name)(*arguments, **named)
                 return self
 
@@ -113,7 +113,7 @@ class AsyncCursor:
 
 
 class AsyncCollection(Signatures, Collection):  # type: ignore[misc]
-    def find(self, *arguments: Any, **named: Unpack[FindOptions]) -> AsyncCursor:
+    def find(self, *arguments: object, **named: Unpack[FindOptions]) -> AsyncCursor:
         """Like find() of a collection of phantomdb.connect()."""
         return AsyncCursor(RemoteCursor(self, *arguments, **named))  # type: ignore[arg-type]
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from typing import Any, TypeVar
 
-from phantomdb.protocol.drivers import BLOCKING
+from phantomdb.protocol.drivers import BLOCKING, Arguments, Keywords, Steps
 
 T = TypeVar("T")
 
@@ -66,7 +66,7 @@ class AsyncioDriver:
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
-    async def slowly(self, function: Callable[..., T], *arguments: Any) -> T:
+    async def slowly(self, function: Callable[..., T], *arguments: object) -> T:
         return await asyncio.to_thread(function, *arguments)
 
     def new_turn(self) -> Turn:
@@ -75,9 +75,7 @@ class AsyncioDriver:
     async def wait_for(self, turn: Turn) -> None:
         await turn.wait()
 
-    async def in_turn(
-        self, turn: Turn, function: Callable[..., Coroutine[Any, Any, T]], /, *arguments: Any, **named: Any
-    ) -> T:
+    async def in_turn(self, turn: Turn, function: Callable[..., Steps[T]], /, *arguments: object, **named: object) -> T:
         if turn.is_taken:
             await self.wait_for(turn)
         turn.is_taken = True
@@ -86,16 +84,16 @@ class AsyncioDriver:
         finally:
             turn.release()
 
-    def finish(self, coroutine: Coroutine[Any, Any, T]) -> Any:
+    def finish(self, coroutine: Steps[T]) -> Any:
         return coroutine
 
     def run(
         self,
         turn: Turn,
-        operation: Callable[..., Coroutine[Any, Any, T]],
+        operation: Callable[..., Steps[T]],
         connection: Any,
-        arguments: tuple[Any, ...],
-        named: dict[str, Any],
+        arguments: Arguments,
+        named: Keywords,
     ) -> Any:
         return self.finish(self.in_turn(turn, operation, connection, *arguments, **named))
 

@@ -30,8 +30,8 @@ async def each(feed: Feed[T], pool: Pool | None = None) -> AsyncGenerator[T, Non
 
 
 class AsyncListener:
-    """It listens once it is awaited or entered, so that a program can be sure of that before it waits for work.
-    Iterating alone begins it, too."""
+    """Receives notifications. It listens once it is awaited or entered, so that a program can be sure of that before it
+    waits for work. Iterating alone begins it, too."""
 
     def __init__(self, feed: Feed[Notification], pool: Pool) -> None:
         self._feed, self._pool, self._has_begun = feed, pool, False

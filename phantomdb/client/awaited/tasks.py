@@ -18,9 +18,9 @@ import asyncio
 import resource
 import threading
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.client.awaited.driver import ASYNCIO, wake
 from phantomdb.client.connection import CALLING, Connection
@@ -29,6 +29,9 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.transactions import Transaction
 from phantomdb.protocol.errors import ConnectionLost, Overloaded
+
+if TYPE_CHECKING:
+    from phantomdb.protocol.drivers import Arguments, Keywords, Steps
 
 BUSY_MAX = 64
 SESSIONS_MAX = 256
@@ -50,7 +53,7 @@ class _Owner:
 
 
 class _Sessions:
-    """Of the tasks of one event loop."""
+    """The sessions of the tasks of one event loop."""
 
     def __init__(self, pool: Pool, loop: asyncio.AbstractEventLoop) -> None:
         self._pool, self.loop = pool, loop
@@ -63,7 +66,7 @@ class _Sessions:
         self._is_watched = False
 
     def owner(self) -> _Owner:
-        """Of the running task."""
+        """Returns the _Owner of the running task."""
         task = asyncio.current_task(self.loop)
         if task is None:  # a callback of the loop
             owner = _Owner()
@@ -86,7 +89,7 @@ class _Sessions:
 
     # ---------------------------------------------------------------- calls and transactions
 
-    async def call(self, owner: _Owner, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    async def call(self, owner: _Owner, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         connection = owner.connection
         if connection is not None and connection.is_open and not (owner.calls and connection.session.is_plain):
             self._resting.pop(owner, None)
@@ -117,7 +120,8 @@ class _Sessions:
             self._resting[owner] = None
 
     def _keep(self, owner: _Owner, connection: Connection) -> None:
-        """After an overlapping call. What it has left in its session, a lock for example, lasts as long as the task."""
+        """Keeps or gives back the connection of an overlapping call. What the call has left in its session, a lock for
+        example, lasts as long as the task."""
         if owner.has_ended or connection.session.is_plain:
             self._pool.give_back(connection)
         elif owner.calls or (owner.connection is not None and not owner.connection.session.is_plain):
@@ -220,20 +224,20 @@ class _Sessions:
 
 
 class Tasks(Source):
-    """For any event loop."""
+    """The Source that gives each task its session, in any event loop."""
 
     def __init__(self, pool: Pool) -> None:
         self._pool, self._local = pool, threading.local()
 
     def sessions(self) -> _Sessions:
-        """Of the running loop. Raises RuntimeError if there is none."""
+        """Returns the sessions of the running loop. Raises RuntimeError if no loop runs."""
         loop = asyncio.get_running_loop()
         sessions: _Sessions | None = getattr(self._local, "sessions", None)
         if sessions is None or sessions.loop is not loop:
             sessions = self._local.sessions = _Sessions(self._pool, loop)
         return sessions
 
-    def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         try:
             sessions = self.sessions()
         except RuntimeError:  # asyncio.run(db.sql(...))
@@ -241,5 +245,5 @@ class Tasks(Source):
         return sessions.call(sessions.owner(), operation, arguments, named)
 
 
-async def _later(call: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
+async def _later(call: Callable[[], Steps[object]]) -> Any:
     return await call()

@@ -1,18 +1,19 @@
 """Runs a coroutine that never suspends, without the StopIteration that Python code would have to catch."""
 
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from contextlib import AbstractContextManager
+from typing import TypeVar
 
 _T = TypeVar("_T")
 
-def finish(coroutine: Coroutine[Any, Any, _T]) -> _T:
+def finish(coroutine: Coroutine[object, None, _T]) -> _T:
     """The coroutine's result. RuntimeError: it has awaited something that suspends."""
 
 def finish_in_turn(
-    turn: Any,
-    operation: Callable[..., Coroutine[Any, Any, _T]],
-    connection: Any,
-    arguments: tuple[Any, ...],
-    named: dict[str, Any],
+    turn: AbstractContextManager[object],
+    operation: Callable[..., Coroutine[object, None, _T]],
+    connection: object,
+    arguments: tuple[object, ...],
+    named: dict[str, object],
 ) -> _T:
     """finish(operation(connection, ...)) under the lock `turn`."""

@@ -41,12 +41,14 @@ class FastChanges:
         that have already run and may be retried. Nothing is committed once `fence_key` has another row than
         `fence`."""
     def key_value(
-        self, number: Any, method: str, key: bytes, value: bytes | None = None
+        self, number: object, method: str, key: bytes, value: bytes | None = None
     ) -> tuple[str, bytes | None] | bool | None:
         """get, put and delete, as a call of FastAnswers."""
-    def begin(self, number: Any, transaction: TransactionCore, answer: tuple[Any, ...]) -> bool | None:
+    def begin(self, number: object, transaction: TransactionCore, answer: tuple[object, ...]) -> bool | None:
         """Commits this transaction for a call, as a call of FastAnswers; `answer`: the items after the call's number.
         None: the transaction is rolled back."""
-    def prepare(self, number: Any, transaction: TransactionCore, answer: tuple[Any, ...], tree: int) -> bytes | None:
+    def prepare(
+        self, number: object, transaction: TransactionCore, answer: tuple[object, ...], tree: int
+    ) -> bytes | None:
         """For a transaction that the caller commits: writes its receipt to this tree of a group (-1: to the root), and
         returns the message that answers the call. None: the call needs the general path."""

@@ -25,7 +25,7 @@ class Line:
         """Reads once; False: nothing came. An exception from a signal handler leaves nothing half read."""
     def poll(self, number: int) -> list[Any] | None:
         """The answer to the call with this number; earlier ones are skipped. None: it has not come."""
-    def exchange(self, number: int, call: tuple[Any, ...]) -> list[Any] | None:
+    def exchange(self, number: int, call: tuple[object, ...]) -> list[Any] | None:
         """send(), then poll()."""
     def shut(self) -> None:
         """Any thread may call this; one that waits finds the connection ended."""

@@ -15,7 +15,7 @@ class Codec:
     `restore`: code, bytes -> value."""
 
     def __init__(self, extend: Callable[[Any], Any], restore: Callable[[int, bytes], Any]) -> None: ...
-    def pack(self, value: Any) -> bytes:
+    def pack(self, value: object) -> bytes:
         """TypeError, ValueError: it cannot be written."""
     def unpack(self, data: bytes | bytearray | memoryview) -> Any:
         """From bytes or a buffer. CorruptionError: the data is not exactly one value."""

@@ -22,5 +22,5 @@ class Frames:
         """The answer to the call `number`, a list; None: it has not come. Answers to other calls before it are skipped.
         In a "rows" answer the rows are tuples. CorruptionError, LimitExceeded."""
 
-def framed(codec: Codec, message: Any) -> bytes:
+def framed(codec: Codec, message: object) -> bytes:
     """A message with the head of its frame. TypeError, ValueError: it cannot be written."""

@@ -24,7 +24,7 @@ OVERRUN_S = 0.25  # of the processor, after a cancellation
 
 
 class _Interrupted(BaseException):
-    """Not an Exception, which handlers would note and pass over."""
+    """Interrupts a request's work. It is not an Exception, which handlers would note and pass over."""
 
 
 def run_budgeted(watchdog: Watchdog, budget: Budget | None, cancellation: Cancellation, work: Callable[[], T]) -> T:

@@ -51,7 +51,7 @@ class Origin(NamedTuple):
 
 
 class Kind(Enum):
-    """Of a request."""
+    """The kind of a request, which decides about its limits."""
 
     STATEMENT = auto()  # needs a turn, and has the time limit of requests
     TRANSFER = auto()  # needs a turn, and has the time limit of files

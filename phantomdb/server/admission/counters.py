@@ -15,7 +15,8 @@ Series = tuple[str, str, str, str]  # protocol, route, HTTP's method or "", stat
 
 
 class Times:
-    """`counts`: of the requests between each bound and the one before it, and of those beyond the last."""
+    """A histogram of durations. `counts` has the requests between each bound and the one before it, and then those
+    beyond the last."""
 
     def __init__(self) -> None:
         self.counts, self.total_s = [0] * (len(BOUNDS_S) + 1), 0.0

@@ -21,7 +21,7 @@ THREADS, QUEUE, REQUEST_TIMEOUT_S, CONNECTIONS, TRANSACTIONS, BODY_BYTES = 16, 2
 
 
 class Limits(NamedTuple):
-    """None: there is no such limit."""
+    """The limits of one way in. None means that there is no such limit."""
 
     turns: Turns
     queue: int | None
@@ -44,7 +44,7 @@ class HttpLimits(NamedTuple):
 
 
 def limits_of(options: ServerOptions) -> tuple[HttpLimits, Limits, Limits]:
-    """For HTTP; for connect() and MongoDB's drivers; for the protocols of plug-ins."""
+    """Returns the limits for HTTP, for connect() and MongoDB's drivers, and for the protocols of plug-ins."""
     sockets = _or(options.connections_max, CONNECTIONS)
     http = HttpLimits(
         Turns(Capacity(_or(options.threads, THREADS))),

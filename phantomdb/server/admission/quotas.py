@@ -78,7 +78,7 @@ class Place:
         self.is_reader = is_reader
 
     def release(self) -> None:
-        """Any thread may call this, and more than once."""
+        """Gives the place back to its quota. Any thread may call this, and more than once."""
         if (quota := self._quota) is not None:
             with quota._mutex:
                 quota._capacity.add(self.is_reader, -1 if self._quota is quota else 0)

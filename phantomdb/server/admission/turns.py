@@ -70,7 +70,7 @@ class Turns:
         return turn
 
     def _count(self, turn: Turn, change: int) -> None:
-        """Under the mutex: the turn begins or ceases to run."""
+        """Notes that the turn begins or ceases to run. The caller holds the mutex."""
         self._running.add(turn.is_reader, change)
         switch_interval.note_running(change)
         if turn.user is not None:
@@ -101,8 +101,9 @@ class Turn:
         return True
 
     def start(self, on_start: Callable[[], object], queue_max: int | None, may_hold_locks: bool) -> bool:
-        """True: it runs. False: it is queued, and `on_start` will be called, which must not block. Raises Overloaded if
-        `queue_max` requests wait already; readers that wait do not count against a writer."""
+        """Starts the turn and returns True, or queues it and returns False; `on_start`, which must not block, is then
+        called later. Raises Overloaded if `queue_max` requests wait already; readers that wait do not count against a
+        writer."""
         turns = self._turns
         with turns._mutex:
             if self._started():
@@ -116,7 +117,7 @@ class Turn:
             return False
 
     def set_blocked(self, is_blocked: bool) -> None:
-        """For core.stopping.thread.on_wait."""
+        """Notes whether the request's thread waits. This is the callback core.stopping.thread.on_wait."""
         self._become(_BLOCKED if is_blocked else _RUNNING)
 
     def end(self) -> None:

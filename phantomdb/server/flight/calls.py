@@ -97,8 +97,8 @@ class Service:
 
 
 class Call:
-    """`peer`: as gRPC names the other end, such as ipv4:127.0.0.1:5000. Raises Unauthorized, Overloaded and
-    ConnectionLost."""
+    """One call of a client. `peer` is gRPC's name for the other end, such as ipv4:127.0.0.1:5000. Raises Unauthorized,
+    Overloaded and ConnectionLost."""
 
     def __init__(self, service: Service, headers: Mapping[str, str], peer: str) -> None:
         self.service, self._headers, self.key = service, headers, key_of(headers)
@@ -133,7 +133,8 @@ class Call:
     # ---------------------------------------------------------------- what the client asks for
 
     def number(self, header: str, least: float, most: float) -> float | None:
-        """None: it was not sent. Raises InvalidArgument."""
+        """Returns the number in a header; None if the header was not sent. Raises InvalidArgument if it is not a number
+        within the bounds."""
         if (text := self._headers.get(header)) is None:
             return None
         try:
@@ -159,7 +160,7 @@ class Call:
         return self.service.connections.transaction_of(self.token, named)
 
     def require_size(self, size: int) -> None:
-        """Of a message. Raises LimitExceeded."""
+        """Raises LimitExceeded if a message of `size` bytes is too large."""
         if (limit := self.service.limits.message_bytes) is not None and size > limit:
             raise LimitExceeded(f"a message may have at most {limit:,} bytes here")
 
@@ -205,7 +206,8 @@ class Call:
 
     @contextmanager
     def session(self, transaction: bytes = b"") -> Iterator[Session]:
-        """That of the named transaction, or a new one. Raises TransactionLost and InvalidTransactionState."""
+        """Lends the session of the named transaction, or a new one. Raises TransactionLost and
+        InvalidTransactionState."""
         if transaction:
             with self.service.transactions.use(self, transaction) as found:
                 yield found.session

@@ -43,7 +43,8 @@ def update(call: Call, request: Request) -> int:
 
 @contextmanager
 def _atomic(session: Session) -> Iterator[None]:
-    """After an error the call's session is closed, which rolls back."""
+    """Runs the block in the open transaction, or in one of its own. After an error the call's session is closed, which
+    rolls back."""
     if is_alone := not session.in_transaction:
         session.begin()
     with session.failing():

@@ -37,7 +37,8 @@ class Leases(Generic[T]):
         return name in self._leases
 
     def add(self, name: bytes, lease: Lease[T], unused_s: float = 0.0) -> None:
-        """`unused_s`: how long it lasts at least until its first use. If the name is taken, the lease is released."""
+        """Keeps a lease under a name, for at least `unused_s` until its first use. If the name is taken, the lease is
+        released."""
         with self._mutex:
             if is_new := self._leases.setdefault(name, lease) is lease:
                 lease.forget_key = self._watchdog.on_removal(lease.caller, lambda: self.end(name))
@@ -73,7 +74,7 @@ class Leases(Generic[T]):
                 lease.release()
 
     def end(self, name: bytes) -> None:
-        """It does not wait. A lease that is in use is released by its last user."""
+        """Ends a lease without waiting. A lease that is in use is released by its last user."""
         with self._mutex:
             if (lease := self._leases.pop(name, None)) is None:
                 return

@@ -4,7 +4,7 @@ information_schema shows to it. A catalog of Flight SQL is a database."""
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
@@ -16,6 +16,7 @@ from phantomdb.frontends.sql.syntax.parse import split
 from phantomdb.server.flight.batches import schema_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.result import Row
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol.flight_sql import Message
 
@@ -68,8 +69,9 @@ _KEYS = f"""
     ORDER BY 2, 3, 6, 7, 10, 9"""
 
 
-def _table(columns: str, rows: Sequence[Sequence[Any]], **types: pa.DataType) -> pa.Table:
-    """`columns`: their names; "?" marks those that may be NULL. They are texts, unless `types` has them."""
+def _table(columns: str, rows: Sequence[Sequence[object]], **types: pa.DataType) -> pa.Table:
+    """Makes an Arrow table. `columns` has the names, where "?" marks those that may be NULL. Columns are texts, unless
+    `types` has them."""
     fields = [
         pa.field(name := column.rstrip("?"), types.get(name, _TEXT), column != name) for column in columns.split()
     ]
@@ -78,7 +80,7 @@ def _table(columns: str, rows: Sequence[Sequence[Any]], **types: pa.DataType) ->
     )
 
 
-def _rows(session: Session, text: str, *parameters: str | None) -> list[tuple[Any, ...]]:
+def _rows(session: Session, text: str, *parameters: str | None) -> list[Row]:
     return list(session.frontend("sql").execute(text, parameters).fetchall())
 
 
@@ -86,7 +88,7 @@ def _given(command: Message, field: str) -> str | None:
     return getattr(command, field) if command.HasField(field) else None
 
 
-def _in_catalog(session: Session, catalog: str | None, text: str, *parameters: str | None) -> list[tuple[Any, ...]]:
+def _in_catalog(session: Session, catalog: str | None, text: str, *parameters: str | None) -> list[Row]:
     """A session sees only its own database."""
     return _rows(session, text, *parameters) if catalog in (None, "", session.name) else []
 
@@ -165,7 +167,7 @@ def _tables(session: Session, command: Message) -> pa.Table:
     )
 
 
-def _columns(session: Session, schema: str, table: str, required: set[tuple[Any, ...]]) -> bytes:
+def _columns(session: Session, schema: str, table: str, required: set[Row]) -> bytes:
     (statement,) = split(f"SELECT * FROM {quote_ident(schema)}.{quote_ident(table)}")
     try:
         columns = descriptions.describe(session.frontend("sql"), statement, ()).columns
@@ -198,7 +200,8 @@ def _primary_keys(session: Session, command: Message) -> pa.Table:
 
 
 def _foreign_keys(session: Session, catalog: str | None, *names: str | None) -> pa.Table:
-    """`names`: the schema and table of the parent, and of the child; None is any."""
+    """Lists foreign keys. `names` are the schema and table of the parent, and then of the child; None stands for
+    any."""
     sides = " ".join(
         f"{side}_{name}"
         for side in ("pk", "fk")

@@ -72,7 +72,7 @@ def _as_status() -> Iterator[None]:
 
 
 class _Headers(flight.ServerMiddleware):  # type: ignore[misc]
-    """Those of one call. A login by password gets the key back, as the token for its further calls."""
+    """The headers of one call. A login by password gets the key back, as the token for its further calls."""
 
     def __init__(self, headers: Mapping[str, Sequence[str | bytes]]) -> None:
         self.values = {name: values[0] for name, values in headers.items() if isinstance(values[0], str)}
@@ -88,7 +88,7 @@ class _HeaderReader(flight.ServerMiddlewareFactory):  # type: ignore[misc]
 
 
 class _Handshake(flight.ServerAuthHandler):  # type: ignore[misc]
-    """It admits everybody to nothing: each call is checked by its own header."""
+    """Accepts every handshake, which grants nothing: each call is checked by its own header."""
 
     def authenticate(self, _outgoing: object, _incoming: object) -> None:
         pass
@@ -119,7 +119,7 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
     def serving(
         self, database: Database, admission: Admission, secret: bytes, host: DatabaseHost | None = None
     ) -> Iterator[None]:
-        """`secret`: the server's key (node/gate.py)."""
+        """Serves the database during the block. `secret` is the server's key (node/gate.py)."""
         with closing(Service(database, admission, secret, host)) as self._service:
             self._is_serving.set()
             try:
@@ -292,7 +292,8 @@ def _bracketed(host: str) -> str:
 
 
 def _request(call: Call, name: str, command: flight_sql.Message, kind: str) -> Request:
-    """`kind`: "Query" or "Update". Raises InvalidArgument."""
+    """Returns the request that a command of the kind "Query" or "Update" makes. Raises InvalidArgument for another
+    command."""
     if name == f"CommandStatement{kind}":
         return Request(command.query, command.transaction_id)
     if name != f"CommandPreparedStatement{kind}":

@@ -4,7 +4,7 @@ bound. It is not sealed, since it says only what its client could ask for anyway
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import msgspec
 import pyarrow as pa
@@ -47,7 +47,8 @@ class Request(msgspec.Struct, frozen=True):
 
 
 def only_statement(session: Session, text: str) -> Statement | None:
-    """None: the text has several. Raises FeatureNotSupported if it would have no effect."""
+    """Returns the statement of a text; None unless there is exactly one. Raises FeatureNotSupported if the statement
+    would have no effect."""
     statements = split(text)
     if len(statements) != 1:
         return None
@@ -80,7 +81,7 @@ def prepare(call: Call, request: Request) -> bytes:
 
 
 def stream_of(schema: pa.Schema, batches: Iterable[pa.RecordBatch]) -> bytes:
-    """For Request.parameters."""
+    """Encodes batches as an Arrow stream, for Request.parameters."""
     sink = pa.BufferOutputStream()
     with pa.ipc.new_stream(sink, schema) as writer:
         for batch in batches:
@@ -111,7 +112,7 @@ def row_of(stream: bytes, statement: Statement | None) -> Parameters:
     return rows[0]
 
 
-def _values(column: pa.Array) -> list[Any]:
+def _values(column: pa.Array) -> list[object]:
     if pa.types.is_timestamp(column.type):  # nanoseconds would give objects of pandas
         column = column.cast(pa.timestamp("us", column.type.tz), safe=column.type.unit != "ns")
     return [

@@ -171,7 +171,7 @@ def read(call: Call, ticket: Held | Slice, give: Give) -> None:
             if ticket.ends_lease:
                 snapshots.end(ticket.lease)
     except SnapshotTooOld:
-        if " as of " in " ".join(ticket.text.lower().split()):  # its own moment may be meant
+        if " as of " in " ".join(ticket.text.lower().split()):  # its own timestamp may be meant
             raise
         raise SnapshotTooOld(_EXPIRED) from None
 

@@ -31,7 +31,7 @@ _LOST = (
 
 
 class Call(Protocol):
-    """That of calls.py."""
+    """What a transaction uses of the Call of calls.py."""
 
     caller: Caller
     cancellation: Cancellation
@@ -45,7 +45,8 @@ class Call(Protocol):
 
 
 class Transaction:
-    """It begins with its first use, so a driver that always has one open keeps no old versions by that."""
+    """A transaction that begins with its first use, so that a driver that always has one open keeps no old versions
+    alive."""
 
     def __init__(self, session: Session) -> None:
         self.session, self.mutex = session, threading.Lock()

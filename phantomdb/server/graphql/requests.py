@@ -28,6 +28,8 @@ from phantomdb.server.graphql.reruns import Reruns
 from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
+    from graphql import GraphQLFormattedError
+
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
     from phantomdb.frontends.graphql.limits import Limits
@@ -48,7 +50,7 @@ class NoQuery(RequestError):
     code, status, advice = "no_query", 400, "the request has no query"
 
 
-def errors_of(error: PhantomError) -> list[Any]:
+def errors_of(error: PhantomError) -> list[GraphQLFormattedError]:
     """An error of the server as `errors` of a response."""
     return [{"message": encodable(str(error)), "extensions": {"code": code_of(error)}}]
 
@@ -105,7 +107,7 @@ class GraphqlRequests:
         subscriptions: list[Subscription[Any]] = []
         is_abandoned = False
 
-        def work(session: Session) -> Any:
+        def work(session: Session) -> object:
             graphql = frontend("graphql").session(session)
             graphql.limits = self._limits(caller)
             if self._stored is not None:

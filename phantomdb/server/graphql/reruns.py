@@ -32,7 +32,7 @@ LOOK_S = 1.0  # between two looks whether a subscription that waits for a debt i
 
 
 class Reruns:
-    """Of one application."""
+    """The threads that run the subscriptions of one application again."""
 
     def __init__(self, service: Service) -> None:
         self._service = service

@@ -28,7 +28,7 @@ class _Manifest(msgspec.Struct):
 
 
 def watched_operations(path: Path) -> WatchedFiles[StoredOperations]:
-    """Of a file, or of the files below a folder. Raises InvalidArgument."""
+    """Reads and watches the operations in a file, or in the files below a folder. Raises InvalidArgument."""
     watched = WatchedFiles("graphql_operations", partial(_files, path), _read)
     if not watched.value:
         raise InvalidArgument(f"{path} has no GraphQL operations; they are read from {', '.join(SUFFIXES)}")
@@ -61,7 +61,7 @@ def _read(files: Sequence[Path]) -> StoredOperations:
 
 
 def _listed(text: str) -> Iterator[tuple[str, str]]:
-    """(id, text) of each operation of a manifest."""
+    """Yields the id and the text of each operation of a manifest."""
     whole = msgspec.json.decode(text)
     if isinstance(whole, dict) and isinstance(whole.get("operations"), list):
         return ((one.id, one.body) for one in msgspec.convert(whole, _Manifest).operations)

@@ -33,6 +33,8 @@ from phantomdb.server.service import SMALL_BODY_BYTES
 from phantomdb.server.users.tickets import TICKET, open_ticket
 
 if TYPE_CHECKING:
+    from graphql import GraphQLFormattedError
+
     from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.service import Service
@@ -99,7 +101,7 @@ def _decoded(decoder: msgspec.json.Decoder[T], text: bytes | msgspec.Raw) -> T:
         raise _Broken(BAD_MESSAGE, f"Invalid message received: {error}") from None
 
 
-def _members(message: Init | Ping | Pong) -> dict[str, Any]:
+def _members(message: Init | Ping | Pong) -> dict[str, object]:
     return _decoded(_members_decoder, message.payload) or {}
 
 
@@ -166,7 +168,7 @@ class GraphqlSocket:
             self._note("login", code_of(error), time.perf_counter())
             raise _Broken(TRY_AGAIN if error.retry else FORBIDDEN, f"Forbidden: {error}") from None
 
-    async def _receive(self) -> Any:
+    async def _receive(self) -> object:
         message = await self._socket.receive()
         if message["type"] == "websocket.disconnect":
             raise WebSocketDisconnect(message["code"])
@@ -177,7 +179,7 @@ class GraphqlSocket:
             raise _Broken(BAD_MESSAGE, f"Invalid message received: it may have {CONTROL_BYTES_MAX:,} bytes")
         return decoded
 
-    async def _take(self, message: Any) -> None:
+    async def _take(self, message: object) -> None:
         match message:
             case Pong():
                 _members(message)
@@ -215,7 +217,7 @@ class GraphqlSocket:
         """Run one operation until it ends. `has_begun` is set once a large request has been decoded, or refused."""
         assert self._caller is not None
         head = b'{"id":' + msgspec.json.encode(id_) + b',"type":'
-        errors: list[Any] | None = None
+        errors: list[GraphQLFormattedError] | None = None
         try:
             begun = await self._begun(self._caller, request, has_begun or asyncio.Event())
             del request

@@ -27,7 +27,7 @@ class Waiter(Protocol):
         """What is in its way now. None: it waits no more."""
 
     def take_thread(self) -> None:
-        """It must go on waiting in the pool."""
+        """Goes on waiting in a thread of the pool."""
 
 
 class _Queue:

@@ -121,9 +121,9 @@ class Calls(SessionCalls):
         self._settings: dict[str, str] = {}  # of the session, as the client knows them
         self._texts: dict[str, int] = {}  # statements that the client may name by a number
         self._by_number: list[str] = []
-        self._columns: dict[int, tuple[Any, Any]] = {}  # of their results, as the client knows them
+        self._columns: dict[int, tuple[object, object]] = {}  # of their results, as the client knows them
         self._types: object = None  # of the last result whose columns were sent
-        self._wire_types: list[list[Any]] = []
+        self._wire_types: list[list[object]] = []
         self._results: dict[int, Iterator[Any]] = {}  # unfetched pages, by number
         self._streams: dict[int, Stream] = {}
         self._snapshots: dict[int, Snapshot] = {}
@@ -190,7 +190,7 @@ class Calls(SessionCalls):
                 self.placement.bind()
 
     @staticmethod
-    def _called(name: str, call: Callable[..., Answer], arguments: list[Any]) -> Wire:
+    def _called(name: str, call: Callable[..., Answer], arguments: list[object]) -> Wire:
         try:
             return call(*arguments).wire()
         except TypeError:
@@ -214,7 +214,7 @@ class Calls(SessionCalls):
         self._interruption = Cancellation()
 
     def interrupt(self) -> None:
-        """Any thread may call this."""
+        """Cancels the running call and closes the streams. Any thread may call this."""
         for stream in list(self._streams.values()):
             stream.close()
         self._interruption.cancel()
@@ -312,8 +312,9 @@ class Calls(SessionCalls):
             timestamp = sessions.outcome(session, number, self._peer)
         return Done(timestamp)
 
-    def call_cluster(self, key: str, what: str, *arguments: Any) -> Answer:
-        """For nodes, which know the cluster's name, and administrators. It needs no hello, and any node answers."""
+    def call_cluster(self, key: str, what: str, *arguments: object) -> Answer:
+        """Answers a question of a node, which knows the cluster's name, or of an administrator. It needs no hello, and
+        any node answers."""
         host = self._server.host
         if host is None:
             raise InvalidArgument("this server only serves programs on its own machine")
@@ -359,7 +360,7 @@ class Calls(SessionCalls):
         self._note_columns(number, parameters, result)
         return answer
 
-    def _note_columns(self, number: int, parameters: Any, result: Result) -> None:
+    def _note_columns(self, number: int, parameters: object, result: Result) -> None:
         """Called when an answer sends the columns of a statement. Also registers the statement for the fast path."""
         columns = result.names, result.types
         if self._columns.get(number, columns) != columns:
@@ -367,7 +368,7 @@ class Calls(SessionCalls):
         self._columns[number] = columns
         self._learn(number, parameters, result)
 
-    def _learn(self, number: int, parameters: Any, result: Result) -> None:
+    def _learn(self, number: int, parameters: object, result: Result) -> None:
         """The fast path sends values as they are stored."""
         if self._takes_json_text or documents_reader(result.types) is None:
             self._fast.learn(number, self._by_number[number], parameters)
@@ -434,7 +435,7 @@ class Calls(SessionCalls):
         self.session.settings.default_isolation = level
         return Done()
 
-    def _keep(self, pages: Iterator[Any]) -> int:
+    def _keep(self, pages: Iterator[object]) -> int:
         number = next(self._numbers)
         self._results[number] = pages
         return number
@@ -458,7 +459,7 @@ class Calls(SessionCalls):
         return Done(self._frontend("graphql").execute(text, variables, operation).json)
 
     def call_documents(
-        self, collection: str | None, method: str, arguments: list[Any], named: dict[str, Any]
+        self, collection: str | None, method: str, arguments: list[object], named: dict[str, object]
     ) -> Answer:
         """A method of a collection, or of the database of documents, with PyMongo's arguments."""
         if method not in _DOCUMENTS:
@@ -482,11 +483,11 @@ class Calls(SessionCalls):
         session, cursor = self.inner or self.session, self._collection(collection).find(**arguments)
         return session.backend.run(session, "documents", f"{collection}.find", lambda: self._pages(iter(cursor)))
 
-    def call_explain(self, collection: str, arguments: dict[str, Any]) -> Answer:
+    def call_explain(self, collection: str, arguments: dict[str, object]) -> Answer:
         target = self._frontend("document").collection(collection)
         return Done((target.aggregate if "pipeline" in arguments else target.find)(**arguments).explain())
 
-    def _pages(self, documents: Iterator[Any], count: int = 1000) -> Answer:
+    def _pages(self, documents: Iterator[object], count: int = 1000) -> Answer:
         page, pages = paged(lambda most: list(itertools.islice(documents, most)), count)
         return Documents(page, None if pages is None else self._keep(pages))
 
@@ -513,7 +514,7 @@ class Calls(SessionCalls):
             return Done(self._open().kv.get_for_update(key, timeout_s=timeout_s))
         return self._read(self._open().kv if is_inside else self.database.kv, method, arguments)
 
-    def call_snapshot(self, number: int, method: str, *arguments: Any) -> Answer:
+    def call_snapshot(self, number: int, method: str, *arguments: object) -> Answer:
         """Read keys and values from a snapshot."""
         if number not in self._snapshots:
             raise SnapshotClosed
@@ -521,13 +522,13 @@ class Calls(SessionCalls):
             raise InvalidArgument(f"there is no method {method!r} of snapshots")
         return self._read(self._snapshots[number], method, arguments)
 
-    def _read(self, target: Any, method: str, arguments: tuple[Any, ...]) -> Answer:
+    def _read(self, target: object, method: str, arguments: tuple[object, ...]) -> Answer:
         result = getattr(target, method)(*arguments)
         return self._pages(iter(result)) if method == "scan" else Done(result)
 
     # ---------------------------------------------------------------- subscriptions
 
-    def call_subscribe(self, kind: str, *arguments: Any) -> Answer:
+    def call_subscribe(self, kind: str, *arguments: object) -> Answer:
         stream = opened(self.database, self.session, kind, arguments)
         number = next(self._numbers)
         self._streams[number] = stream
@@ -539,7 +540,7 @@ class Calls(SessionCalls):
 
     # ---------------------------------------------------------------- the database
 
-    def call_database(self, method: str, *arguments: Any) -> Answer:
+    def call_database(self, method: str, *arguments: object) -> Answer:
         least = _DATABASE.get(method)
         if least is None:
             raise InvalidArgument(f"there is no method {method!r} of databases here")
@@ -547,7 +548,7 @@ class Calls(SessionCalls):
         return Done(getattr(self.database, method)(*arguments))
 
     def call_access(self, role: str | None, schemas: list[str], routes: list[str]) -> Answer:
-        """For `phantomdb access`."""
+        """Reports the rights of roles, for `phantomdb access`."""
         import msgspec
 
         from phantomdb.server.users.report import access_report, assuming

@@ -49,7 +49,7 @@ class DeferredCommit:
         return self.transaction is not None
 
 
-def run_deferred(session: Session, change: FastChange, parameters: list[Any]) -> tuple[Rows, TransactionCore] | None:
+def run_deferred(session: Session, change: FastChange, parameters: list[object]) -> tuple[Rows, TransactionCore] | None:
     """A change's answer, and the transaction that must be committed before it is sent. None:
     use the general path; nothing has happened."""
     session.commits = commits = DeferredCommit()
@@ -143,7 +143,7 @@ class Changes:
                 self._finished += len(group)
 
     def _finish(self, begun: list[Begun]) -> None:
-        """Any thread may call this."""
+        """Finishes begun commits and answers them. Any thread may call this."""
         error: Exception | None = None
         try:
             finish_commits(self._engine, *begun[-1][0], len(begun))

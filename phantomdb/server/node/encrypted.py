@@ -21,7 +21,7 @@ class EncryptedSocket(ssl.SSLSocket):
     _mutex: threading.Lock
     _has_ended = False  # close_notify has been sent, or could not be
 
-    def __new__(cls, *arguments: Any, **named: Any) -> Self:
+    def __new__(cls, *arguments: object, **named: object) -> Self:
         connection = super().__new__(cls, *arguments, **named)
         connection._mutex = threading.Lock()
         return connection

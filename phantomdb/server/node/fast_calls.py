@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import copy
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.documents.rows import STALE
 from phantomdb.core._ext.rows.row_reads import RangeQuery
@@ -22,11 +22,12 @@ from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.protocol._ext.fast_changes import FastChanges
-from phantomdb.protocol.answers import Done, Failure, Rows, Wire
+from phantomdb.protocol.answers import Done, Failure, Message, Rows, Wire
 from phantomdb.protocol.errors import described
 from phantomdb.protocol.values import codec
 from phantomdb.server.node.changes import run_deferred
 from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
+from phantomdb.server.node.receipts import Receipts
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -42,10 +43,10 @@ _CATALOG_VERSION = (bytes((CATALOG_PREFIX,)) + VERSION_KEY,)
 class FastPeer(Protocol):
     """A connection, as far as begun commits are concerned."""
 
-    def written(self, answer: list[Any]) -> bytes: ...
+    def written(self, answer: Message) -> bytes: ...
     def finish(self, message: bytes) -> None: ...
     def hang_up(self) -> None: ...
-    def run_again(self, call: list[Any]) -> None: ...
+    def run_again(self, call: Message) -> None: ...
 
 
 class FastCalls:
@@ -59,8 +60,8 @@ class FastCalls:
         self._changes = FastChanges(
             self._store.engine, self._answers, codec, peer, server.changes.begun, KV_PREFIX, RECEIPTS_PREFIX
         )
-        self._session: Any = None  # the Receipts that fast changes write to
-        self._scope: Any = None  # the scope in which the statements were learned
+        self._session: Receipts | None = None  # those that fast changes write to
+        self._scope: object = None  # the scope in which the statements were learned
         self._answers.calls = {
             "documents": (self._documents, 4, 4),
             "kv": (self._changes.key_value, 2, 3),
@@ -121,7 +122,7 @@ class FastCalls:
 
     # ---------------------------------------------------------------- statements: (number of the call, parameters)
 
-    def _inside(self, fast: FastStatement, _number: Any, parameters: list[Any]) -> Wire | None:
+    def _inside(self, fast: FastStatement, _number: object, parameters: list[object]) -> Wire | None:
         """In a transaction."""
         result = fast.counted(self._calls.inner or self._calls.session, parameters)
         if result is None:
@@ -130,7 +131,7 @@ class FastCalls:
         return Rows(None, None, rows, result.tag, result.row_count, state=self._answers.state).wire()
 
     def _change(
-        self, change: FastChange, routed: int | None, is_early: bool, number: Any, parameters: list[Any]
+        self, change: FastChange, routed: int | None, is_early: bool, number: object, parameters: list[object]
     ) -> Wire | bool | None:
         """`routed`: the statement's number, if other nodes may commit it. `is_early`: it may run before its tick. True:
         the answer comes as soon as the disk has the change."""
@@ -157,7 +158,7 @@ class FastCalls:
                 transaction.rollback()
         return is_begun or None
 
-    def _begin_routed(self, call: list[Any], transaction: TransactionCore, answer: Wire, needs_tick: bool) -> bool:
+    def _begin_routed(self, call: Message, transaction: TransactionCore, answer: Wire, needs_tick: bool) -> bool:
         term = self._placement.bound_term
         if self._across_nodes is None or (term is not None and term.is_over):
             return False
@@ -171,7 +172,7 @@ class FastCalls:
         self._answers.is_ready, self._answers.is_busy = False, True
         return True
 
-    def _end_routed(self, call: list[Any], message: bytes, error: PhantomError | None) -> None:
+    def _end_routed(self, call: Message, message: bytes, error: PhantomError | None) -> None:
         peer = self._peer
         if error is None:
             if not self._answers.finish(message):
@@ -183,7 +184,7 @@ class FastCalls:
                 peer.hang_up()
             peer.finish(peer.written([call[0], *Failure(described(error)).wire()]))
 
-    def _control(self, text: str, _number: Any, _parameters: list[Any]) -> Wire | None:
+    def _control(self, text: str, _number: object, _parameters: list[object]) -> Wire | None:
         """BEGIN, and the end of a transaction that has changed nothing."""
         session = self._calls.session
         if (
@@ -220,7 +221,7 @@ class FastCalls:
     # ---------------------------------------------------------------- other calls: (number, arguments)
 
     def _documents(
-        self, _number: Any, collection: Any, method: str, arguments: list[Any], named: dict[str, Any]
+        self, _number: object, collection: object, method: str, arguments: list[object], named: dict[str, object]
     ) -> Wire | None:
         cached = self._calls.collections.get(collection) if type(collection) is str else None
         if (
@@ -237,7 +238,7 @@ class FastCalls:
         return None if document is STALE else (Done.status, document)
 
     def _begin(
-        self, _number: Any, isolation: str = "serializable", turn: int | None = None, holds: bool = False
+        self, _number: object, isolation: str = "serializable", turn: int | None = None, holds: bool = False
     ) -> Wire | None:
         if type(isolation) is not str or turn is not None or holds or self._answers.is_inside:
             return None
@@ -246,14 +247,14 @@ class FastCalls:
         self._answers.is_inside, self._answers.is_ready = True, inner is not None and inner.scope == self._scope
         return Done.status, answer.value
 
-    def _commit(self, _number: Any) -> Wire | None:
+    def _commit(self, _number: object) -> Wire | None:
         """Commits only a transaction that has changed nothing."""
         return None if self._has_changed() else self._ended(self._calls.call_commit())
 
-    def _rollback(self, _number: Any) -> Wire | None:
+    def _rollback(self, _number: object) -> Wire | None:
         return None if self._has_changed() else self._ended(self._calls.call_rollback())
 
-    def _mark(self, _number: Any) -> Wire | None:
+    def _mark(self, _number: object) -> Wire | None:
         return None if self._calls.inner is None else self._calls.call_mark().wire()
 
     def _has_changed(self) -> bool:

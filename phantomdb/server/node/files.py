@@ -40,7 +40,7 @@ class FileCalls:
     def _frontend(self, name: str) -> Any:
         raise NotImplementedError
 
-    def call_sql(self, text: str, parameters: Any = ()) -> Rows:
+    def call_sql(self, text: str, parameters: object = ()) -> Rows:
         raise NotImplementedError
 
     def close_files(self) -> None:
@@ -103,7 +103,7 @@ class FileCalls:
             self._files.pop(number).close()
         return Done(data)
 
-    def call_copy(self, text: str, parameters: Any, key: int | str | None, number: int | None) -> Answer:
+    def call_copy(self, text: str, parameters: object, key: int | str | None, number: int | None) -> Answer:
         """COPY FROM with a file that was uploaded, COPY TO without."""
         if number is not None:
             with self._uploaded(number) as file:
@@ -123,7 +123,7 @@ class FileCalls:
         return count
 
     def call_script(
-        self, text: str, parameters: Any, number: int | None, sizes: list[tuple[str, int]], written: list[str]
+        self, text: str, parameters: object, number: int | None, sizes: list[tuple[str, int]], written: list[str]
     ) -> Answer:
         """Like "sql", for a text whose COPYs or read_file() name the client's files. The upload `number` has
         those that it reads, one after the other, as `sizes` says. The call "written" fetches those that it writes."""
@@ -150,7 +150,7 @@ class FileCalls:
     def call_load(
         self, table: str, data: bytes | int, columns: list[str] | None, schema: str, create: bool = False
     ) -> Answer:
-        """`data`: an Arrow stream, or the uploaded file that has it."""
+        """Loads rows into a table. `data` is an Arrow stream, or the number of the uploaded file that has one."""
         import pyarrow as pa
 
         from phantomdb.core.files.loading.load import load
@@ -173,11 +173,11 @@ class FileCalls:
             done.rows, done.refused, done.created, [task.name.schema, task.name.name], list(done.notes), done.shown
         )
 
-    def call_export(self, what: str, form: dict[str, Any]) -> Answer:
+    def call_export(self, what: str, file_format: dict[str, Any]) -> Answer:
         """A table or a query, as `phantomdb export`."""
         from phantomdb.core.files.export import write_named
         from phantomdb.core.files.files import FileFormat
 
         sql = self._frontend("sql")
         with self._written() as (number, file):
-            return Copied(write_named(sql, what, file, FileFormat(**form)), number)
+            return Copied(write_named(sql, what, file, FileFormat(**file_format)), number)

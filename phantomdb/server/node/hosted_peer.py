@@ -94,7 +94,7 @@ class HostedPeer(WirePeer):
         self._server.changes.begun.append((position, self._note_outcome))
 
     def _note_outcome(self, error: Exception | None) -> None:
-        """Any thread may call this."""
+        """Has the loop answer a commit that has ended. Any thread may call this."""
         self._server.soon(partial(self._answer_commit, error))
 
     def _answer_commit(self, error: Exception | None) -> None:
@@ -129,7 +129,7 @@ class HostedPeer(WirePeer):
         return None
 
     def stop_waiting(self) -> None:
-        """Any thread may call this."""
+        """Has the loop move the waiting request to a thread. Any thread may call this."""
         self._server.soon(self.take_thread)
 
     def take_thread(self) -> None:

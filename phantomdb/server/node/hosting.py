@@ -210,7 +210,7 @@ class NodeHost:
             raise
 
     def _ending_core(self) -> TransactionCore | None:
-        """That of the open transaction, if the loop may end it."""
+        """Returns the core of the open transaction, if the loop's thread may end that transaction."""
         session = self._session
         if session is None or (rows := session.transaction_state.rows) is None or not session.ends_at_once:
             return None

@@ -375,7 +375,8 @@ class _Newcomer(NamedTuple):
 
 
 def _origin(connection: socket.socket, address: tuple[str, int] | str) -> Origin:
-    """Also sets the socket's options. Raises OSError; PermissionError if another user has come by a Unix socket."""
+    """Finds out where a connection comes from, and sets the socket's options. Raises OSError; PermissionError if
+    another user has come by a Unix socket."""
     if connection.family != socket.AF_UNIX:
         ask_whether_alive(connection)
         return Origin(address[0], is_remote=gate.is_remote(connection))

@@ -20,14 +20,14 @@ def paged(take: Callable[[int], list[Any]], count: int) -> tuple[list[Any], Iter
     return next(pages), pages
 
 
-def _pages(items: list[Any], take: Callable[[int], list[Any]], count: int) -> Iterator[list[Any]]:
+def _pages(items: list[object], take: Callable[[int], list[object]], count: int) -> Iterator[list[object]]:
     while items:
         size = _fitting(items)
         yield from (items[start : start + size] for start in range(0, len(items), size))
         items = take(count)
 
 
-def _fitting(items: list[Any]) -> int:
+def _fitting(items: list[object]) -> int:
     """How many items like these a page takes."""
     if len(items) <= SAMPLES:
         return SAMPLES

@@ -8,14 +8,14 @@ from __future__ import annotations
 import threading
 from collections import deque
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, LimitExceeded, PhantomError
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.zmtp import Frames
-from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure
+from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure, Message
 from phantomdb.protocol.errors import NotSendable, described
 from phantomdb.protocol.values import codec, packed, unpacked
 from phantomdb.server.admission.client import Client
@@ -47,7 +47,7 @@ class Peer(Sender):
         self._oversized: unreadable.Oversized | None = None  # the message that is being skipped
         self._is_greeted = False
         # The mutex guards what is below, too.
-        self._waiting: deque[list[Any]] = deque()
+        self._waiting: deque[Message] = deque()
         self.fast = FastAnswers(
             self._frames,
             codec,
@@ -65,8 +65,8 @@ class Peer(Sender):
         self._channel: curve.Channel | None = None
         self._sealing = threading.Lock()  # messages must be sent in the order they were sealed
         self.calls = Calls(server, self)
-        self._running: Any = None  # number of the call that a thread works on
-        self._cancelled: list[Any] = []  # numbers of waiting calls that were cancelled
+        self._running: object = None  # number of the call that a thread works on
+        self._cancelled: list[object] = []  # numbers of waiting calls that were cancelled
         self._sizes: deque[int] = deque()  # sizes of the waiting calls, and their sum
         self._waiting_bytes = 0
         self._is_stalled = False  # waiting for the client to read its answers
@@ -75,7 +75,7 @@ class Peer(Sender):
     # ---------------------------------------------------------------- reading
 
     def read(self) -> bool:
-        """Also answers fast calls."""
+        """Reads from the socket, and answers fast calls at once."""
         count = self.fast.serve() if self._oversized is None else -1
         if count is None:
             return True
@@ -86,7 +86,7 @@ class Peer(Sender):
         return count > 0
 
     def receive(self, data: bytes) -> None:
-        """After CorruptionError or LimitExceeded the connection must be closed."""
+        """Takes bytes of the client. After CorruptionError or LimitExceeded the connection must be closed."""
         self._frames.feed(data)
         if not self._is_greeted:
             greeting = self._frames.take(frames.GREETING_BYTES)
@@ -158,7 +158,7 @@ class Peer(Sender):
         across.await_tick(partial(self._resume, call, body))
         return True
 
-    def _resume(self, call: list[Any], body: bytes, has_tick: bool) -> None:
+    def _resume(self, call: Message, body: bytes, has_tick: bool) -> None:
         answer, fast, keys = None, self.fast, self._server.admission.keys
         try:
             with self._mutex:
@@ -172,8 +172,9 @@ class Peer(Sender):
         elif answer:
             self.finish(frames.message(answer) if self._channel is None else answer)
 
-    def run_again(self, call: list[Any]) -> None:
-        """Any thread may call this, instead of finish(): the commit has failed, and the general path takes the call."""
+    def run_again(self, call: Message) -> None:
+        """Hands a call whose fast commit has failed to the general path. Any thread may call this, instead of
+        finish()."""
         with self._mutex:
             self._begin(call)
         self._server.submit(self._work, call)
@@ -194,7 +195,7 @@ class Peer(Sender):
             self._handshake = curve.Server(self._server.secret)
 
     def _decrypted(self, handshake: curve.Server, body: bytes) -> tuple[bool, bytes]:
-        """(is_command, body), as Frames gives it. Raises CorruptionError."""
+        """Decrypts a frame, and returns (is_command, body) as Frames does. Raises CorruptionError."""
         if self._channel is None:
             try:
                 self.send_bytes(handshake.answer(body))
@@ -231,13 +232,13 @@ class Peer(Sender):
             self._server.admit(self.connection)
 
     def count_fast_calls(self) -> None:
-        """Any thread may call this."""
+        """Reports the calls that were answered without a thread to the client's counters. Any thread may call this."""
         with self._mutex:
             count, self.fast.count = self.fast.count, 0
         if count:
             self.client.note_fast_calls(count)
 
-    def _called(self, call: list[Any], size: int) -> None:
+    def _called(self, call: Message, size: int) -> None:
         if call[1] == "cancel":
             with self._mutex:
                 if self.fast.is_busy and call[2:] == [self._running]:
@@ -261,15 +262,15 @@ class Peer(Sender):
             self._begin(call)
         self._server.submit(self._work, call)
 
-    def _begin(self, call: list[Any]) -> None:
-        """Under the mutex: from here on the call can be interrupted."""
+    def _begin(self, call: Message) -> None:
+        """Marks the call as running, so that it can be interrupted from here on. The caller holds the mutex."""
         self._running = call[0]
         self.calls.expect()
         if call[0] in self._cancelled:
             self._cancelled.remove(call[0])
             self.calls.interrupt()
 
-    def _next(self) -> list[Any] | None:
+    def _next(self) -> Message | None:
         """Under the mutex: begin the next waiting call and return it. None: the client has to read first."""
         self._is_stalled = len(self._unsent) > UNREAD_BYTES
         if self._is_stalled:
@@ -290,7 +291,7 @@ class Peer(Sender):
         if call is not None:
             self._server.submit(self._work, call)
 
-    def written(self, answer: list[Any]) -> bytes:
+    def written(self, answer: Message) -> bytes:
         """Encode an answer for finish()."""
         message = self._message(answer)
         return frames.message(message) if self._channel is None else message
@@ -311,9 +312,9 @@ class Peer(Sender):
         elif is_gone:
             self._server.submit(self.calls.close)
 
-    def _work(self, first: list[Any]) -> None:
+    def _work(self, first: Message) -> None:
         """In a thread of the pool: run this call and those that arrive meanwhile."""
-        call: list[Any] | None = first
+        call: Message | None = first
         is_gone = False
         while call is not None:
             message = self._message(self.answer(call))
@@ -327,14 +328,14 @@ class Peer(Sender):
         if is_gone:
             self.calls.close()
 
-    def answer(self, call: list[Any]) -> list[Any]:
+    def answer(self, call: Message) -> Message:
         try:
             return [call[0], *self.calls.run(call[1], call[2:], call[0])]
         except BaseException as error:  # noqa: BLE001 - the client gets it
             return [call[0], *self.calls.failed(error)]
 
     @staticmethod
-    def _message(answer: list[Any]) -> bytes:
+    def _message(answer: Message) -> bytes:
         try:
             data = packed(answer)
         except Exception as error:  # noqa: BLE001 - the client must get an answer, and later ones wait for it
@@ -358,7 +359,7 @@ class Peer(Sender):
             self._server.submit(self.calls.close)
 
 
-def _call_of(body: bytes) -> list[Any]:
+def _call_of(body: bytes) -> Message:
     try:
         call = unpacked(body)
     except (CorruptionError, LimitExceeded) as error:

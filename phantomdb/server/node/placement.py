@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class Placement:
-    """Of one connection. `ended` is called when its term is over."""
+    """Decides whether this node may serve one connection. `ended` is called when the connection's term is over."""
 
     def __init__(self, host: DatabaseHost | None, ended: Callable[[], object]) -> None:
         self._host, self._ended = host, ended

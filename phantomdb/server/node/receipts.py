@@ -183,7 +183,7 @@ class Receipts:
 
     @property
     def session_state(self) -> tuple[bytes, int, dict[int, Wire | None], bytes | None, bytes | None]:
-        """For FastChanges, which writes receipts itself."""
+        """Returns what FastChanges needs to write receipts itself."""
         return self._identity, self._window, self._answers, self._fence_key, self._fence
 
     # ---------------------------------------------------------------- for the session
@@ -206,9 +206,9 @@ class Receipts:
 
 
 class DriverReceipts(Receipts):
-    """For a session that has no connection of its own, as those of MongoDB's drivers. It cannot be fenced when it comes
-    to another node. Instead its one receipt is always in the root, and each commit validates that nobody else has made
-    its call."""
+    """The receipts of a session that has no connection of its own, as with MongoDB's drivers. Such a session cannot be
+    fenced when it comes to another node. Instead its one receipt is always in the root, and each commit validates that
+    nobody else has made its call."""
 
     def __init__(self, database: Database, session: Session, identity: bytes, answer_bytes_max: int) -> None:
         super().__init__(database, session, identity)
@@ -283,7 +283,8 @@ def keyspaces(database: Database) -> list[KeySpace]:
 
 
 def fence_key(identity: bytes) -> bytes:
-    """It follows the session's receipts, and its row has their form, so that it is swept like them."""
+    """Returns the key of a session's fence. The key follows the session's receipts, and its row has their format, so
+    that it is swept like them."""
     return identity + b"\xff"
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.query.fast.statements import FastChange, FastRead
 from phantomdb.core.query.planning.routes import Route, is_routed, route_of
@@ -13,8 +13,9 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.member import Member
 
 
-def of_statement(sql: SqlSession, text: str, parameters: list[Any]) -> Route | None:
-    """Only a fast statement that takes no value of a sequence is certain to leave nothing in its session."""
+def of_statement(sql: SqlSession, text: str, parameters: list[object]) -> Route | None:
+    """Returns the route of a statement, if it may run at another node. Only a fast statement that takes no value of a
+    sequence is certain to leave nothing in its session."""
     from phantomdb.frontends.sql.syntax.parse import split
 
     fast = sql.known(text, parameters)

@@ -57,7 +57,7 @@ class ScriptFiles:
             start += size
 
     def open(self, path: str, is_read: bool) -> IO[bytes] | None:
-        """For the COPY or read_file() that runs now. None: the client has not named it."""
+        """Opens a file for the COPY or read_file() that runs now; None if the client has not named the file."""
         is_written_now = self._open is not None and self._open[0] == path
         if is_written_now or not is_read:  # else a COPY may still be writing what its query reads from this file
             self.close()

@@ -67,7 +67,7 @@ class Sender:
             self._put(data)
 
     def _put(self, data: bytes) -> None:
-        """Under the mutex."""
+        """Sends bytes, or keeps what the socket does not take. The caller holds the mutex."""
         if self._is_gone:
             return
         sent = 0

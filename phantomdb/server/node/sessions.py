@@ -39,7 +39,7 @@ class Holder(Protocol):
 
 
 class Sessions:
-    """Any thread may call any method."""
+    """The clients' sessions, by their identities. Any thread may call any method."""
 
     def __init__(self, database: Database) -> None:
         self._database = database

@@ -30,8 +30,8 @@ POSITION_S_MIN, POSITION_S_MAX = 0.2, 10.0
 
 @dataclass
 class Stream:
-    """`about`: names and types of its columns, or its first token. `position_at` gives what a client resumes from if it
-    has had all up to a commit timestamp; a live query has no such thing."""
+    """One subscription of a client. `about` has the names and types of its columns, or its first token. `position_at`
+    gives what a client resumes from if it has had all up to a commit timestamp; a live query has no position."""
 
     database: Database
     next: Callable[[float], Any]
@@ -54,7 +54,7 @@ class Stream:
                 return Item(None, False, self.position_at(timestamp))
         return self._answer(item)
 
-    def _answer(self, item: Any) -> Item:
+    def _answer(self, item: object) -> Item:
         return Item(None if item is None else self.write(item), self.is_closed())
 
 
@@ -122,7 +122,7 @@ def _watched(database: Database, since: int | None) -> Stream:
     token = database.timestamp if since is None else since
     closed = threading.Event()
 
-    def next_item(timeout_s: float) -> Any:
+    def next_item(timeout_s: float) -> object:
         nonlocal token
         deadline = time.monotonic() + timeout_s
         while not closed.is_set():
@@ -144,14 +144,14 @@ def _watched(database: Database, since: int | None) -> Stream:
     )
 
 
-def _live_update(update: LiveUpdate) -> list[Any]:
+def _live_update(update: LiveUpdate) -> list[object]:
     return [update.timestamp, update.rows, [list(step) for step in update.steps], update.size]
 
 
-def _row_batch(batch: RowBatch) -> list[Any]:
+def _row_batch(batch: RowBatch) -> list[object]:
     """A table comes with the columns that some row of the batch shows. Beside a key alone, the others are nil."""
     tables = {change.table.id: change.table for change in batch.changes}
-    changes: list[list[Any]] = [[change.table.id, change.key, change.old, change.new] for change in batch.changes]
+    changes: list[list[object]] = [[change.table.id, change.key, change.old, change.new] for change in batch.changes]
     shown: dict[int, Sequence[int]] = {number: range(len(table.columns)) for number, table in tables.items()}
     for number, table in tables.items():
         if table.has_row_security or table.grants:
@@ -173,5 +173,5 @@ def _row_batch(batch: RowBatch) -> list[Any]:
     ]
 
 
-def _shown(row: Any, positions: Sequence[int]) -> list[Any] | None:
+def _shown(row: Any, positions: Sequence[int]) -> list[object] | None:
     return None if row is None else [None if row[at] is HIDDEN else row[at] for at in positions]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.protocol.frames import LONG
@@ -10,12 +10,13 @@ from phantomdb.protocol.values import codec
 
 if TYPE_CHECKING:
     from phantomdb.protocol._ext.zmtp import Frames
+    from phantomdb.protocol.answers import Message
 
 NAME = "unreadable"  # of the call that stands for one; its argument is the error
 HEAD_BYTES = 16  # of a message, with room for any call's number
 
 
-def call_for(head: bytes, error: Exception) -> list[Any]:
+def call_for(head: bytes, error: Exception) -> Message:
     """The call that stands for the message that begins with `head`. Its number is None if not even that can be read."""
     try:
         (number,) = codec.head(bytes(head[:HEAD_BYTES]), 1)

@@ -52,7 +52,7 @@ class Workers:
         self._threads.discard(threading.current_thread())
 
     def _next(self, inbox: SimpleQueue[Task | None]) -> Task | None:
-        """None: the thread ends."""
+        """Waits for the thread's next task; None if the thread is to end."""
         if self._backlog:
             with suppress(IndexError):
                 return self._backlog.popleft()

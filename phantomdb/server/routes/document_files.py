@@ -16,7 +16,7 @@ from phantomdb.core._ext.values import document
 from phantomdb.core.files.export import write
 from phantomdb.core.query.result import RowStream
 from phantomdb.core.values import ANY, TEXT
-from phantomdb.server.routes.streams import CSV, EXCEL, FOR_PEOPLE, FORMS, LINES
+from phantomdb.server.routes.streams import CSV, EXCEL, FILE_FORMATS, FOR_PEOPLE, LINES
 
 if TYPE_CHECKING:
     from phantomdb.server.routes.streams import Pieces
@@ -25,19 +25,20 @@ MEDIA_TYPES = (LINES, FOR_PEOPLE, CSV, EXCEL)
 BATCH_ROWS = 16  # documents in memory at a time; they may be large
 SIGN_BATCHES = 3000  # batches between two keep-alives while spooling
 _SIZE = struct.Struct("<I")
+Document = dict[str, Any]
 Fetch = Callable[[int], list[Any]]  # returns that many documents; fewer at the end
 
 
 def write_documents(
-    fetch: Fetch, file: Pieces, media_type: str, encode: Callable[[Any], bytes], folder: str | None
+    fetch: Fetch, file: Pieces, media_type: str, encode: Callable[[object], bytes], folder: str | None
 ) -> None:
     """`encode` writes JSON, also for nested values in a table. `folder` is for the temporary file."""
     if media_type == LINES:
         while batch := fetch(BATCH_ROWS):
             file.write(b"".join([encode(one) + b"\n" for one in batch]))
         return
-    form = FORMS[media_type]
-    assert form is not None
+    file_format = FILE_FORMATS[media_type]
+    assert file_format is not None
     with tempfile.TemporaryFile(dir=folder) as waiting:
         names: dict[str, None] = {}
         count = 0
@@ -51,14 +52,14 @@ def write_documents(
                 file.keep_waiting()
         waiting.seek(0)
         table = _Table(tuple(names), waiting, encode, has_numbers=media_type == EXCEL)
-        write(cast("RowStream", table), cast("IO[bytes]", file), form)
+        write(cast("RowStream", table), cast("IO[bytes]", file), file_format)
 
 
 class _Table:
     """Documents as rows of text; with `has_numbers`, numbers and booleans keep their types."""
 
     def __init__(
-        self, names: tuple[str, ...], file: IO[bytes], encode: Callable[[Any], bytes], *, has_numbers: bool
+        self, names: tuple[str, ...], file: IO[bytes], encode: Callable[[object], bytes], *, has_numbers: bool
     ) -> None:
         self.names, self.types = names, (ANY if has_numbers else TEXT,) * len(names)
         self._documents, self._encode = _documents(file), encode
@@ -70,7 +71,7 @@ class _Table:
             for _, fields in zip(range(size), self._documents, strict=False)
         ]
 
-    def _cell(self, value: Any) -> Any:
+    def _cell(self, value: object) -> object:
         if value is None or isinstance(value, self._unconverted):
             return value
         if isinstance(value, datetime.datetime):  # datetimes in documents are UTC
@@ -78,6 +79,6 @@ class _Table:
         return self._encode(value).decode() if isinstance(value, dict | list | bool | float) else str(value)
 
 
-def _documents(file: IO[bytes]) -> Iterator[dict[str, Any]]:
+def _documents(file: IO[bytes]) -> Iterator[Document]:
     while size := file.read(_SIZE.size):
         yield cast("dict[str, Any]", document.decode(file.read(_SIZE.unpack(size)[0])))

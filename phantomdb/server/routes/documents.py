@@ -26,7 +26,7 @@ from starlette.responses import Response
 from phantomdb.core.errors import PhantomError
 from phantomdb.server.failures import Invalid, NotFound, RequestError
 from phantomdb.server.routes.bodies import decoder_for
-from phantomdb.server.routes.document_files import MEDIA_TYPES, write_documents
+from phantomdb.server.routes.document_files import MEDIA_TYPES, Document, write_documents
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
 from phantomdb.server.routes.streams import Pieces, streamed, wanted
@@ -43,7 +43,7 @@ _MISREAD = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError,
 # -------------------------------------------------------------------- documents as text
 
 
-def _default(value: Any) -> Any:
+def _default(value: object) -> object:
     """Encodes the types that JSON lacks."""
     try:
         return json_util.default(value, _OPTIONS)
@@ -51,7 +51,7 @@ def _default(value: Any) -> Any:
         return str(value)  # SQL's dates and times, which BSON lacks
 
 
-def encode(value: Any) -> bytes:
+def encode(value: object) -> bytes:
     try:
         text = json.dumps(value, default=_default, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
     except ValueError:  # NaN, infinity
@@ -59,7 +59,7 @@ def encode(value: Any) -> bytes:
     return text.encode()
 
 
-def decode(text: bytearray | str) -> dict[str, Any]:
+def decode(text: bytearray | str) -> Document:
     """Raises RequestError if the text is not JSON, and Invalid if it is not an Extended JSON object."""
     decoder = json.JSONDecoder if isinstance(text, str) else decoder_for(text)  # a text from the URL is short
     try:
@@ -73,7 +73,7 @@ def decode(text: bytearray | str) -> dict[str, Any]:
     return document
 
 
-def identity(text: str) -> Any:
+def identity(text: str) -> object:
     """The _id in a URL."""
     if _OBJECT_ID.fullmatch(text):
         return ObjectId(text)
@@ -86,47 +86,47 @@ def identity(text: str) -> Any:
 # -------------------------------------------------------------------- calls
 
 
-def _members(*names: str) -> Callable[[Any], dict[str, Any]]:
+def _members(*names: str) -> Callable[[object], Document]:
     """A function that picks these attributes from a PyMongo result."""
     return lambda result: {name: getattr(result, name) for name in names}
 
 
 _FIND = {
-    "filter": dict[str, Any],
-    "projection?": dict[str, Any] | list[str],
-    "sort?": dict[str, Any],
+    "filter": Document,
+    "projection?": Document | list[str],
+    "sort?": Document,
     "skip?": int,
     "limit?": int,
 }
 _UPDATE = {
-    "filter": dict[str, Any],
-    "update": dict[str, Any] | list[dict[str, Any]],
+    "filter": Document,
+    "update": Document | list[Document],
     "upsert?": bool,
-    "array_filters?": list[dict[str, Any]],
+    "array_filters?": list[Document],
 }
-_REPLACE = {"filter": dict[str, Any], "replacement": dict[str, Any], "upsert?": bool}
-_FILTER = {"filter": dict[str, Any]}
+_REPLACE = {"filter": Document, "replacement": Document, "upsert?": bool}
+_FILTER = {"filter": Document}
 
 
 class Method(NamedTuple):
     """`arguments` lists the common ones for the OpenAPI description; "?" marks an optional one. `to_answer` converts
     the result; None means that the result is a cursor."""
 
-    arguments: dict[str, Any]
-    to_answer: Callable[[Any], dict[str, Any]] | None = None
+    arguments: Mapping[str, object]
+    to_answer: Callable[[Any], Document] | None = None
 
 
 _updated = _members("matched_count", "modified_count", "upserted_id")
 _deleted = _members("deleted_count")
 
 
-def _as(name: str) -> Callable[[Any], dict[str, Any]]:
+def _as(name: str) -> Callable[[object], Document]:
     return lambda result: {name: result}
 
 
 METHODS = {
     "find": Method({**_FIND, "batch_size?": int}),
-    "aggregate": Method({"pipeline": list[dict[str, Any]]}),
+    "aggregate": Method({"pipeline": list[Document]}),
     "list_indexes": Method({}),
     "find_one": Method(_FIND, _as("document")),
     "find_one_and_update": Method(_UPDATE, _as("document")),
@@ -134,32 +134,32 @@ METHODS = {
     "find_one_and_delete": Method(_FILTER, _as("document")),
     "count_documents": Method(_FILTER, _as("count")),
     "estimated_document_count": Method({}, _as("count")),
-    "distinct": Method({"key": str, "filter?": dict[str, Any]}, _as("values")),
-    "insert_one": Method({"document": dict[str, Any]}, _members("inserted_id")),
-    "insert_many": Method({"documents": list[dict[str, Any]], "ordered?": bool}, _members("inserted_ids")),
+    "distinct": Method({"key": str, "filter?": Document}, _as("values")),
+    "insert_one": Method({"document": Document}, _members("inserted_id")),
+    "insert_many": Method({"documents": list[Document], "ordered?": bool}, _members("inserted_ids")),
     "update_one": Method(_UPDATE, _updated),
     "update_many": Method(_UPDATE, _updated),
     "replace_one": Method(_REPLACE, _updated),
     "delete_one": Method(_FILTER, _deleted),
     "delete_many": Method(_FILTER, _deleted),
-    "create_index": Method({"keys": str | dict[str, Any], "unique?": bool}, _as("name")),
+    "create_index": Method({"keys": str | Document, "unique?": bool}, _as("name")),
     "drop_index": Method({"index_or_name": str}, lambda _: {}),
     "list_search_indexes": Method({"name?": str}),
-    "create_search_index": Method({"model": dict[str, Any]}, _as("name")),
-    "update_search_index": Method({"name": str, "definition": dict[str, Any]}, lambda _: {}),
+    "create_search_index": Method({"model": Document}, _as("name")),
+    "update_search_index": Method({"name": str, "definition": Document}, lambda _: {}),
     "drop_search_index": Method({"name": str}, lambda _: {}),
     "drop": Method({}, lambda _: {}),
 }
 
 
-def call_method(session: Session, collection: str, method: str, arguments: Mapping[str, Any]) -> Any:
+def call_method(session: Session, collection: str, method: str, arguments: Mapping[str, object]) -> Any:
     """Raises Invalid for wrong arguments, and the errors of the call."""
     if "session" in arguments:
         raise Invalid("the transaction is named by the header Phantom-Transaction")
     return _checked(lambda: getattr(session.frontend("document").collection(collection), method)(**arguments))
 
 
-def _checked(work: Callable[[], Any]) -> Any:
+def _checked(work: Callable[[], object]) -> Any:
     """Turns the built-in errors with which calls refuse wrong arguments, as in PyMongo, into Invalid."""
     try:
         return work()
@@ -170,7 +170,7 @@ def _checked(work: Callable[[], Any]) -> Any:
 
 
 async def _answer(
-    call: Call[Any], collection: str, method: str, arguments: dict[str, Any], limit: int | None = None
+    call: Call[Any], collection: str, method: str, arguments: Document, limit: int | None = None
 ) -> Response:
     to_answer = METHODS[method].to_answer
     if to_answer is None:
@@ -189,7 +189,7 @@ async def _answer(
 def _write(
     collection: str,
     method: str,
-    arguments: dict[str, Any],
+    arguments: Document,
     media_type: str,
     session: Session,
     file: Pieces,
@@ -208,7 +208,7 @@ def _write(
 def _documents(
     collection: str,
     method: str,
-    arguments: dict[str, Any],
+    arguments: Document,
     session: Session,
     pages: Pages,
     give: Callable[[bytes], None],
@@ -263,7 +263,7 @@ class Search(msgspec.Struct, forbid_unknown_fields=True):
 class Documents(msgspec.Struct):
     """`next`: where the next page is; null: there is none."""
 
-    documents: list[dict[str, Any]]
+    documents: list[Document]
     next: str | None
     truncated: bool
 
@@ -273,7 +273,7 @@ class CollectionSummary(msgspec.Struct):
 
     name: str
     type: str
-    options: dict[str, Any]
+    options: Document
 
 
 class Collections(msgspec.Struct):
@@ -289,7 +289,7 @@ def _body(method: str) -> type:
 
 
 def _method(name: str) -> HttpOperation:
-    async def run(call: Call[dict[str, Any]]) -> Response:
+    async def run(call: Call[Document]) -> Response:
         size = call.body.get("batch_size")
         return await _answer(call, call.path.name, name, call.body, size if isinstance(size, int) else None)
 
@@ -308,7 +308,7 @@ def _method(name: str) -> HttpOperation:
 
 async def search(call: Call[None]) -> Response:
     query: Search = call.query
-    arguments: dict[str, Any] = {"filter": decode(query.filter), "skip": query.skip}
+    arguments: Document = {"filter": decode(query.filter), "skip": query.skip}
     for name, text in (("projection", query.projection), ("sort", query.sort)):
         if text is not None:
             arguments[name] = decode(text)
@@ -326,7 +326,7 @@ async def list_collections(call: Call[None]) -> Response:
     )
 
 
-def _by_id(call: Call[Any]) -> dict[str, Any]:
+def _by_id(call: Call[Any]) -> Document:
     """The filter for the URL's _id, which is compared as a value even if it looks like an operator."""
     return {"_id": {"$eq": identity(call.path.id)}}
 
@@ -341,7 +341,7 @@ async def get_document(call: Call[None]) -> Response:
     return Response(await call.service.run(call.request, work), media_type=JSON)
 
 
-async def put_document(call: Call[dict[str, Any]]) -> Response:
+async def put_document(call: Call[Document]) -> Response:
     return await _answer(
         call, call.path.name, "replace_one", {"filter": _by_id(call), "replacement": call.body, "upsert": True}
     )

@@ -67,7 +67,7 @@ def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
     from phantomdb.core.files.names import Name
 
     session.identity.require_writing("load files")
-    form = Dialect(
+    dialect = Dialect(
         upload.format,
         upload.delimiter,
         None,
@@ -81,7 +81,7 @@ def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
     )
     job = Import(
         system.path_of(file),
-        form,
+        dialect,
         Name.parse(upload.table),
         upload.mode,
         file_name=upload.file or "file",

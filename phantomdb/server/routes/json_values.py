@@ -24,16 +24,16 @@ encode = _encoder.encode
 _PLAIN = {Kind.NULL, Kind.BOOL, Kind.INT, Kind.TEXT, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID}
 
 
-def _finite(value: Any) -> Any:
+def _finite(value: Any) -> object:
     """JSON has no NaN and no infinity."""
     return value if math.isfinite(value) else "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
 
 
-def _document(value: Any) -> Any:
+def _document(value: object) -> object:
     return msgspec.Raw(write_json(value).encode())
 
 
-def _converter(type_: Type) -> Callable[[Any], Any] | None:
+def _converter(type_: Type) -> Callable[[object], object] | None:
     if type_.innermost == JSON_TEXT:  # written anew, since an answer in lines cannot take its line feeds
         return lambda value: msgspec.Raw(write_in_order(document_of(value, type_)).encode())
     if type_.innermost.list_type is not None:

@@ -87,7 +87,7 @@ class Leases:
         return lease
 
     def outcome(self, token: str, caller: Caller) -> Outcome:
-        """Of a transaction that has ended."""
+        """Returns the outcome of a transaction that has ended."""
         return self._outcomes.get((token, caller))
 
     def named(self, request: Request, caller: Caller) -> Lease | None:

@@ -1,6 +1,6 @@
-"""GET /metrics: figures for Prometheus, of the requests and of the store.
+"""GET /metrics: metrics for Prometheus, of the requests and of the store.
 
-Requests are counted as they come (admission/counters.py); all other figures are collected at each scrape.
+Requests are counted as they come (admission/counters.py); all other metrics are collected at each scrape.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
 _BOUNDS = (*(str(float(bound)) for bound in BOUNDS_S), "+Inf")
-# Figures of Database.stats() that only grow while the database is open.
+# Statistics of Database.stats() that only grow while the database is open.
 _COUNTERS = frozenset(
     """
     commits bytes_written stall_ns cache_inserts cache_evictions block_reads block_read_bytes fingerprint_misses flushes
@@ -33,7 +33,7 @@ _COUNTERS = frozenset(
 )
 
 
-class _Figures:
+class _ServerMetrics:
     """A collector of Prometheus."""
 
     def __init__(self, service: Service) -> None:
@@ -93,14 +93,14 @@ class _Figures:
         for reason, count in stats["slow_paths"].items():
             slow.add_metric([reason], count)
         yield slow
-        for name, figure in stats.items():
-            if not isinstance(figure, int | float):
+        for name, statistic in stats.items():
+            if not isinstance(statistic, int | float):
                 continue
             if name in _COUNTERS:
-                yield CounterMetricFamily(f"phantomdb_store_{name}", "See `phantomdb stats`", figure)
-                yield UnknownMetricFamily(f"phantomdb_store_{name}", "The earlier name of its counter", figure)
+                yield CounterMetricFamily(f"phantomdb_store_{name}", "See `phantomdb stats`", statistic)
+                yield UnknownMetricFamily(f"phantomdb_store_{name}", "The earlier name of its counter", statistic)
             else:
-                yield GaugeMetricFamily(f"phantomdb_store_{name}", "See `phantomdb stats`", figure)
+                yield GaugeMetricFamily(f"phantomdb_store_{name}", "See `phantomdb stats`", statistic)
 
 
 def _labels(protocol: str, **others: str) -> dict[str, str]:
@@ -113,9 +113,9 @@ def _labels(protocol: str, **others: str) -> dict[str, str]:
 async def get(call: Call[None]) -> Response:
     service = call.service
 
-    def figures() -> bytes:
+    def scrape() -> bytes:
         now = CollectorRegistry()
-        now.register(_Figures(service))
+        now.register(_ServerMetrics(service))
         if service.host is not None and (member := service.host.member) is not None:
             from phantomdb.server.cluster.metrics import ClusterMetrics
 
@@ -125,7 +125,7 @@ async def get(call: Call[None]) -> Response:
         return generate_latest(now)
 
     require(service.caller(call.request).role, Role.READER, "read the metrics")  # a busy server answers, too
-    return Response(await asyncio.to_thread(figures), headers={"Content-Type": CONTENT_TYPE_LATEST})
+    return Response(await asyncio.to_thread(scrape), headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 
 OPERATIONS = (

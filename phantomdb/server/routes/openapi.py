@@ -86,7 +86,7 @@ def _has_required(type_: type) -> bool:
     return any(field.required for field in msgspec.structs.fields(type_))
 
 
-def _parameters(type_: type | None, location: str) -> Sequence[dict[str, Any]]:
+def _parameters(type_: type | None, location: str) -> Sequence[dict[str, object]]:
     if type_ is None:
         return ()
     [_], components = msgspec.json.schema_components([type_], ref_template=_REFERENCE)

@@ -93,7 +93,7 @@ def _endpoint(operations: dict[str, HttpOperation]) -> Callable[[Request], Await
     return handle
 
 
-def _converted(parameters: dict[str, Any], type_: type | None, failure: type[RequestError]) -> Any:
+def _converted(parameters: dict[str, object], type_: type | None, failure: type[RequestError]) -> object:
     if type_ is None:
         return None
     try:

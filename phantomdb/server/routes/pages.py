@@ -107,7 +107,7 @@ class Pages:
         statement would block the transaction's other requests."""
         return self._flow.lease is None
 
-    def after(self, number: int, has_more: bool) -> dict[str, Any]:
+    def after(self, number: int, has_more: bool) -> dict[str, object]:
         """The fields of a page that refer to the next one."""
         return {
             "next": f"{self._address}/{number + 1}" if has_more and self.is_alone else None,
@@ -117,8 +117,9 @@ class Pages:
     def fill(
         self, fetch: Callable[[int], list[Any]], ahead: list[Any], encode: Callable[[list[Any]], bytes]
     ) -> tuple[msgspec.Raw, int, list[Any]]:
-        """(a JSON array, its length, the item after it). `fetch` returns that many items, or fewer at the end. `ahead`
-        holds the item that was already fetched, if any. `encode` turns items into an array."""
+        """Fills a page. Returns a JSON array, its length, and the item after it. `fetch` returns as many items as it is
+        asked for, or fewer at the end. `ahead` holds the item that was already fetched, if any. `encode` turns items
+        into an array."""
         texts, count, size, batch = [], 0, 0, FIRST_BATCH
         while ahead and count < self._limit and size < self._bytes_max:
             items = ahead + fetch(min(batch, self._limit - count) - 1)

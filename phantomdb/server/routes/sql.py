@@ -18,7 +18,7 @@ from phantomdb.core.files.export import write as transfer
 from phantomdb.server.routes.json_values import converted, encode, lines
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
-from phantomdb.server.routes.streams import BATCH_ROWS, FORMS, Pieces, streamed, wanted
+from phantomdb.server.routes.streams import BATCH_ROWS, FILE_FORMATS, Pieces, streamed, wanted
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
@@ -58,7 +58,7 @@ class Rows(msgspec.Struct):
 
 
 async def post(call: Call[Statement]) -> Response:
-    media_type = wanted(call.request.headers.get("accept", ""), FORMS)
+    media_type = wanted(call.request.headers.get("accept", ""), FILE_FORMATS)
     if media_type is not None:
         return await _stream(call, media_type)
     return await Pages(call, call.body.limit, _paged(call.body)).answer(call.request)
@@ -114,13 +114,13 @@ def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]
 
 
 async def _stream(call: Call[Statement], media_type: str) -> Response:
-    form = FORMS[media_type]
+    file_format = FILE_FORMATS[media_type]
 
     def write(session: Session, file: Pieces, is_alone: bool) -> None:
         def use(rows: RowStream) -> None:
-            if rows.names and form is not None:
-                transfer(rows, cast("IO[bytes]", file), form)
-            while form is None and (batch := rows.fetchmany(BATCH_ROWS)):
+            if rows.names and file_format is not None:
+                transfer(rows, cast("IO[bytes]", file), file_format)
+            while file_format is None and (batch := rows.fetchmany(BATCH_ROWS)):
                 file.write(lines(rows.names, rows.types, batch))
 
         _run(session, call.body, is_alone, use)
@@ -136,6 +136,6 @@ OPERATIONS = (
         "Run SQL; each statement is a transaction, unless the text begins one",
         body=Statement,
         answer=Rows,
-        answer_types=(JSON, *FORMS),
+        answer_types=(JSON, *FILE_FORMATS),
     ),
 )

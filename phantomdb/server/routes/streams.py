@@ -36,7 +36,7 @@ LINES, CSV, ARROW, EXCEL = (
 )
 FOR_PEOPLE = "text/csv;for=spreadsheets"  # so that they read accents, and take no text for a formula
 # By media type; the first match counts. The caller writes JSON lines itself; COPY's writers do the others.
-FORMS = {
+FILE_FORMATS = {
     LINES: None,
     ARROW: FileFormat("arrow stream"),
     EXCEL: FileFormat("excel"),
@@ -49,10 +49,10 @@ def wanted(accept: str, offered: Collection[str]) -> str | None:
     """The file format that an Accept header asks for; None: JSON pages. Raises NotAcceptable if this route does not
     offer that format."""
     accept = accept.replace(" ", "")
-    form = next((media_type for media_type in FORMS if media_type in accept), None)
-    if form is not None and form not in offered and "*/*" not in accept and "application/json" not in accept:
+    accepted = next((media_type for media_type in FILE_FORMATS if media_type in accept), None)
+    if accepted is not None and accepted not in offered and "*/*" not in accept and "application/json" not in accept:
         raise NotAcceptable(f"the answer can be application/json, {', '.join(offered)}")
-    return form if form in offered else None
+    return accepted if accepted in offered else None
 
 
 class Pieces(io.RawIOBase):

@@ -43,7 +43,7 @@ class _Bucket:
 
 
 class Allowance:
-    """Of one user."""
+    """What one user may still use: requests, working time and threads."""
 
     def __init__(self, options: ServerOptions) -> None:
         self._options = options

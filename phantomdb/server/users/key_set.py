@@ -55,7 +55,7 @@ class KeySet(Protocol):
         """Whether renew() must come before a token is admitted."""
 
     def renew(self) -> None:
-        """Also called for a token of an unknown key. It may wait for the network."""
+        """Reads the keys again, which may wait for the network. This is also called for a token of an unknown key."""
 
 
 def key_set(source: str, stale_s: float) -> KeySet:
@@ -84,7 +84,7 @@ def signing_keys(document: object, source: object) -> SigningKeys:
     return keys
 
 
-def _signing_key(described: dict[str, Any]) -> SigningKey:
+def _signing_key(described: dict[str, object]) -> SigningKey:
     operations = described.get("key_ops", ["verify"])
     may_verify = described.get("use", "sig") == "sig" and isinstance(operations, list) and "verify" in operations
     if not may_verify or described.get("alg") == "none":

@@ -30,7 +30,8 @@ log = logging.getLogger("phantomdb.server")
 
 
 class AccessReport(Struct, frozen=True):
-    """`users`: in words, whom the server admits and what it offers them. `roles`: the names of all of CREATE ROLE."""
+    """What `phantomdb access` shows. `users` says in words whom the server admits and what it offers them. `roles` has
+    the names of all roles of CREATE ROLE."""
 
     users: str
     roles: list[str]
@@ -38,7 +39,7 @@ class AccessReport(Struct, frozen=True):
 
 
 def access_report(database: Database, options: ServerOptions, role: str | None = None) -> AccessReport:
-    """For one role, or for all of CREATE ROLE. Raises UndefinedObject if there is no such role."""
+    """Reports what one role can reach, or each role of CREATE ROLE. Raises UndefinedObject if there is no such role."""
     with database.session() as session:
         catalog = session.catalog
     if role is not None and role != PUBLIC:
@@ -84,7 +85,8 @@ def warn_of_exposure(database: Database, options: ServerOptions) -> None:
 
 
 def _exposed_definers(catalog: Catalog, options: ServerOptions) -> Iterator[tuple[str, str]]:
-    """(function, role). Building a role's GraphQL schema takes time, so that is done only if its grants leave doubt."""
+    """Yields each SECURITY DEFINER function that is exposed, with the role that can call it. Building a role's GraphQL
+    schema takes time, so that is done only if its grants leave doubt."""
     exposure = Exposure.of(options)
     definers = {
         item.id: (item, f"{schema}.{item.signature}")

@@ -42,10 +42,10 @@ class RoleClaim:
     def chosen(self, names: Sequence[str], catalog: Catalog) -> str:
         """A provider also lists roles that mean nothing here, and in no certain order. Of those that exist, the one
         counts that inherits from most of the others; the first among equals. Raises Unauthorized."""
-        known = [name for name in names if catalog.role(name) is not None]
-        if not known:
+        existing = [name for name in names if catalog.role(name) is not None]
+        if not existing:
             return self._checked(self._default)
-        return max(known, key=lambda name: len(rights_of(catalog, name).names.intersection(known)))
+        return max(existing, key=lambda name: len(rights_of(catalog, name).names.intersection(existing)))
 
     def _checked(self, role: object) -> str:
         if not is_users_role(role):
@@ -63,7 +63,8 @@ def _plain(path: str) -> str:
 
 
 def _value_at(value: object, path: str) -> object:
-    """None: there is no such claim. Names may contain dots, as URLs do, so the longest name that fits is taken."""
+    """Returns the claim at a path; None if there is none. Names may contain dots, as URLs do, so the longest name that
+    fits is taken."""
     if isinstance(value, list):
         value = {str(index): item for index, item in enumerate(value)}
     if not isinstance(value, dict):

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class Ticket:
-    """For the event loop. `end` is the result of Allowance.begin()."""
+    """The budget of one request of a user. It is for the event loop. `end` is the result of Allowance.begin()."""
 
     def __init__(self, allowance: Allowance, end: Callable[[], None], memory_bytes: int) -> None:
         self.allowance, self._end = allowance, end

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import time
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import jwt
 import msgspec
@@ -93,8 +93,8 @@ class Tokens:
         subject = f"sub {claims['sub']}" if claims.get("sub") is not None else f"token {token.rpartition('.')[0]}"
         return _Verified(User(subject, text, expires_at, signer, self._has), self._role_claim.named(claims))
 
-    def _signed(self, token: str) -> tuple[bytes, dict[str, Any]]:
-        """(the key that has signed it, its claims)"""
+    def _signed(self, token: str) -> tuple[bytes, dict[str, object]]:
+        """Verifies a token. Returns the key that has signed it, and its claims."""
         header = jwt.get_unverified_header(token)
         named = {
             signer: key
@@ -110,7 +110,7 @@ class Tokens:
                 continue
         raise (Unauthorized if "kid" in header else UnknownKey)("the signature of the token is not valid")
 
-    def _claims(self, token: str, key: SigningKey) -> dict[str, Any]:
+    def _claims(self, token: str, key: SigningKey) -> dict[str, object]:
         return jwt.decode(
             token,
             key.key,

@@ -17,7 +17,8 @@ LABEL_CHARACTERS = 200
 
 
 class User(NamedTuple):
-    """`subject`: whose limits count. `claims`: JSON. `signer`: the key of the token, which `has_key` looks for."""
+    """A user who has come with a token. `subject` says whose limits count, and `claims` is JSON. `signer` is the key of
+    the token, which `has_key` looks for."""
 
     subject: str
     claims: str

@@ -150,7 +150,7 @@ def test_plans_do_not_depend_on_what_is_written(db: phantomdb.Database) -> None:
             assert data_of(txn, text, {"rows": rows}) == {"insertAirline": [{"code": row["code"]} for row in rows]}
         session = txn.frontend("graphql")
         known = session._cache.of(session.session, session.limits).operations(text)
-        assert len(known[""]._forms) == 1
+        assert len(known[""]._compiled) == 1
         txn.rollback()
 
 

@@ -50,13 +50,14 @@ class Conversation(Protocol):
         """Called in the loop's thread between requests. None: the bytes are for receive()."""
 
     def interrupt(self) -> None:
-        """Any thread may call this."""
+        """Interrupts the running request. Any thread may call this."""
 
     def close(self) -> None: ...
 
 
 class WirePeer(Sender):
-    """`plugin` None: it speaks MongoDB's protocol. Methods are for the loop's thread unless they say otherwise."""
+    """One client that speaks the protocol of `plugin`, or else MongoDB's. Methods are for the loop's thread unless they
+    say otherwise."""
 
     def __init__(
         self,
@@ -89,7 +90,7 @@ class WirePeer(Sender):
         return self._is_running and not self._is_ending
 
     def read(self) -> bool:
-        """Also answers heartbeats."""
+        """Reads from the socket, and answers heartbeats at once."""
         data = self._recv(RECEIVED_BYTES)
         with self._mutex:
             if not data:
@@ -114,7 +115,8 @@ class WirePeer(Sender):
         return True
 
     def _answer_at_once(self, conversation: Conversation, data: bytes) -> bool:
-        """Under the mutex. False: the bytes need a thread."""
+        """Answers in the loop's thread, or returns False if the bytes need a thread of the pool. The caller holds the
+        mutex."""
         if (answer := conversation.answer_at_once(data)) is not None:
             self._put(answer)
         return answer is not None
@@ -136,7 +138,7 @@ class WirePeer(Sender):
         self.receive(b"")
 
     def count_fast_calls(self) -> None:
-        """Any thread may call this."""
+        """Reports the calls that were answered without a thread to the client's counters. Any thread may call this."""
         with self._mutex:
             count, self._counted = self._fast_count - self._counted, self._fast_count
         if count:
@@ -155,7 +157,7 @@ class WirePeer(Sender):
             self._server.submit(self._work)
 
     def _resume(self) -> None:
-        """Under the mutex."""
+        """Reads from the socket again if few enough bytes wait. The caller holds the mutex."""
         if self.is_paused and len(self._received) <= WAITING_BYTES:
             self._set_paused(False)
 
@@ -210,7 +212,8 @@ class WirePeer(Sender):
                 self._was_read.wait_for(lambda: len(self._unsent) <= STREAMED_BYTES, LOOK_S)
 
     def _begin(self) -> Conversation:
-        """Not in the loop's thread: PyMongo takes long to load, and a plug-in may log in at once."""
+        """Makes the conversation. This is not for the loop's thread: PyMongo takes long to load, and a plug-in may log
+        in at once."""
         if self._plugin is not None:
             from phantomdb.server.node.plugins import PluginConversation
 
@@ -222,7 +225,7 @@ class WirePeer(Sender):
         return DocumentConnection(node.log_in, node)
 
     def _limit(self) -> int | None:
-        """Of a message."""
+        """Returns the most bytes that a message may have."""
         limit = self.client.limits.message_bytes
         return min(limit or STRANGER_BYTES_MAX, STRANGER_BYTES_MAX) if self.client.needs_key else limit
 
