@@ -123,13 +123,13 @@ class Backend:
             else:
                 self._is_skipping = True
 
-    def handle_known(self, data: bytes) -> bool:
-        """Answers bytes that are a whole request for a known statement. False: they are not, and nothing was done."""
+    def handle_cached(self, data: bytes) -> bool:
+        """Answers bytes that are a whole request for a cached statement. False: they are not, and nothing was done."""
         request = self.fast.request(data)
         if request is None:
             return False
         try:
-            if not self._host.run("query", partial(self._sql.run_known, request.text, self.fast.run_waiting, request)):
+            if not self._host.run("query", partial(self._sql.run_cached, request.text, self.fast.run_waiting, request)):
                 return False
             self._reports.notices()
             self._output.put(request.out)
@@ -140,7 +140,7 @@ class Backend:
         return True
 
     def handle_steps(self, received: bytearray) -> None:
-        """Answers the known statements of a batch with which `received` begins, and takes them out of it. They pass the
+        """Answers the cached statements of a batch with which `received` begins, and takes them out of it. They pass the
         admission together."""
         first = self._step(received)
         if first is None or (received[first.size] == _SYNC and not self._session.in_transaction):
@@ -169,7 +169,7 @@ class Backend:
             if step is None:
                 return
             try:
-                if not self._sql.run_known(step.text, self.fast.run_waiting, step):
+                if not self._sql.run_cached(step.text, self.fast.run_waiting, step):
                     return
             except Exception:
                 self._output.put(step.out)
@@ -179,7 +179,7 @@ class Backend:
             step = self._step(received)
 
     def _send_part(self, out: bytearray) -> None:
-        """Takes the beginning of a long answer to a known statement."""
+        """Takes the beginning of a long answer to a cached statement."""
         self._reports.notices()
         self._output.put(out)
         out.clear()
@@ -267,13 +267,13 @@ class Backend:
             if is_whole
             else sql.run_part(self._text, statement, is_last=self._is_last)
         )
-        form = self._text_formats.of(statement, result, self._output.encoding)
+        row_format = self._text_formats.of(statement, result, self._output.encoding)
         self._reports.notices()
-        if has_rows := form.columns is not None:
-            self._output.put(form.head)
-        self._complete(statement, result, self._send(form, result.fetchmany) if has_rows else result.row_count)
+        if has_rows := row_format.columns is not None:
+            self._output.put(row_format.head)
+        self._complete(statement, result, self._send(row_format, result.fetchmany) if has_rows else result.row_count)
         if is_whole:
-            self.fast.learn_text(self._text, statement, form, result.tag)
+            self.fast.learn_text(self._text, statement, row_format, result.tag)
 
     def _function_call(self, _body: bytes) -> None:
         raise FeatureNotSupported("calls of functions by their id, which large objects use; call it by SELECT")
@@ -360,10 +360,13 @@ class Backend:
         description, reader = prepared.described(sql), prepared.reader(formats[0], len(raw), encoding)
         with self._converting(prepared.needs_context):
             values = reader.read(raw) + prepared.constants
-        form = prepared.row_format(sql, formats[1], encoding)
+        row_format = prepared.row_format(sql, formats[1], encoding)
         if (deeper := prepared.for_values(sql, values)) is not None:
-            description, form = deeper, RowFormat(deeper.columns, formats[1], encoding, styles=sql.session.scope.styles)
-        portal = Portal(prepared, description, values, form, formats)
+            description, row_format = (
+                deeper,
+                RowFormat(deeper.columns, formats[1], encoding, styles=sql.session.scope.styles),
+            )
+        portal = Portal(prepared, description, values, row_format, formats)
         portal.awaits_cursor = bool(portal_name) and not prepared.is_empty and sql.is_query(description.statement)
         self._portals[portal_name] = portal
 
@@ -392,7 +395,7 @@ class Backend:
         is_portal, name = self._target(body)
         if is_portal:
             portal = self._portal(name)
-            self._output.put((self._declared(name) if portal is None else portal.form).head)
+            self._output.put((self._declared(name) if portal is None else portal.row_format).head)
             return
 
         def describe() -> bytes:
@@ -421,7 +424,9 @@ class Backend:
         fields.end()
         portal = self._portal(name)
         if portal is None or portal.cursor is not None or portal.awaits_cursor:
-            self._host.run("query", partial(self._fetch, name, portal.form if portal else self._declared(name), limit))
+            self._host.run(
+                "query", partial(self._fetch, name, portal.row_format if portal else self._declared(name), limit)
+            )
         elif portal.prepared.is_empty:
             self._output.put(EMPTY_QUERY)
         else:
@@ -435,21 +440,21 @@ class Backend:
                 portal.awaits_cursor = False
                 portal.cursor = self._sql.open_cursor(name, portal.description, portal.values)
 
-    def _fetch(self, name: str, form: RowFormat, limit: int) -> None:
+    def _fetch(self, name: str, row_format: RowFormat, limit: int) -> None:
         if self._session.transaction_state.is_failed:
             raise TransactionAborted
         self._open_cursors()
         cursor = self._sql.cursor(name)
         assert cursor is not None
-        require_types(form, cursor.columns[1])
-        count = self._send(form, lambda size: cursor.fetch(cursor.move("FETCH_FORWARD", size)), limit)
+        require_types(row_format, cursor.columns[1])
+        count = self._send(row_format, lambda size: cursor.fetch(cursor.move("FETCH_FORWARD", size)), limit)
         if limit and count == limit:
             self._output.put(SUSPENDED)
         else:
             self._output.texts(b"C", f"SELECT {count}")
 
     def _run_portal(self, portal: Portal, limit: int) -> None:
-        statement, form, result = portal.description.statement, portal.form, portal.result
+        statement, row_format, result = portal.description.statement, portal.row_format, portal.result
         if result is None:
             if self._begin_copy(statement):
                 return
@@ -458,13 +463,13 @@ class Backend:
             self.fast.learn(portal, result.tag)
         elif self._session.transaction_state.is_failed:
             raise TransactionAborted
-        elif form.columns is None:
+        elif row_format.columns is None:
             raise NotInThatState("the portal has run already")
-        if form.columns is None:
+        if row_format.columns is None:
             self._complete(statement, result, result.row_count)
             return
-        require_types(form, result.types)
-        count = self._send(form, result.fetchmany, limit)
+        require_types(row_format, result.types)
+        count = self._send(row_format, result.fetchmany, limit)
         if limit and count == limit:
             self._output.put(SUSPENDED)
         else:
@@ -499,13 +504,13 @@ class Backend:
     def _converting(self, needs_context: bool) -> AbstractContextManager[None]:
         return self._sql.context() if needs_context else nullcontext()
 
-    def _send(self, form: RowFormat, fetch: Callable[[int], list[Row]], limit: int = 0) -> int:
+    def _send(self, row_format: RowFormat, fetch: Callable[[int], list[Row]], limit: int = 0) -> int:
         """Sends up to `limit` rows, or all, and returns their number."""
         count, output = 0, self._output
-        with self._converting(form.needs_context):
+        with self._converting(row_format.needs_context):
             while size := min(PORTION_ROWS, limit - count) if limit else PORTION_ROWS:
                 rows = fetch(size)
-                form.writer.write(output.data, rows)
+                row_format.writer.write(output.data, rows)
                 count += len(rows)
                 if len(rows) < size:
                     break

@@ -47,7 +47,7 @@ class PostgresConversation:
                 if data:
                     self._backend.idle.since_s = math.inf
                 self._backend.idle.check()
-            if self._received or self._backend is None or not self._backend.handle_known(data):
+            if self._received or self._backend is None or not self._backend.handle_cached(data):
                 self._received += data
             while self.is_open and self._next():
                 self._output.send_if_large()

@@ -34,9 +34,9 @@ def _nothing(_session: Session, _values: Sequence[Any]) -> Result:
 
 
 def _suspended(
-    prepared: Prepared, description: Description, form: RowFormat, formats: tuple[bytes, bytes], result: Result
+    prepared: Prepared, description: Description, row_format: RowFormat, formats: tuple[bytes, bytes], result: Result
 ) -> Portal:
-    portal = Portal(prepared, description, [], form, formats)
+    portal = Portal(prepared, description, [], row_format, formats)
     portal.result = result
     return portal
 
@@ -84,13 +84,13 @@ class FastCalls(FastQueries):
         if shortcut is not None:
             if len(prepared.known) == FORMATS_MAX:
                 prepared.known.clear()
-            known = prepared.known[key] = self._known(description.statement, shortcut, portal.form, tag)
+            known = prepared.known[key] = self._known(description.statement, shortcut, portal.row_format, tag)
             known.source, known.reader = description, prepared.flat_reader(formats)
             known.text = description.statement.text
             known.reader_needs_context = prepared.needs_context
-            known.portal_of = partial(_suspended, prepared, description, portal.form, portal.formats)
+            known.portal_of = partial(_suspended, prepared, description, portal.row_format, portal.formats)
 
-    def learn_text(self, text: str, statement: Statement, form: RowFormat, tag: str) -> None:
+    def learn_text(self, text: str, statement: Statement, row_format: RowFormat, tag: str) -> None:
         """Called when a Query of one statement has run."""
         if len(text) > TEXT_CHARACTERS_MAX or self._sql.encoding != "utf-8":
             return
@@ -100,7 +100,7 @@ class FastCalls(FastQueries):
         if len(self.texts) + len(self.shapes) >= TEXTS_MAX:
             self.texts.clear()
             self.shapes.clear()
-        known = self._known(statement, shortcut, form, tag)
+        known = self._known(statement, shortcut, row_format, tag)
         if not shortcut.places:
             self.texts[text] = known
         elif (lifted := sql_text.lift(text)) is not None:
@@ -112,13 +112,13 @@ class FastCalls(FastQueries):
         if len(self.texts) < TEXTS_MAX and len(text) <= TEXT_CHARACTERS_MAX and self._sql.encoding == "utf-8":
             self.texts[text] = Known(_nothing, _nothing, False, (), None, b"", b"", False, self.epoch)
 
-    def _known(self, statement: Statement, shortcut: Shortcut, form: RowFormat, tag: str) -> Known:
+    def _known(self, statement: Statement, shortcut: Shortcut, row_format: RowFormat, tag: str) -> Known:
         return Known(
             *shortcut,
-            None if form.columns is None else form.writer,
-            form.head,
+            None if row_format.columns is None else row_format.writer,
+            row_format.head,
             b"INSERT 0" if tag == "INSERT" else b"START TRANSACTION" if statement.word == "START" else tag.encode(),
-            form.needs_context,
+            row_format.needs_context,
             self.epoch,
         )
 

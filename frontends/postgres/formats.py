@@ -48,7 +48,7 @@ TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
 _COLUMN = struct.Struct(">IhIhih")
 _INTEGERS = {20: 8, 21: 2, 23: 4}  # bytes, by the id of the type
 _TEXTS = (19, 25, 1042, 1043)
-_MOMENTS = {1082: DATE, 1114: TIMESTAMP, 1184: TIMESTAMPTZ}
+_DATETIMES = {1082: DATE, 1114: TIMESTAMP, 1184: TIMESTAMPTZ}
 _NUMERIC = 1700
 _MOST_DIMENSIONS = 6
 _BY_SETTINGS = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ARRAY, Kind.ANY)
@@ -128,7 +128,7 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str, styles: Style
         return code, 0, lambda value: encoded(text(value), encoding)
     if oid == _NUMERIC and 0 <= (type_.scale or 0) < FREE_SCALE:
         return NUMERIC, FREE_SCALE if type_.precision is None else type_.scale or 0, text
-    return _MOMENTS.get(oid, FORMATTED) if styles is None or styles.date == "ISO" else FORMATTED, 0, text
+    return _DATETIMES.get(oid, FORMATTED) if styles is None or styles.date == "ISO" else FORMATTED, 0, text
 
 
 def oid_of_constant(value: object) -> int:

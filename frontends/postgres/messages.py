@@ -10,7 +10,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.query.notices import Notice
 from phantomdb.core.support.encodings import decoded
 
-INT16, INT32, UINT16, UINT32 = (struct.Struct(form) for form in (">h", ">i", ">H", ">I"))
+INT16, INT32, UINT16, UINT32 = (struct.Struct(layout) for layout in (">h", ">i", ">H", ">I"))
 _STATES = {"unauthorized": "28P01"}
 
 
@@ -46,8 +46,8 @@ class Fields:
         self._at += size
         return self._body[self._at - size : self._at]
 
-    def number(self, form: struct.Struct) -> int:
-        number: int = form.unpack(self.take(form.size))[0]
+    def number(self, layout: struct.Struct) -> int:
+        number: int = layout.unpack(self.take(layout.size))[0]
         return number
 
     def text(self) -> str:

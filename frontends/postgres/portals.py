@@ -131,14 +131,14 @@ class Prepared(PreparedStatement):
     def row_format(self, sql: Statements, formats: bytes, encoding: str) -> RowFormat:
         """Of the last result of described()."""
         styles = sql.session.scope.styles
-        if (form := self._formats.get((formats, encoding))) is None or form.styles != styles:
+        if (row_format := self._formats.get((formats, encoding))) is None or row_format.styles != styles:
             if len(self._formats) == FORMATS_MAX:
                 self._formats.clear()
             columns = self._description.columns
-            form = self._formats[formats, encoding] = RowFormat(
+            row_format = self._formats[formats, encoding] = RowFormat(
                 columns, formats, encoding, None if columns is None else sql.origins(columns[0]), styles=styles
             )
-        return form
+        return row_format
 
 
 def adopted(sql: Statements, prepared: PreparedStatement) -> Prepared:
@@ -150,9 +150,13 @@ def _shown(columns: Columns | None) -> tuple[tuple[str, ...], list[int]] | None:
     return columns and (columns[0], [shown_oid(type_) for type_ in columns[1]])
 
 
-def require_types(form: RowFormat, types: Sequence[Type]) -> None:
+def require_types(row_format: RowFormat, types: Sequence[Type]) -> None:
     """ResultTypeChanged: the client has been told other types than the rows have."""
-    if form.columns is not None and form.columns[1] != types and form.oids != tuple(map(shown_oid, types)):
+    if (
+        row_format.columns is not None
+        and row_format.columns[1] != types
+        and row_format.oids != tuple(map(shown_oid, types))
+    ):
         raise ResultTypeChanged
 
 
@@ -164,14 +168,14 @@ class Portal:
         prepared: Prepared,
         description: Description,
         values: list[Any],
-        form: RowFormat,
+        row_format: RowFormat,
         formats: tuple[bytes, bytes],
     ) -> None:
-        self.prepared, self.description, self.values, self.form, self.formats = (
+        self.prepared, self.description, self.values, self.row_format, self.formats = (
             prepared,
             description,
             values,
-            form,
+            row_format,
             formats,
         )
         self.result: Result | None = None
@@ -185,7 +189,7 @@ class TextFormats:
     def __init__(self, sql: Statements) -> None:
         self._sql = sql
         self._no_rows = RowFormat(None, TEXT_FORMAT, "utf-8")
-        self._known: dict[tuple[int, str], RowFormat] = {}  # each keeps its names alive
+        self._cached: dict[tuple[int, str], RowFormat] = {}  # each keeps its names alive
 
     def of(self, statement: Statement, result: Result, encoding: str) -> RowFormat:
         sql, columns, key = self._sql, (result.names, result.types), (id(result.names), encoding)
@@ -194,10 +198,14 @@ class TextFormats:
         if result.tag == "FETCH" and sql.fetches_binary(statement):
             return RowFormat(columns, BINARY_FORMAT, encoding)
         styles = sql.session.scope.styles
-        if (form := self._known.get(key)) is None or form.columns != columns or form.styles != styles:
-            if len(self._known) == PLANS_MAX:
-                self._known.clear()
-            form = self._known[key] = RowFormat(
+        if (
+            (row_format := self._cached.get(key)) is None
+            or row_format.columns != columns
+            or row_format.styles != styles
+        ):
+            if len(self._cached) == PLANS_MAX:
+                self._cached.clear()
+            row_format = self._cached[key] = RowFormat(
                 columns, TEXT_FORMAT, encoding, sql.origins(result.names), styles=styles
             )
-        return form
+        return row_format

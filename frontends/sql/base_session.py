@@ -158,9 +158,9 @@ class BaseSqlSession(ABC):
         other = self._fast.get(key[0])
         # the first one of a text is found by the text alone, further ones by the classes of the parameters, too
         is_first = other is None or other is fast or not other.is_for(fast.catalog)
-        known_by = key[0] if fast.is_exact and is_first else key
-        if is_new := self._fast.get(known_by) is not fast:
-            self._fast.put(known_by, fast)
+        cache_key = key[0] if fast.is_exact and is_first else key
+        if is_new := self._fast.get(cache_key) is not fast:
+            self._fast.put(cache_key, fast)
         return is_new
 
     # ---------------------------------------------------------------- binding
@@ -292,7 +292,7 @@ class BaseSqlSession(ABC):
         return queries
 
     def binding(self, names: Names) -> context.use:
-        """The context while a statement is bound: for constants that are moments without a zone, or relations."""
+        """The context while a statement is bound: for constants that are timestamps without a zone, or relations."""
         return context.use(
             context.StatementContext(
                 timezone=self.session.scope.timezone,
@@ -316,7 +316,7 @@ class BaseSqlSession(ABC):
         is_typed: bool = False,
     ) -> BoundStatement:
         """Makes a statement that `queries` has bound ready to run. `is_typed`: its parameters are TypedValues."""
-        queries.require_moments_used()
+        queries.require_as_of_used()
         if queries.calls_routines:
             from phantomdb.frontends.sql.routines.inlining import prepared
 
@@ -360,7 +360,7 @@ class BaseSqlSession(ABC):
         }
 
     def past_catalogs(self, statement: parse.Statement, parameters: Parameters) -> dict[int, Catalog]:
-        """The catalogs of the moments in AS OF; empty without the values of the parameters."""
+        """The catalogs of the timestamps in AS OF; empty without the values of the parameters."""
         if not statement.as_of or len(parameters) < len(statement.parameters):
             return {}
         from phantomdb.frontends.sql.binding import past

@@ -99,21 +99,21 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """execute_stored(), but json comes as documents, which released plug-ins expect."""
         return self.execute_stored(text, parameters).with_documents()
 
-    def known(self, text: str, parameters: Sequence[Any]) -> FastStatement | None:
+    def cached(self, text: str, parameters: Sequence[Any]) -> FastStatement | None:
         """The fast statement of a text that has just run in this session, or in one like it, if there is one."""
         if self.session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(self.session), self.session.scope
         return self._fast.get(text) or self._fast.get((text, *map(type, parameters)))
 
-    def known_by_shape(self, text: str) -> tuple[FastStatement, tuple[int, ...]] | None:
-        """known() for a text without parameters, and which of its constants are the values of the fast statement."""
+    def cached_by_shape(self, text: str) -> tuple[FastStatement, tuple[int, ...]] | None:
+        """cached() for a text without parameters, and which of its constants are the values of the fast statement."""
         shape, constants, rows = _lifted(text) or ("", [], None)
         template = self._plans.templates.get(shape) if constants and rows is None else None
         if template is not None and template.free:
-            fast = self.known(template.text(text, constants), [constants[index] for index in template.free])
+            fast = self.cached(template.text(text, constants), [constants[index] for index in template.free])
             if fast is not None:
                 return fast, template.free
-        return None if (fast := self.known(text, ())) is None else (fast, ())
+        return None if (fast := self.cached(text, ())) is None else (fast, ())
 
     def _execute_lifted(self, text: str) -> Result | None:
         """Runs a statement with constants in its text by the plan of the statements that differ only in their

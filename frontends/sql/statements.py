@@ -270,7 +270,7 @@ class Statements:
 
     # ---------------------------------------------------------------- running
 
-    def run_known(self, text: str, run: Callable[[Any], T], request: Any) -> T:
+    def run_cached(self, text: str, run: Callable[[Any], T], request: Any) -> T:
         """run(request), for a shortcut of that text. Others see the text while it runs, and current_query() has it."""
         sql = self._sql
         sql.sent = sql.configuration.text = text
@@ -404,7 +404,7 @@ class Statements:
     def text_shortcut(self, text: str) -> Shortcut | None:
         """The same for a text that has just run, and for all that have its shape (lift()) and differ from it only in
         the values of the constants at `places`, not in their classes."""
-        found = self._sql.known_by_shape(text)
+        found = self._sql.cached_by_shape(text)
         return None if found is None or isinstance(found[0], Control) else self._shortcut(*found)
 
     def beginning(self, statement: Statement) -> Callable[[], None] | None:

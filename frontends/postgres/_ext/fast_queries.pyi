@@ -1,4 +1,4 @@
-"""Known statements, from the client's bytes to those of the answer."""
+"""Cached statements, from the client's bytes to those of the answer."""
 
 from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
@@ -37,7 +37,7 @@ class Known:
         """It is valid while FastQueries has the same."""
 
 class Request:
-    """A known statement with its values."""
+    """A cached statement with its values."""
 
     @property
     def out(self) -> bytearray:
@@ -80,9 +80,9 @@ class FastQueries:
     def answer(self, data: bytes) -> bytes | None:
         """The answer to these bytes. None: they need a thread, and nothing has happened."""
     def request(self, data: bytes) -> Request | None:
-        """None: these bytes are not exactly one known request."""
+        """None: these bytes are not exactly one cached request."""
     def step(self, received: bytearray) -> Request | None:
-        """The known query or change with which these bytes begin, if another message follows its Execute."""
+        """The cached query or change with which these bytes begin, if another message follows its Execute."""
     def run_waiting(self, request: Request) -> bool:
         """Completes its answer, but for ReadyForQuery. False: it needs the general path, and nothing has happened.
         Raises the errors of the statement."""

@@ -34,7 +34,7 @@ from phantomdb.frontends.sql.definitions.alterations import find
 from phantomdb.frontends.sql.definitions.databases import database_named
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, options
 from phantomdb.frontends.sql.definitions.objects import find_object
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
 from phantomdb.frontends.sql.syntax.parse import names_of, text_of
 
@@ -52,21 +52,21 @@ _FOR_DEFINITIONS = ("OBJECT_TYPE", "OBJECT_DOMAIN", "OBJECT_LANGUAGE")
 _KNOWN = {privilege for privileges in PRIVILEGES.values() for privilege in privileges}
 
 
-def bind_grant(work: Work, node: pg.GrantStmt) -> None:
+def bind_grant(ddl: DdlContext, node: pg.GrantStmt) -> None:
     """GrantStmt."""
     is_grant = "is_grant" in node
-    work.definition.tag = "GRANT" if is_grant else "REVOKE"
-    require_grantor(work, node)
+    ddl.definition.tag = "GRANT" if is_grant else "REVOKE"
+    require_grantor(ddl, node)
     if node["objtype"] in _FOR_DEFINITIONS:
         for name in node["objects"] if node["objtype"] != "OBJECT_LANGUAGE" else ():
-            find_object(work, node["objtype"], name)
-    roles = _roles(work, node)
-    for item in _objects(work, node) if node["objtype"] not in _FOR_DEFINITIONS else ():
-        privileges = list(_privileges(work, node, class_of(item), item))
-        if not _may_grant(work, item, is_grant):
+            find_object(ddl, node["objtype"], name)
+    roles = _roles(ddl, node)
+    for item in _objects(ddl, node) if node["objtype"] not in _FOR_DEFINITIONS else ():
+        privileges = list(_privileges(ddl, node, class_of(item), item))
+        if not _may_grant(ddl, item, is_grant):
             continue
         add(
-            work,
+            ddl,
             partial(
                 with_grants,
                 number=item.id,
@@ -75,71 +75,69 @@ def bind_grant(work: Work, node: pg.GrantStmt) -> None:
             ),
         )
         if is_grant and roles and isinstance(item, Table | View):
-            _warn_of_hidden_rows(work, item)
+            _warn_of_hidden_rows(ddl, item)
 
 
-def _may_grant(work: Work, item: Securable, is_grant: bool) -> bool:
+def _may_grant(ddl: DdlContext, item: Securable, is_grant: bool) -> bool:
     """Only an owner grants. As in PostgreSQL, a role with some privilege gets a warning, and any other an error."""
-    rights = work.rights
+    rights = ddl.rights
     if rights is None or rights.owns(item):
         return True
     may = rights.may_any if isinstance(item, Table | View) else rights.may
     if not any(may(privilege, item) for privilege in PRIVILEGES[class_of(item)]):  # type: ignore[arg-type]
         raise denied(item)
     what, state = ("were granted", "01007") if is_grant else ("could be revoked", "01006")
-    work.notice(warning(f'no privileges {what} for "{item.name}"', state))
+    ddl.notice(warning(f'no privileges {what} for "{item.name}"', state))
     return False
 
 
-def _creators(work: Work, chosen: dict[str, pg.DefElem]) -> list[str]:
+def _creators(ddl: DdlContext, chosen: dict[str, pg.DefElem]) -> list[str]:
     """FOR ROLE; the admin is an empty name."""
     written = specifications_in(chosen["roles"]["arg"]["List"]["items"]) if "roles" in chosen else []
     named = list(map(name_of, written)) or [current_role()]
-    owners = [owner_named(work, name, "FOR ROLE") or OWNER for name in named]
+    owners = [owner_named(ddl, name, "FOR ROLE") or OWNER for name in named]
     for owner in owners:
-        work.require_member(owner, f'must be member of role "{owner}"')
+        ddl.require_member(owner, f'must be member of role "{owner}"')
     return ["" if owner == OWNER else owner for owner in owners]
 
 
-def bind_default_privileges(work: Work, node: pg.AlterDefaultPrivilegesStmt) -> None:
+def bind_default_privileges(ddl: DdlContext, node: pg.AlterDefaultPrivilegesStmt) -> None:
     """AlterDefaultPrivilegesStmt."""
-    work.definition.tag = "ALTER DEFAULT PRIVILEGES"
+    ddl.definition.tag = "ALTER DEFAULT PRIVILEGES"
     action, chosen = node["action"], options(node.get("options", ()))
-    roles = _roles(work, action)
-    creators = _creators(work, chosen)
+    roles = _roles(ddl, action)
+    creators = _creators(ddl, chosen)
     if "is_grant" not in action and "schemas" not in chosen and not set(roles).isdisjoint(creators):
-        work.notice(warning("the owner of a new object has all privileges on it here; REVOKE them on the object"))
+        ddl.notice(warning("the owner of a new object has all privileges on it here; REVOKE them on the object"))
     if action["objtype"] in _FOR_DEFINITIONS:
         return
     kind, schemas = _CLASSES[action["objtype"]], [0]
     if "schemas" in chosen:
         if kind == "schema":
             raise InvalidGrantOperation("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
-        schemas = [work.names.schema(name).id for name in names_of(chosen["schemas"]["arg"]["List"]["items"])]
+        schemas = [ddl.names.schema(name).id for name in names_of(chosen["schemas"]["arg"]["List"]["items"])]
     add(
-        work,
+        ddl,
         partial(
             with_default_grants,
-            database=work.names.database.id,
+            database=ddl.names.database.id,
             are_granted="is_grant" in action,
             defaults=[
                 DefaultGrant(kind, Grant(role, *privilege), schema, creator)
                 for creator in creators
                 for schema in schemas
                 for role in roles
-                for privilege in _privileges(work, action, kind, None)
+                for privilege in _privileges(ddl, action, kind, None)
             ],
         ),
     )
 
 
-def _roles(work: Work, node: pg.GrantStmt) -> list[str]:
+def _roles(ddl: DdlContext, node: pg.GrantStmt) -> list[str]:
     """The roles whose grants change."""
-    kind, roles = node["objtype"], grantees(work, node["grantees"])
+    kind, roles = node["objtype"], grantees(ddl, node["grantees"])
     if kind in _FOR_DEFINITIONS:
-        work.notice(
-            f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: every role may use it"
-        )
+        ddl.notice(f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: every role may use it")
     elif kind not in _CLASSES:
         raise FeatureNotSupported(f"privileges on {kind.removeprefix('OBJECT_').replace('_', ' ')} are not supported")
     if "grant_option" in node and "is_grant" in node:
@@ -147,11 +145,11 @@ def _roles(work: Work, node: pg.GrantStmt) -> list[str]:
     return [] if "grant_option" in node else [role for role in roles if role not in ADMINS]
 
 
-def _objects(work: Work, node: pg.GrantStmt) -> Iterator[Securable]:
-    kind, names, catalog = node["objtype"], work.names, work.names.catalog
+def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Securable]:
+    kind, names, catalog = node["objtype"], ddl.names, ddl.names.catalog
     for item in node["objects"]:
-        if (name := _system_name(work, node, item)) is not None:
-            _require_open(work, node, name)
+        if (name := _system_name(ddl, node, item)) is not None:
+            _require_open(ddl, node, name)
         elif node["targtype"] == "ACL_TARGET_ALL_IN_SCHEMA":
             schema = names.schema(text_of(item)).id
             if kind in KINDS:
@@ -167,39 +165,39 @@ def _objects(work: Work, node: pg.GrantStmt) -> Iterator[Securable]:
                     if isinstance(relation, Sequence) is (kind == "OBJECT_SEQUENCE")
                 )
         elif kind in KINDS:
-            yield existing_function(work, item["ObjectWithArgs"], kind)
+            yield existing_function(ddl, item["ObjectWithArgs"], kind)
         elif kind == "OBJECT_SCHEMA":
             yield names.schema(text_of(item))
         elif kind == "OBJECT_DATABASE":
-            yield database_named(work, text_of(item))
+            yield database_named(ddl, text_of(item))
         else:
-            relation = find(work, QualifiedName.of(work.names, item["RangeVar"]), False)
+            relation = find(ddl, QualifiedName.of(ddl.names, item["RangeVar"]), False)
             assert relation is not None
             if kind == "OBJECT_SEQUENCE" and not isinstance(relation, Sequence):
                 raise WrongObjectType(f'"{relation.name}" is not a sequence', table=relation.name)
             yield relation
 
 
-def _system_name(work: Work, node: pg.GrantStmt, item: pg.Node) -> str | None:
+def _system_name(ddl: DdlContext, node: pg.GrantStmt, item: pg.Node) -> str | None:
     """The name of the system's schema or table that is meant; None: it is something else."""
     if node["targtype"] == "ACL_TARGET_ALL_IN_SCHEMA" or node["objtype"] == "OBJECT_SCHEMA":
         return text_of(item) if text_of(item) in SYSTEM_SCHEMAS else None
     if node["objtype"] != "OBJECT_TABLE":
         return None
-    name = QualifiedName.of(work.names, item["RangeVar"])
-    is_system = work.names.find(name.name, name.schema) is None and work.names.virtual(name.name, name.schema)
+    name = QualifiedName.of(ddl.names, item["RangeVar"])
+    is_system = ddl.names.find(name.name, name.schema) is None and ddl.names.virtual(name.name, name.schema)
     return name.name if is_system else None
 
 
-def _require_open(work: Work, node: pg.GrantStmt, name: str) -> None:
+def _require_open(ddl: DdlContext, node: pg.GrantStmt, name: str) -> None:
     """Every role reads the system's tables, so a grant of that is done already, and nothing else is possible."""
     named = {entry["AccessPriv"].get("priv_name") for entry in node.get("privileges", ())}
     if "is_grant" not in node or not named or not named <= {"select", "usage"}:
         raise FeatureNotSupported(f'the privileges on "{name}" cannot be changed: every role reads it, none changes it')
-    work.notice(f'every role may read "{name}" already')
+    ddl.notice(f'every role may read "{name}" already')
 
 
-def _privileges(work: Work, node: pg.GrantStmt, kind: str, item: Securable | None) -> Iterator[tuple[str, int]]:
+def _privileges(ddl: DdlContext, node: pg.GrantStmt, kind: str, item: Securable | None) -> Iterator[tuple[str, int]]:
     """(privilege, column or 0) of each that the statement names."""
     for named in [entry["AccessPriv"] for entry in node.get("privileges", ())] or [{}]:
         privilege = named.get("priv_name", "")
@@ -209,7 +207,7 @@ def _privileges(work: Work, node: pg.GrantStmt, kind: str, item: Securable | Non
             raise SyntaxFailure(f'unrecognized privilege type "{privilege}"')
         if privilege and privilege not in allowed:
             if kind == "sequence" and privilege in PRIVILEGES[_CLASSES[node["objtype"]]] and item is not None:
-                work.notice(f'sequence "{item.name}" only supports USAGE, SELECT, and UPDATE privileges')
+                ddl.notice(f'sequence "{item.name}" only supports USAGE, SELECT, and UPDATE privileges')
                 continue
             raise InvalidGrantOperation(
                 f"invalid privilege type {privilege.upper()} for {'column' if 'cols' in named else kind}"
@@ -233,11 +231,11 @@ def _column(item: Securable | None, name: str) -> int:
     return column_ids(item)[names.index(name)]
 
 
-def _warn_of_hidden_rows(work: Work, item: Table | View) -> None:
+def _warn_of_hidden_rows(ddl: DdlContext, item: Table | View) -> None:
     view = item if isinstance(item, View) else item.materialized
     if view is None or view.is_invoker:
         return
-    catalog = work.names.catalog
+    catalog = ddl.names.catalog
     owner = rights_of(catalog, item.owned_by or Role.ADMIN)
     below = sorted(
         table.name
@@ -246,7 +244,7 @@ def _warn_of_hidden_rows(work: Work, item: Table | View) -> None:
         if (table := catalog.table(number)).has_row_security and not owner.has_policies(table)
     )
     if below:
-        work.notice(
+        ddl.notice(
             f'"{item.name}" shows the rows that the policies of "{below[0]}" hide, since it reads as the owner'
             + ("; ALTER VIEW ... SET (security_invoker) applies them" if item is view else "")
         )

@@ -18,7 +18,7 @@ from phantomdb.core.catalog.work import Change, RebindView
 from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
 from phantomdb.core.roles import OWNER
 from phantomdb.frontends.sql.access.roles import add, name_of, owner_named, role_in, specifications_in
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.routines.replacing import with_replaced
 
@@ -26,10 +26,10 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_owner_to(work: Work, item: Owned, role: pg.RoleSpec) -> None:
+def bind_owner_to(ddl: DdlContext, item: Owned, role: pg.RoleSpec) -> None:
     """Binds OWNER TO of any object."""
-    work.require_owner(item)
-    if (owner := owner_named(work, name_of(role), "OWNER TO")) is None:
+    ddl.require_owner(item)
+    if (owner := owner_named(ddl, name_of(role), "OWNER TO")) is None:
         return
 
     def apply(catalog: Catalog) -> Change:
@@ -40,12 +40,12 @@ def bind_owner_to(work: Work, item: Owned, role: pg.RoleSpec) -> None:
             raise FeatureNotSupported(
                 f'cannot change owner of {word} "{item.name}"', detail=f'It has the owner of table "{leader.name}".'
             )
-        return _given(work, catalog, [item.id], owner)
+        return _given(ddl, catalog, [item.id], owner)
 
-    work.add(apply)
+    ddl.add(apply)
 
 
-def _given(work: Work, catalog: Catalog, ids: Sequence[int], owner: str) -> Change:
+def _given(ddl: DdlContext, catalog: Catalog, ids: Sequence[int], owner: str) -> Change:
     """What the admin has defined is bound again, since the views and functions of a role are inlined by other rules."""
     admins = [item.id for item in map(catalog.get, ids) if isinstance(item, Owned) and not item.owned_by]
     for number in ids:
@@ -53,13 +53,13 @@ def _given(work: Work, catalog: Catalog, ids: Sequence[int], owner: str) -> Chan
     change = Change(catalog)
     for item in map(catalog.get, admins if owner != OWNER else ()):
         if isinstance(item, Function) and item.language == "sql":
-            change = with_replaced(work, change.catalog, item)
+            change = with_replaced(ddl, change.catalog, item)
         elif isinstance(item, View | Table):
-            change = change._replace(catalog=_with_views_bound(work, change.catalog, item))
+            change = change._replace(catalog=_with_views_bound(ddl, change.catalog, item))
     return change
 
 
-def _with_views_bound(work: Work, catalog: Catalog, relation: Table | View) -> Catalog:
+def _with_views_bound(ddl: DdlContext, catalog: Catalog, relation: Table | View) -> Catalog:
     """Tells the tables of inner views from the outer one's own. A view whose text means something else by now stays as
     it is, and its owner needs the right to read them all."""
     own = relation.materialized if isinstance(relation, Table) else relation
@@ -68,7 +68,7 @@ def _with_views_bound(work: Work, catalog: Catalog, relation: Table | View) -> C
     has_inner = any(isinstance(catalog.get(number), View) for number in own.depends_on)
     for view in [own] * has_inner + (views_over(catalog, own.id) if own is relation else []):
         with suppress(DependentObjects):
-            bound = with_views_over(work.names, Change(catalog, (RebindView(view.id),))).catalog
+            bound = with_views_over(ddl.names, Change(catalog, (RebindView(view.id),))).catalog
             again = bound.relation(view.id)
             again_view = again.materialized if isinstance(again, Table) else again
             if isinstance(again_view, View) and again_view.depends_on == view.depends_on:
@@ -76,34 +76,34 @@ def _with_views_bound(work: Work, catalog: Catalog, relation: Table | View) -> C
     return catalog
 
 
-def _roles(work: Work, node: pg.ReassignOwnedStmt | pg.DropOwnedStmt, verb: str) -> list[str]:
+def _roles(ddl: DdlContext, node: pg.ReassignOwnedStmt | pg.DropOwnedStmt, verb: str) -> list[str]:
     """The roles after BY."""
-    names = [role_in(work, role) for role in specifications_in(node["roles"])]
+    names = [role_in(ddl, role) for role in specifications_in(node["roles"])]
     for name in names:
-        require_role(work.names.catalog, name)
-        work.require_member(name, f"permission denied to {verb} objects")
+        require_role(ddl.names.catalog, name)
+        ddl.require_member(name, f"permission denied to {verb} objects")
     return names
 
 
-def bind_reassign_owned(work: Work, node: pg.ReassignOwnedStmt) -> None:
+def bind_reassign_owned(ddl: DdlContext, node: pg.ReassignOwnedStmt) -> None:
     """ReassignOwnedStmt."""
-    roles, new = _roles(work, node, "reassign"), role_in(work, node["newrole"])
-    require_role(work.names.catalog, new)
-    work.require_member(new, "permission denied to reassign objects")
+    roles, new = _roles(ddl, node, "reassign"), role_in(ddl, node["newrole"])
+    require_role(ddl.names.catalog, new)
+    ddl.require_member(new, "permission denied to reassign objects")
     if not set(ADMINS).isdisjoint(roles):
-        work.notice(f'REASSIGN OWNED has no effect on the objects of "{OWNER}"; use ALTER ... OWNER TO')
-    if (owner := owner_named(work, new, "REASSIGN OWNED")) is not None:
-        ids = [item.id for item in owned_by(work.names.catalog, roles, work.names.database.id)]
-        work.add(partial(_given, work, ids=ids, owner=owner))
+        ddl.notice(f'REASSIGN OWNED has no effect on the objects of "{OWNER}"; use ALTER ... OWNER TO')
+    if (owner := owner_named(ddl, new, "REASSIGN OWNED")) is not None:
+        ids = [item.id for item in owned_by(ddl.names.catalog, roles, ddl.names.database.id)]
+        ddl.add(partial(_given, ddl, ids=ids, owner=owner))
 
 
-def bind_drop_owned(work: Work, node: pg.DropOwnedStmt) -> None:
+def bind_drop_owned(ddl: DdlContext, node: pg.DropOwnedStmt) -> None:
     """DropOwnedStmt. As in PostgreSQL, it drops no database. Only the admin takes a role out of the grants and policies
     of others."""
-    roles, catalog, cascade = _roles(work, node, "drop"), work.names.catalog, node["behavior"] == "DROP_CASCADE"
-    items = [item for item in owned_by(catalog, roles, work.names.database.id) if not isinstance(item, Database)]
-    for name in roles if work.rights is None else ():
-        add(work, partial(drop_owned, name=name))
+    roles, catalog, cascade = _roles(ddl, node, "drop"), ddl.names.catalog, node["behavior"] == "DROP_CASCADE"
+    items = [item for item in owned_by(catalog, roles, ddl.names.database.id) if not isinstance(item, Database)]
+    for name in roles if ddl.rights is None else ():
+        add(ddl, partial(drop_owned, name=name))
     if items:
         ids = [item.id for item in items]
-        work.add(partial(drop_objects, ids=ids, cascade=cascade, search_path=work.names.search_path))
+        ddl.add(partial(drop_objects, ids=ids, cascade=cascade, search_path=ddl.names.search_path))

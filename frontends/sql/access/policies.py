@@ -24,7 +24,7 @@ from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.alterations import find
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.syntax.parse import names_of
 
@@ -35,45 +35,45 @@ _POLICY = Clause("policy expressions")
 _OF_SUBQUERIES = 1 << 24  # added to the numbers of their columns, so that none is the id of a stored one
 
 
-def bind_create_policy(work: Work, node: pg.CreatePolicyStmt) -> None:
-    table = _table(work, QualifiedName.of(work.names, node["table"]))
+def bind_create_policy(ddl: DdlContext, node: pg.CreatePolicyStmt) -> None:
+    table = _table(ddl, QualifiedName.of(ddl.names, node["table"]))
     name = _free_name(table, node["policy_name"])
     policy = _with_clauses(
-        work, table, Policy(name, node["cmd_name"], (), is_restrictive="permissive" not in node), node
+        ddl, table, Policy(name, node["cmd_name"], (), is_restrictive="permissive" not in node), node
     )
-    add(work, lambda catalog: catalog.with_object(replace(table, policies=(*table.policies, policy))))
+    add(ddl, lambda catalog: catalog.with_object(replace(table, policies=(*table.policies, policy))))
 
 
-def bind_alter_policy(work: Work, node: pg.AlterPolicyStmt) -> None:
-    table = _table(work, QualifiedName.of(work.names, node["table"]))
+def bind_alter_policy(ddl: DdlContext, node: pg.AlterPolicyStmt) -> None:
+    table = _table(ddl, QualifiedName.of(ddl.names, node["table"]))
     policy = _policy(table, node["policy_name"])
-    _replace(work, table, policy, _with_clauses(work, table, policy, node))
+    _replace(ddl, table, policy, _with_clauses(ddl, table, policy, node))
 
 
-def bind_rename_policy(work: Work, node: pg.RenameStmt) -> None:
-    table = _table(work, QualifiedName.of(work.names, node["relation"]))
+def bind_rename_policy(ddl: DdlContext, node: pg.RenameStmt) -> None:
+    table = _table(ddl, QualifiedName.of(ddl.names, node["relation"]))
     policy = _policy(table, node["subname"])
-    _replace(work, table, policy, replace(policy, name=_free_name(table, node["newname"])))
+    _replace(ddl, table, policy, replace(policy, name=_free_name(table, node["newname"])))
 
 
-def bind_drop_policy(work: Work, node: pg.DropStmt) -> None:
+def bind_drop_policy(ddl: DdlContext, node: pg.DropStmt) -> None:
     *path, name = names_of(node["objects"][0]["List"]["items"])
-    table = find(work, QualifiedName.joined(work.names, path), "missing_ok" in node)
+    table = find(ddl, QualifiedName.joined(ddl.names, path), "missing_ok" in node)
     if table is None:
         return
     if "missing_ok" in node and not (isinstance(table, Table) and any(item.name == name for item in table.policies)):
-        work.notice(f'policy "{name}" for relation "{table.name}" does not exist, skipping')
+        ddl.notice(f'policy "{name}" for relation "{table.name}" does not exist, skipping')
         return
-    table = _table(work, QualifiedName.joined(work.names, path))
+    table = _table(ddl, QualifiedName.joined(ddl.names, path))
     dropped = [(table, _policy(table, name))]
-    add(work, lambda catalog: without_policies(catalog, dropped))
+    add(ddl, lambda catalog: without_policies(catalog, dropped))
 
 
-def _table(work: Work, name: QualifiedName) -> Table:
-    table = find(work, name, False)
+def _table(ddl: DdlContext, name: QualifiedName) -> Table:
+    table = find(ddl, name, False)
     if not isinstance(table, Table) or table.materialized is not None:
         raise WrongObjectType(f'"{name.name}" is not a table', position=name.position, table=name.name)
-    work.require_owner(table)
+    ddl.require_owner(table)
     return table
 
 
@@ -90,28 +90,30 @@ def _policy(table: Table, name: str) -> Policy:
     return policy
 
 
-def _replace(work: Work, table: Table, old: Policy, new: Policy) -> None:
+def _replace(ddl: DdlContext, table: Table, old: Policy, new: Policy) -> None:
     def change(catalog: Catalog) -> Catalog:
         return catalog.with_object(
             replace(table, policies=tuple([new if item is old else item for item in table.policies]))
         )
 
-    add(work, change)
+    add(ddl, change)
 
 
-def _with_clauses(work: Work, table: Table, policy: Policy, node: pg.CreatePolicyStmt | pg.AlterPolicyStmt) -> Policy:
+def _with_clauses(
+    ddl: DdlContext, table: Table, policy: Policy, node: pg.CreatePolicyStmt | pg.AlterPolicyStmt
+) -> Policy:
     """TO, USING and WITH CHECK."""
     if "with_check" in node and policy.command in ("select", "delete"):
         raise SyntaxFailure("WITH CHECK cannot be applied to SELECT or DELETE")
     if "qual" in node and policy.command == "insert":
         raise SyntaxFailure("only WITH CHECK expression allowed for INSERT")
     if "roles" in node:
-        roles = grantees(work, node["roles"])
+        roles = grantees(ddl, node["roles"])
         policy = replace(policy, roles=(PUBLIC,) if PUBLIC in roles else tuple(roles))
     if "qual" in node:
-        policy = replace(policy, using=_condition(work, table, node["qual"], "USING"))
+        policy = replace(policy, using=_condition(ddl, table, node["qual"], "USING"))
     if "with_check" in node:
-        policy = replace(policy, check=_condition(work, table, node["with_check"], "CHECK"))
+        policy = replace(policy, check=_condition(ddl, table, node["with_check"], "CHECK"))
     return replace(
         policy,
         depends_on=tuple(
@@ -127,10 +129,10 @@ def _with_clauses(work: Work, table: Table, policy: Policy, node: pg.CreatePolic
     )
 
 
-def _condition(work: Work, table: Table, node: pg.Node, word: str) -> StoredExpression:
+def _condition(ddl: DdlContext, table: Table, node: pg.Node, word: str) -> StoredExpression:
     """The fields of collections have no known types here: a policy holds for documents of any shape."""
-    names = Names(work.names.catalog, work.names.database.name, work.names.search_path)
-    names.keeps_views, names.used = True, work.names.used
+    names = Names(ddl.names.catalog, ddl.names.database.name, ddl.names.search_path)
+    names.keeps_views, names.used = True, ddl.names.used
     queries = QueryBinder(Builder(), names)
     own = FromBinder(queries, None).stored(table, table.name)
     assert isinstance(own.plan, plan.Scan)
@@ -141,7 +143,7 @@ def _condition(work: Work, table: Table, node: pg.Node, word: str) -> StoredExpr
         return replace(part, id=stored.get(part.id, part.id + _OF_SUBQUERIES)) if is_column else part
 
     bound = transform(ExpressionBinder(queries, own.scope, _POLICY).condition(node, "POLICY"), numbered)
-    text = Written.in_parentheses_after(work.statement, node, word).text
+    text = Written.in_parentheses_after(ddl.statement, node, word).text
     if facts(bound).traits & ROUTINE:
         return StoredExpression(text, inlined(queries, bound, only_values=True), bound)
     return StoredExpression(text, bound)

@@ -29,7 +29,7 @@ from phantomdb.core.roles import BUILT_IN, OWNER, PREDEFINED, PUBLIC
 from phantomdb.core.values import TEXT, TIMESTAMPTZ
 from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -44,8 +44,8 @@ _ATTRIBUTES = {
 _OF_THE_ADMIN = {"superuser": "SUPERUSER", "createrole": "CREATEROLE"}
 
 
-def add(work: Work, change: Callable[[Catalog], Catalog]) -> None:
-    work.add(lambda catalog: Change(change(catalog)))
+def add(ddl: DdlContext, change: Callable[[Catalog], Catalog]) -> None:
+    ddl.add(lambda catalog: Change(change(catalog)))
 
 
 def current_role() -> str:
@@ -69,79 +69,79 @@ def name_of(specification: pg.RoleSpec) -> str:
     return names.get(specification["roletype"]) or current_role()
 
 
-def role_in(work: Work, specification: pg.RoleSpec) -> str:
+def role_in(ddl: DdlContext, specification: pg.RoleSpec) -> str:
     """The same, where "postgres" is the admin unless a role has that name."""
     name = name_of(specification)
-    return OWNER if name == "postgres" and work.names.catalog.role(name) is None else name
+    return OWNER if name == "postgres" and ddl.names.catalog.role(name) is None else name
 
 
-def owner_named(work: Work, name: str, clause: str) -> str | None:
+def owner_named(ddl: DdlContext, name: str, clause: str) -> str | None:
     """The role that is to own something; the admin is OWNER. A dump's "postgres" is the admin, unless it is a role that
     logs in. Earlier releases passed over such a clause, so for the admin a role that cannot own gives None and a
     warning. Raises UndefinedObject for others."""
-    catalog = work.names.catalog
+    catalog = ddl.names.catalog
     if name == "pg_database_owner":
-        return work.names.database.owned_by or OWNER
+        return ddl.names.database.owned_by or OWNER
     role = catalog.role(name)
     if name in ADMINS or (name == "postgres" and not (role and role.can_log_in)):
         return OWNER
     if role is not None and name not in BUILT_IN:
         return name
     reason = f'role "{name}" {"can own nothing" if name in BUILT_IN or name in PREDEFINED else "does not exist"}'
-    if work.rights is not None:
+    if ddl.rights is not None:
         raise UndefinedObject(reason)
-    work.notice(warning(f"{reason}, so {clause} has no effect here"))
+    ddl.notice(warning(f"{reason}, so {clause} has no effect here"))
     return None
 
 
-def grantees(work: Work, roles: list[pg.Node]) -> list[str]:
+def grantees(ddl: DdlContext, roles: list[pg.Node]) -> list[str]:
     """Roles that exist, or PUBLIC. UndefinedObject."""
-    names = list(dict.fromkeys(map(partial(role_in, work), specifications_in(roles))))
+    names = list(dict.fromkeys(map(partial(role_in, ddl), specifications_in(roles))))
     for name in names:
         if name != PUBLIC:
-            require_role(work.names.catalog, name)
+            require_role(ddl.names.catalog, name)
     return names
 
 
-def require_grantor(work: Work, node: pg.GrantStmt | pg.GrantRoleStmt) -> None:
+def require_grantor(ddl: DdlContext, node: pg.GrantStmt | pg.GrantRoleStmt) -> None:
     """GRANTED BY: every grant is the owner's."""
     if "grantor" in node:
-        require_role(work.names.catalog, role_in(work, node["grantor"]))
-        work.notice("GRANTED BY has no effect here: every grant is the owner's")
+        require_role(ddl.names.catalog, role_in(ddl, node["grantor"]))
+        ddl.notice("GRANTED BY has no effect here: every grant is the owner's")
 
 
-def bind_create_role(work: Work, node: pg.CreateRoleStmt) -> None:
-    work.definition.tag = "CREATE ROLE"
-    add(work, partial(create_role, name=node["role"]))
+def bind_create_role(ddl: DdlContext, node: pg.CreateRoleStmt) -> None:
+    ddl.definition.tag = "CREATE ROLE"
+    add(ddl, partial(create_role, name=node["role"]))
     chosen = options(node.get("options", ()))
     if node["stmt_type"] == "ROLESTMT_USER":
         chosen.setdefault("canlogin", {"defname": "canlogin"})
-    _bind_options(work, node["role"], chosen, adds=True)
+    _bind_options(ddl, node["role"], chosen, adds=True)
 
 
-def bind_alter_role(work: Work, node: pg.AlterRoleStmt) -> None:
-    work.definition.tag = "ALTER ROLE"
-    name = role_in(work, node["role"])
-    require_role(work.names.catalog, name)
-    require_own(work, name)
-    _bind_options(work, name, options(node.get("options", ())), adds=node.get("action") != -1)
+def bind_alter_role(ddl: DdlContext, node: pg.AlterRoleStmt) -> None:
+    ddl.definition.tag = "ALTER ROLE"
+    name = role_in(ddl, node["role"])
+    require_role(ddl.names.catalog, name)
+    require_own(ddl, name)
+    _bind_options(ddl, name, options(node.get("options", ())), adds=node.get("action") != -1)
 
 
-def _bind_options(work: Work, name: str, chosen: dict[str, pg.DefElem], *, adds: bool) -> None:
+def _bind_options(ddl: DdlContext, name: str, chosen: dict[str, pg.DefElem], *, adds: bool) -> None:
     attributes: dict[str, Any] = {
         _ATTRIBUTES[option]: option_flag(value) for option, value in chosen.items() if option in _ATTRIBUTES
     }
     if "password" in chosen:
         text = option_text(chosen["password"]) if "arg" in chosen["password"] else None
         if text == "":
-            work.notice("empty string is not a valid password, clearing password")
+            ddl.notice("empty string is not a valid password, clearing password")
         attributes["password"] = stored_password(text) if text else ""
     if "validUntil" in chosen:
         attributes["valid_until"] = caster(TEXT, TIMESTAMPTZ, True)(option_text(chosen["validUntil"]))
     if name in BUILT_IN and any(attributes.get(one) for one in ("password", "creates_databases")):
         raise FeatureNotSupported(f'role "{name}" is built in, and has no password or CREATEDB; choose another name')
     if attributes:
-        add(work, partial(_with_attributes, name=name, attributes=attributes))
+        add(ddl, partial(_with_attributes, name=name, attributes=attributes))
     for option, value in chosen.items():
         position = value.get("location")
         if option in _OF_THE_ADMIN and option_flag(value):
@@ -157,9 +157,9 @@ def _bind_options(work: Work, name: str, chosen: dict[str, pg.DefElem], *, adds:
         if option == "adminmembers":
             raise _admin_option(position)
         for named in value["arg"]["List"]["items"] if option in ("addroleto", "rolemembers") else ():
-            other = role_in(work, named["RoleSpec"])
+            other = role_in(ddl, named["RoleSpec"])
             role, member = (other, name) if option == "addroleto" else (name, other)
-            add(work, partial(add_member if adds else remove_member, role=role, member=member))
+            add(ddl, partial(add_member if adds else remove_member, role=role, member=member))
 
 
 def _with_attributes(catalog: Catalog, name: str, attributes: dict[str, Any]) -> Catalog:
@@ -172,11 +172,11 @@ def _admin_option(position: int | None) -> FeatureNotSupported:
     return FeatureNotSupported("ADMIN OPTION is not supported: only the role admin grants roles", position=position)
 
 
-def bind_grant_role(work: Work, node: pg.GrantRoleStmt) -> None:
+def bind_grant_role(ddl: DdlContext, node: pg.GrantRoleStmt) -> None:
     is_grant = "is_grant" in node
-    work.definition.tag = "GRANT ROLE" if is_grant else "REVOKE ROLE"
-    require_grantor(work, node)
-    if work.rights is not None:
+    ddl.definition.tag = "GRANT ROLE" if is_grant else "REVOKE ROLE"
+    require_grantor(ddl, node)
+    if ddl.rights is not None:
         first = node["granted_roles"][0]["AccessPriv"]["priv_name"]
         raise InsufficientPrivilege(f'must have admin option on role "{first}"')
     for option, value in options(node.get("opt", ())).items():
@@ -190,32 +190,32 @@ def bind_grant_role(work: Work, node: pg.GrantRoleStmt) -> None:
                 position=value.get("location"),
             )
     for granted in node["granted_roles"]:
-        for member in map(partial(role_in, work), specifications_in(node["grantee_roles"])):
+        for member in map(partial(role_in, ddl), specifications_in(node["grantee_roles"])):
             add(
-                work,
+                ddl,
                 partial(
                     add_member if is_grant else remove_member, role=granted["AccessPriv"]["priv_name"], member=member
                 ),
             )
 
 
-def bind_drop_role(work: Work, node: pg.DropRoleStmt) -> None:
-    work.definition.tag = "DROP ROLE"
+def bind_drop_role(ddl: DdlContext, node: pg.DropRoleStmt) -> None:
+    ddl.definition.tag = "DROP ROLE"
     for name in dict.fromkeys(map(name_of, specifications_in(node["roles"]))):
-        if role_exists(work.names.catalog, name):
-            add(work, partial(drop_role, name=name))
+        if role_exists(ddl.names.catalog, name):
+            add(ddl, partial(drop_role, name=name))
         elif "missing_ok" in node:
-            work.notice(f'role "{name}" does not exist, skipping')
+            ddl.notice(f'role "{name}" does not exist, skipping')
         else:
             raise UndefinedObject(f'role "{name}" does not exist')
 
 
-def bind_rename_role(work: Work, node: pg.RenameStmt) -> None:
-    work.definition.tag = "ALTER ROLE"
-    add(work, partial(rename_role, name=node["subname"], new_name=node["newname"]))
+def bind_rename_role(ddl: DdlContext, node: pg.RenameStmt) -> None:
+    ddl.definition.tag = "ALTER ROLE"
+    add(ddl, partial(rename_role, name=node["subname"], new_name=node["newname"]))
 
 
-def require_own(work: Work, name: str) -> None:
+def require_own(ddl: DdlContext, name: str) -> None:
     """Raises InsufficientPrivilege if a role alters another one."""
-    if work.rights is not None and name != work.rights.role:
+    if ddl.rights is not None and name != ddl.rights.role:
         raise InsufficientPrivilege(f'permission denied to alter role "{name}"')

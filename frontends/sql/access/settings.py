@@ -13,25 +13,25 @@ from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.access.roles import add, require_own, role_in
 from phantomdb.frontends.sql.definitions.databases import database_named
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.settings import stored_setting
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_role_setting(work: Work, node: pg.AlterRoleSetStmt) -> None:
+def bind_role_setting(ddl: DdlContext, node: pg.AlterRoleSetStmt) -> None:
     """AlterRoleSetStmt."""
-    work.definition.tag = "ALTER ROLE"
+    ddl.definition.tag = "ALTER ROLE"
     if "role" not in node:
         if "database" not in node:
             raise FeatureNotSupported("ALTER ROLE ALL is not supported without IN DATABASE")
-        bind_database_setting(work, {"dbname": node["database"], "setstmt": node["setstmt"]})
+        bind_database_setting(ddl, {"dbname": node["database"], "setstmt": node["setstmt"]})
         return
-    name, body = role_in(work, node["role"]), node["setstmt"]
-    where = database_named(work, node["database"]).id if "database" in node else 0
-    require_own(work, name)
-    setting, value = stored_setting(body, work.queries.configuration)
+    name, body = role_in(ddl, node["role"]), node["setstmt"]
+    where = database_named(ddl, node["database"]).id if "database" in node else 0
+    require_own(ddl, name)
+    setting, value = stored_setting(body, ddl.queries.configuration)
 
     def change(catalog: Catalog) -> Catalog:
         role = role_definition(catalog, name)
@@ -43,14 +43,14 @@ def bind_role_setting(work: Work, node: pg.AlterRoleSetStmt) -> None:
         added = [] if value is None else [RoleSetting(setting, value, where)]
         return catalog.with_object(replace(role, settings=(*kept, *added)))
 
-    add(work, change)
+    add(ddl, change)
 
 
-def bind_database_setting(work: Work, node: pg.AlterDatabaseSetStmt) -> None:
+def bind_database_setting(ddl: DdlContext, node: pg.AlterDatabaseSetStmt) -> None:
     """AlterDatabaseSetStmt."""
-    database, body = database_named(work, node["dbname"]), node["setstmt"]
-    work.require_owner(database)
-    name, value = stored_setting(body, work.queries.configuration)
+    database, body = database_named(ddl, node["dbname"]), node["setstmt"]
+    ddl.require_owner(database)
+    name, value = stored_setting(body, ddl.queries.configuration)
 
     def apply(catalog: Catalog) -> Change:
         stored = catalog.objects[database.id]
@@ -62,4 +62,4 @@ def bind_database_setting(work: Work, node: pg.AlterDatabaseSetStmt) -> None:
             settings[name] = value
         return Change(catalog.with_object(replace(stored, settings=tuple(settings.items()))))
 
-    work.add(apply)
+    ddl.add(apply)

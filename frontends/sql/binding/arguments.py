@@ -38,14 +38,14 @@ def in_order(binder: BaseExpressionBinder, name: str, arguments: Sequence[pg.Nod
     defaults = _PARAMETERS.get(name)
     if defaults is None:
         raise FeatureNotSupported(f"arguments of {name} by name are not supported")
-    known = list(defaults)
+    parameters = list(defaults)
     values: dict[str, plan.Expression] = {}
     for index, argument in enumerate(arguments):
         named = argument.get("NamedArgExpr")
         if named is None and values and "NamedArgExpr" in arguments[index - 1]:
             raise SyntaxFailure("positional argument cannot follow named argument", position=location_of(argument))
-        parameter = named["name"] if named else known[index] if index < len(known) else ""
-        if parameter not in known or parameter in values:
+        parameter = named["name"] if named else parameters[index] if index < len(parameters) else ""
+        if parameter not in parameters or parameter in values:
             raise UndefinedFunction(
                 f"function {name} has no such argument, or has it twice", position=location_of(argument)
             )

@@ -39,7 +39,7 @@ class Running(NamedTuple):
 
 
 class BaseQueryBinder(ABC):
-    """The state that all queries of one statement share. `as_of`: its moments, by the locations of the tables'
+    """The state that all queries of one statement share. `as_of`: its timestamps, by the locations of the tables'
     names."""
 
     def __init__(
@@ -49,7 +49,7 @@ class BaseQueryBinder(ABC):
         builder.extensions = frozenset(names.extensions)
         self.may_have_effects = may_have_effects  # lock and change rows; False for plans that the catalog stores
         self.as_of = dict(as_of or {})
-        self.past: dict[int, Names] = {}  # by the locations of AS OF: names at that moment
+        self.past: dict[int, Names] = {}  # by the locations of AS OF: names at that timestamp
         self.common: list[dict[str, CommonTable]] = []  # WITH, innermost last
         self.without_returning: set[int] = set()  # the numbers of changes in WITH that cannot be read
         self.untyped: dict[int, plan.Literal | plan.Parameter] = {}  # output columns that were quoted literals
@@ -97,7 +97,7 @@ class BaseQueryBinder(ABC):
         finally:
             scope.clause = before
 
-    def require_moments_used(self) -> None:
+    def require_as_of_used(self) -> None:
         """At the end of a statement: each AS OF has found its table."""
         for location in self.as_of:
             raise FeatureNotSupported(

@@ -130,10 +130,10 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
         require_type(binder.queries.names, name, position)
         return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)  # date(x) is x::date
     if kind is None and len(arguments) == 2 and name in ("timestamp", "timestamptz"):  # of a date and a time
-        moment = binder.builder.call("+", binder.bind_all(arguments), position)
-        if not moment.type.is_datetime or moment.type.kind is Kind.DATE:
+        timestamp = binder.builder.call("+", binder.bind_all(arguments), position)
+        if not timestamp.type.is_datetime or timestamp.type.kind is Kind.DATE:
             raise UndefinedFunction(f"function {name} takes a date and a time", position=position)
-        return binder.builder.cast(moment, type_named(name) or moment.type, position=position)
+        return binder.builder.cast(timestamp, type_named(name) or timestamp.type, position=position)
     if kind is None and name in operator_functions():
         return bind_operator_function(binder.builder, name, binder.bind_all(arguments), position)
     if name == "array_fill" and len(arguments) == 2 and len(sizes := _written_items(arguments[1])) > 1:

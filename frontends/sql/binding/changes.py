@@ -320,7 +320,7 @@ class ChangeBinder:
         self, lists: list[list[pg.Node]], table: Table, columns: list[Column], named: bool
     ) -> tuple[plan.Node, Sequence[plan.Expression]]:
         binder = ExpressionBinder(self.queries, Scope(), c.VALUES if len(lists) > 1 else c.INSERTED_ROW)
-        lists = [binder.rows.spread(items) for items in lists]
+        lists = [binder.rows.expanded(items) for items in lists]
         width = len(lists[0])
         self._require_count(width, columns, named, location_of(lists[0]))
         rows = []
@@ -526,7 +526,7 @@ class ChangeBinder:
         if (query := subquery_of(source)) is not None:
             values = [*binder.rows.of_subquery(query, count)]
         elif (parts := parts_of(source)) is not None:
-            values = [*binder.rows.spread(parts)]
+            values = [*binder.rows.expanded(parts)]
         elif count == 1:
             values = [source]
         else:

@@ -203,7 +203,7 @@ class FromBinder:
         raise FeatureNotSupported(f"{kind_of(node)} in FROM", position=location_of(node))
 
     def _table(self, body: pg.RangeVar) -> FromItem:
-        """A relation by its name; with AS OF SYSTEM TIME, as defined at that moment."""
+        """A relation by its name; with AS OF SYSTEM TIME, as defined at that timestamp."""
         queries, now = self.queries, self.queries.names
         then = queries.names = queries.past.get(body.get("location", -1), now)
         then.keeps_views, then.runs_as, then.routine = now.keeps_views, now.runs_as, now.routine
@@ -221,7 +221,7 @@ class FromBinder:
         name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
         alias = body.get("alias", {}).get("aliasname", "")
         self.queries.names.require_schema_of(body)
-        moment = bind_moment(self.queries, position)
+        timestamp = bind_as_of(self.queries, position)
         if not schema and (common := self.queries.common_table(name)) is not None:
             item = self._common(common, name)
         elif not schema and self.queries.variables and (transition := self.queries.variables.table(name)):
@@ -241,12 +241,12 @@ class FromBinder:
             relation_or_view = found or self.queries.names.relation(name, schema, position)  # which words the error
             if isinstance(relation_or_view, View):
                 item = self.view(relation_or_view)
-                if moment is not None:
-                    item.plan, moment = read_as_of(item.plan, moment), None
+                if timestamp is not None:
+                    item.plan, timestamp = read_as_of(item.plan, timestamp), None
             else:
-                item, moment = self.stored(relation_or_view, alias or name, moment), None
+                item, timestamp = self.stored(relation_or_view, alias or name, timestamp), None
             self._of_partitions(item, relation_or_view, is_only=not body.get("inh"))
-        if moment is not None:
+        if timestamp is not None:
             raise FeatureNotSupported("AS OF SYSTEM TIME is only for tables and views", position=position)
         return self._rename(item, body.get("alias"))
 
@@ -408,7 +408,7 @@ class FromBinder:
         return item
 
 
-def bind_moment(queries: BaseQueryBinder, location: int | None) -> plan.Expression | None:
+def bind_as_of(queries: BaseQueryBinder, location: int | None) -> plan.Expression | None:
     """AS OF SYSTEM TIME after the name of a table."""
     node = queries.as_of.pop(location, None) if location is not None else None
     return None if node is None else ExpressionBinder(queries, Scope(), c.AS_OF).bind(node)
@@ -432,11 +432,13 @@ def read_through(view: View, query: plan.Query) -> plan.Query:
     return transform(query, marked)
 
 
-def read_as_of(tree: plan.Node, moment: plan.Expression) -> plan.Node:
-    """A view as of a moment reads all its tables as of that moment."""
+def read_as_of(tree: plan.Node, timestamp: plan.Expression) -> plan.Node:
+    """A view as of a timestamp reads all its tables as of that timestamp."""
     return transform(
         tree,
         lambda part: (
-            replace(part, as_of=moment) if isinstance(part, plan.Scan | plan.ViewScan) and part.as_of is None else part
+            replace(part, as_of=timestamp)
+            if isinstance(part, plan.Scan | plan.ViewScan) and part.as_of is None
+            else part
         ),
     )

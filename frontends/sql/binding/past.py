@@ -1,4 +1,4 @@
-"""AS OF SYSTEM TIME: what names meant at the moments that a statement asks for. Tables may have had other definitions
+"""AS OF SYSTEM TIME: what names meant at the timestamps that a statement asks for. Tables may have had other definitions
 then, or may be gone now."""
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.values import Type
-from phantomdb.frontends.sql.binding.from_clause import bind_moment
+from phantomdb.frontends.sql.binding.from_clause import bind_as_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 
@@ -34,9 +34,9 @@ def catalogs(
     by_location: dict[int, Catalog] = {}
     with context.use(context.StatementContext(timezone=session.scope.timezone, styles=session.scope.styles)):
         for location in statement.as_of:
-            moment = bind_moment(queries, location)
-            assert moment is not None
-            value = compile_expression(moment, {}, EvaluationContext(values))(())
+            timestamp = bind_as_of(queries, location)
+            assert timestamp is not None
+            value = compile_expression(timestamp, {}, EvaluationContext(values))(())
             timestamp = past_timestamp(value, now, session.engine.store)
             by_location[location] = session.engine.tables.catalogs.as_of(timestamp)
     return by_location

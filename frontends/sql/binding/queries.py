@@ -257,7 +257,7 @@ class QueryBinder(BaseQueryBinder):
 
     def _values(self, body: pg.SelectStmt, outer: Scope | None) -> plan.Query:
         binder = ExpressionBinder(self, Scope(outer=outer), c.VALUES)
-        rows = [binder.bind_all(binder.rows.spread(row["List"]["items"])) for row in body["valuesLists"]]
+        rows = [binder.bind_all(binder.rows.expanded(row["List"]["items"])) for row in body["valuesLists"]]
         return self.values(rows, location_of(body["valuesLists"][0]))
 
     def values(self, rows: Sequence[Sequence[plan.Expression]], position: int | None = None) -> plan.Query:

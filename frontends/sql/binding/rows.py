@@ -153,18 +153,18 @@ class RowBinder:
             raise WrongObjectType(f'"{".".join(names)}" is not a row', position=location_of(node))
         return row
 
-    def spread(self, nodes: list[pg.Node]) -> list[pg.Node]:
+    def expanded(self, nodes: list[pg.Node]) -> list[pg.Node]:
         """VALUES (NEW.*): a node for each field in the place of such a row."""
-        spread: list[pg.Node] = []
+        expanded: list[pg.Node] = []
         for node in nodes:
             if not _has_star(node) or (composite := self.binder.bind(node).type.composite) is None:
-                spread.append(node)
+                expanded.append(node)
             else:
-                spread += [
+                expanded += [
                     {"A_Indirection": {"arg": node, "indirection": [{"String": {"sval": name}}]}}
                     for name in composite.names
                 ]
-        return spread
+        return expanded
 
     def of_star(self, names: list[str], position: int | None) -> plan.Expression:
         """t.* where a single value is expected."""

@@ -151,7 +151,9 @@ class Scope:
             return relation.columns[0][1] if relation.is_value else relation
         scope = self
         while scope is not None:
-            system = [column for relation in scope.relations for known, column in relation.system if known == name]
+            system = [
+                column for relation in scope.relations for own_name, column in relation.system if own_name == name
+            ]
             if len(system) > 1:
                 raise AmbiguousColumn(f'column reference "{name}" is ambiguous', position=position, column=name)
             if system:
@@ -163,8 +165,8 @@ class Scope:
         """The columns of this scope with a name."""
         if self._by_name is None:
             self._by_name = {}
-            for known, column in self.columns:
-                self._by_name.setdefault(known, []).append(column)
+            for own_name, column in self.columns:
+                self._by_name.setdefault(own_name, []).append(column)
         return self._by_name.get(name, [])
 
     def _qualified(self, name: str, qualifier: str, schema: str, position: int | None) -> plan.Expression:
@@ -173,14 +175,14 @@ class Scope:
             raise UndefinedTable(
                 f'missing FROM-clause entry for table "{qualifier}"', position=position, table=qualifier
             )
-        columns = [column for known, column in relation.columns if known == name] or [
-            column for known, column in relation.system if known == name
+        columns = [column for own_name, column in relation.columns if own_name == name] or [
+            column for own_name, column in relation.system if own_name == name
         ]
         if len(columns) > 1:
             raise AmbiguousColumn(f'column reference "{name}" is ambiguous', position=position, column=name)
         if not columns:
             raise UndefinedColumn(
-                f"column {qualifier}.{name} does not exist{meant(name, (known for known, _ in relation.columns))}",
+                f"column {qualifier}.{name} does not exist{meant(name, (own_name for own_name, _ in relation.columns))}",
                 position=position,
                 column=name,
             )

@@ -62,7 +62,7 @@ from phantomdb.frontends.sql.definitions.nodes import (
 )
 from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
 from phantomdb.frontends.sql.definitions.sharding import sharding_action
-from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Restart, Work
+from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, DdlContext, Restart
 from phantomdb.frontends.sql.definitions.tables import read_validator
 from phantomdb.frontends.sql.definitions.views import (
     alter_view_defaults,
@@ -76,80 +76,82 @@ if TYPE_CHECKING:
 
 _DROP, _TYPE, _ADD_COLUMN, _COLUMN, _KEY, _CONSTRAINT, _OTHER = range(7)
 _Apply = Callable[[Catalog], Change]
-_Ranked = tuple[int, _Apply]
+_InPass = tuple[int, _Apply]
 
 
-def bind_alter_table(work: Work, node: pg.AlterTableStmt) -> None:
+def bind_alter_table(ddl: DdlContext, node: pg.AlterTableStmt) -> None:
     """AlterTableStmt: of a table, collection or index."""
-    only(work, node, "relation", "cmds", "objtype", "missing_ok")
+    only(ddl, node, "relation", "cmds", "objtype", "missing_ok")
     if node["objtype"] == "OBJECT_TYPE":
-        alter_attributes(work, node)
+        alter_attributes(ddl, node)
         return
-    name = QualifiedName.of(work.names, node["relation"])
+    name = QualifiedName.of(ddl.names, node["relation"])
     commands, owners = [], []
     for item in node["cmds"]:
         command = item["AlterTableCmd"]
         is_owner = command["subtype"] == "AT_ChangeOwner"
         if command["subtype"] in _WITHOUT_EFFECT or (is_owner and node["objtype"] == "OBJECT_INDEX"):
-            work.notice(f"{_words(command)} has no effect here")
+            ddl.notice(f"{_words(command)} has no effect here")
         elif is_owner:
             owners.append(command["newowner"])
         else:
             commands.append(command)
-    _bind_commands(work, node, name, commands)
-    if owners and (relation := _if_there(work, name)) is not None:
+    _bind_commands(ddl, node, name, commands)
+    if owners and (relation := _if_there(ddl, name)) is not None:
         from phantomdb.frontends.sql.access.owners import bind_owner_to
 
-        bind_owner_to(work, relation, owners[-1])
+        bind_owner_to(ddl, relation, owners[-1])
 
 
-def _if_there(work: Work, name: QualifiedName) -> Relation | None:
-    has_schema = not name.schema or work.names.has_schema([name.schema, name.name])
-    return work.names.find(name.name, name.schema) if has_schema else None
+def _if_there(ddl: DdlContext, name: QualifiedName) -> Relation | None:
+    has_schema = not name.schema or ddl.names.has_schema([name.schema, name.name])
+    return ddl.names.find(name.name, name.schema) if has_schema else None
 
 
-def _bind_commands(work: Work, node: pg.AlterTableStmt, name: QualifiedName, commands: list[pg.AlterTableCmd]) -> None:
+def _bind_commands(
+    ddl: DdlContext, node: pg.AlterTableStmt, name: QualifiedName, commands: list[pg.AlterTableCmd]
+) -> None:
     if_exists = "missing_ok" in node
-    if (named := _if_there(work, name)) is not None:
-        work.require_owner(named)
+    if (named := _if_there(ddl, name)) is not None:
+        ddl.require_owner(named)
     if commands and "PartitionCmd" in commands[0].get("def", ()):
-        bind_partition_command(work, node, commands[0])
+        bind_partition_command(ddl, node, commands[0])
         return
     if node["objtype"] == "OBJECT_INDEX":
-        _alter_index(work, name, if_exists, commands)
+        _alter_index(ddl, name, if_exists, commands)
         return
-    relation = find(work, name, if_exists)
+    relation = find(ddl, name, if_exists)
     if relation is None or not commands:
         return
     if isinstance(relation, View) and all(command["subtype"].endswith("etRelOptions") for command in commands):
-        alter_view_options(work, relation, commands)
+        alter_view_options(ddl, relation, commands)
         return
     if isinstance(relation, View) and all(command["subtype"] == "AT_ColumnDefault" for command in commands):
-        alter_view_defaults(work, relation, commands)
+        alter_view_defaults(ddl, relation, commands)
         return
     if node["objtype"] != "OBJECT_TABLE":
         raise _unsupported(commands[0], node["objtype"])
     if not isinstance(relation, Table):
         raise _wrong_type(name, "table")
-    actions = [action for command in commands for action in _action(work, relation.id, command)]
-    work.definition.steps += [ChangeCatalog(apply) for _, apply in sorted(actions, key=lambda action: action[0])]
-    work.definition.steps += filled.restarts(work, relation.id, commands)
+    actions = [action for command in commands for action in _action(ddl, relation.id, command)]
+    ddl.definition.steps += [ChangeCatalog(apply) for _, apply in sorted(actions, key=lambda action: action[0])]
+    ddl.definition.steps += filled.restarts(ddl, relation.id, commands)
 
 
 _VALIDATIONS = (ValidateCheck, ValidateForeignKey)
 
 
-def find(work: Work, name: QualifiedName, if_exists: bool, kind: str = "relation") -> Relation | None:
+def find(ddl: DdlContext, name: QualifiedName, if_exists: bool, kind: str = "relation") -> Relation | None:
     """The relation of that name. None, and a notice: there is none, and IF EXISTS allows that. UndefinedTable,
     UndefinedSchema."""
-    if if_exists and name.schema and work.names.catalog.schema(work.names.database.id, name.schema) is None:
-        work.notice(f'schema "{name.schema}" does not exist, skipping')
+    if if_exists and name.schema and ddl.names.catalog.schema(ddl.names.database.id, name.schema) is None:
+        ddl.notice(f'schema "{name.schema}" does not exist, skipping')
         return None
-    relation = work.names.find(name.name, name.schema, name.position)
+    relation = ddl.names.find(name.name, name.schema, name.position)
     if relation is None:
         if not if_exists:
             raise UndefinedTable(f'{kind} "{name}" does not exist', position=name.position, table=name.name)
-        work.notice(f'{kind} "{name}" does not exist, skipping')
+        ddl.notice(f'{kind} "{name}" does not exist, skipping')
     return relation
 
 
@@ -162,14 +164,14 @@ def _wrong_type(name: QualifiedName, kind: str) -> WrongObjectType:
 # -------------------------------------------------------------------- actions of ALTER TABLE
 
 
-def _action(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
-    only(work, command, "subtype", "name", "def", "behavior", "missing_ok")
+def _action(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
+    only(ddl, command, "subtype", "name", "def", "behavior", "missing_ok")
     if (hashed := sharding_action(command)) is not None:
         return [(_OTHER if hashed else _DROP, partial(set_shard_columns, table=table, columns=hashed))]
     bind = _ACTIONS.get(command["subtype"])
     if bind is None:
         raise _unsupported(command, "OBJECT_TABLE")
-    return bind(work, table, command)
+    return bind(ddl, table, command)
 
 
 def _words(command: pg.AlterTableCmd) -> str:
@@ -182,15 +184,15 @@ def _unsupported(command: pg.AlterTableCmd, kind: str) -> FeatureNotSupported:
     return FeatureNotSupported(f"ALTER {kind.removeprefix('OBJECT_')} ... {_words(command)} is not supported")
 
 
-def _add_constraint(work: Work, table: int, node: pg.Constraint) -> _Ranked:
+def _add_constraint(ddl: DdlContext, table: int, node: pg.Constraint) -> _InPass:
     if "indexname" in node:
         key = node.copy()
         index = key.pop("indexname")
-        return _KEY, lambda catalog: add_key_by_index(catalog, table, index, bind_key(work, key))
+        return _KEY, lambda catalog: add_key_by_index(catalog, table, index, bind_key(ddl, key))
     is_for_new_rows = node.get("skip_validation", False)  # NOT VALID: VALIDATE checks the existing ones
 
     def apply(catalog: Catalog) -> Change:
-        change = add_constraint(catalog, table, bind_constraint_of(work, catalog, table, node))
+        change = add_constraint(catalog, table, bind_constraint_of(ddl, catalog, table, node))
         if is_for_new_rows and change.work and isinstance(test := change.work[0], _VALIDATIONS):
             return Change(set_validity(change.catalog, table, test.name, False))
         return change
@@ -198,7 +200,7 @@ def _add_constraint(work: Work, table: int, node: pg.Constraint) -> _Ranked:
     return _KEY if node["contype"] in ("CONSTR_PRIMARY", "CONSTR_UNIQUE") else _CONSTRAINT, apply
 
 
-def _add_column(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
+def _add_column(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
     """The column, then each of its constraints."""
     node, was_there = command["def"]["ColumnDef"], False
     name = node["colname"]
@@ -207,24 +209,24 @@ def _add_column(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Rank
         nonlocal was_there
         of = catalog.table(table)
         if "missing_ok" in command and of.column(name) is not None:
-            work.notice(f'column "{name}" of relation "{of.name}" already exists, skipping')
+            ddl.notice(f'column "{name}" of relation "{of.name}" already exists, skipping')
             was_there = True
             return Change(catalog)
-        bound = bind_column(work, node, x.Columns.of(of))
+        bound = bind_column(ddl, node, x.Columns.of(of))
         missing, is_constant = x.constant(bound.default) if bound.default is not None else (None, True)
         change = add_column(catalog, table, bound, missing, fill=not is_constant)
-        return filled.with_sequences(work.names, table, change)
+        return filled.with_sequences(ddl.names, table, change)
 
-    def unless_there(rank: int, add: _Apply) -> _Ranked:
-        return rank, lambda catalog: Change(catalog) if was_there else add(catalog)
+    def unless_there(pass_number: int, add: _Apply) -> _InPass:
+        return pass_number, lambda catalog: Change(catalog) if was_there else add(catalog)
 
     return [
         (_ADD_COLUMN, apply),
-        *(unless_there(*_add_constraint(work, table, item)) for item in own_constraints(node)),
+        *(unless_there(*_add_constraint(ddl, table, item)) for item in own_constraints(node)),
     ]
 
 
-def _drop(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
+def _drop(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
     """A column or a constraint."""
     name, kind = command["name"], command["subtype"].removeprefix("AT_Drop").lower()
 
@@ -232,7 +234,7 @@ def _drop(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
         of = catalog.table(table)
         known = constraint_names(of) if kind == "constraint" else {column.name for column in of.columns}
         if "missing_ok" in command and name not in known:
-            work.notice(f'{kind} "{name}" of relation "{of.name}" does not exist, skipping')
+            ddl.notice(f'{kind} "{name}" of relation "{of.name}" does not exist, skipping')
             return Change(catalog)
         if kind == "column":
             require_free_column(catalog, table, name, "drop")
@@ -240,13 +242,13 @@ def _drop(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
         cascade = command["behavior"] == "DROP_CASCADE"
         change = drop(catalog, table, name, cascade)
         if kind == "constraint" and name == of.primary_key_name:
-            return without_views_grouped_by_key(work.names, change, of, cascade)
+            return without_views_grouped_by_key(ddl.names, change, of, cascade)
         return change
 
     return [(_DROP, apply)]
 
 
-def _default(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
+def _default(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
     name = command["name"]
 
     def drop(catalog: Catalog) -> Change:
@@ -259,14 +261,14 @@ def _default(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]
 
     def apply(catalog: Catalog) -> Change:
         of = catalog.table(table)
-        written = Written.behind_word(work.statement, command["def"])
-        bound = x.default(work.queries, written, column_of(of, name).type, name, x.Columns.of(of))
-        return filled.with_sequences(work.names, table, Change(set_default(catalog, table, name, bound)))
+        written = Written.behind_word(ddl.statement, command["def"])
+        bound = x.default(ddl.queries, written, column_of(of, name).type, name, x.Columns.of(of))
+        return filled.with_sequences(ddl.names, table, Change(set_default(catalog, table, name, bound)))
 
     return [(_CONSTRAINT, apply)]
 
 
-def _validate(_work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
+def _validate(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
     """VALIDATE CONSTRAINT checks all rows, even if they were checked before."""
     name = command["name"]
 
@@ -285,7 +287,7 @@ def _validate(_work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranke
     return [(_OTHER, apply)]
 
 
-def _alter_constraint(_work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
+def _alter_constraint(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
     """ALTER CONSTRAINT: when a foreign key is checked."""
     node = command["def"]["Constraint"]
     is_deferred = node.get("initdeferred", False)
@@ -314,18 +316,18 @@ def _alter_constraint(_work: Work, table: int, command: pg.AlterTableCmd) -> lis
     return [(_OTHER, apply)]
 
 
-def _options(work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
+def _options(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
     """SET (validator = ...), RESET (validator), and storage parameters."""
     parameters = options(command["def"]["List"]["items"])
     option = parameters.pop("validator", None)
-    pass_over(work, parameters.values())
+    pass_over(ddl, parameters.values())
     if option is None:
         return []
     validator = read_validator(option) if command["subtype"] == "AT_SetRelOptions" else ""
     return [(_OTHER, lambda catalog: Change(set_validator(catalog, table, validator)))]
 
 
-def _enable_triggers(_work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
+def _enable_triggers(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
     """ENABLE and DISABLE TRIGGER name, ALL or USER; ENABLE REPLICA or ALWAYS TRIGGER name."""
     action = command["subtype"]
     is_enabled = action.startswith("AT_Enable")
@@ -336,7 +338,7 @@ def _enable_triggers(_work: Work, table: int, command: pg.AlterTableCmd) -> list
     return [(_OTHER, partial(enable_triggers, table=table, name=name, is_enabled=is_enabled, role=role))]
 
 
-def _row_security(_work: Work, table: int, command: pg.AlterTableCmd) -> list[_Ranked]:
+def _row_security(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
     """ENABLE, DISABLE, FORCE and NO FORCE ROW LEVEL SECURITY."""
 
     def apply(catalog: Catalog) -> Change:
@@ -369,24 +371,24 @@ _WITHOUT_EFFECT = {
     "AT_SetTableSpace",
     "AT_SetUnLogged",
 }
-_ACTIONS: Mapping[str, Callable[[Work, int, pg.AlterTableCmd], list[_Ranked]]] = {
+_ACTIONS: Mapping[str, Callable[[DdlContext, int, pg.AlterTableCmd], list[_InPass]]] = {
     "AT_AddColumn": _add_column,
     "AT_DropColumn": _drop,
     "AT_DropConstraint": _drop,
     "AT_ColumnDefault": _default,
-    "AT_AddIdentity": lambda work, table, command: [(_CONSTRAINT, filled.add_identity(work, table, command))],
-    "AT_SetIdentity": lambda work, table, command: [(_CONSTRAINT, filled.set_identity(work, table, command))],
-    "AT_DropIdentity": lambda work, table, command: [(_DROP, filled.drop_filling(work, table, command))],
-    "AT_DropExpression": lambda work, table, command: [(_DROP, filled.drop_filling(work, table, command))],
-    "AT_AddConstraint": lambda work, table, command: [_add_constraint(work, table, command["def"]["Constraint"])],
+    "AT_AddIdentity": lambda ddl, table, command: [(_CONSTRAINT, filled.add_identity(ddl, table, command))],
+    "AT_SetIdentity": lambda ddl, table, command: [(_CONSTRAINT, filled.set_identity(ddl, table, command))],
+    "AT_DropIdentity": lambda ddl, table, command: [(_DROP, filled.drop_filling(ddl, table, command))],
+    "AT_DropExpression": lambda ddl, table, command: [(_DROP, filled.drop_filling(ddl, table, command))],
+    "AT_AddConstraint": lambda ddl, table, command: [_add_constraint(ddl, table, command["def"]["Constraint"])],
     "AT_SetNotNull": lambda _, table, command: [
         (_COLUMN, lambda catalog: set_not_null(catalog, table, command["name"]))
     ],
     "AT_DropNotNull": lambda _, table, command: [
         (_DROP, lambda catalog: Change(drop_not_null(catalog, table, command["name"])))
     ],
-    "AT_AlterColumnType": lambda work, table, command: [
-        (_TYPE, lambda catalog: change_type(work, catalog, table, command["name"], command["def"]["ColumnDef"]))
+    "AT_AlterColumnType": lambda ddl, table, command: [
+        (_TYPE, lambda catalog: change_type(ddl, catalog, table, command["name"], command["def"]["ColumnDef"]))
     ],
     **dict.fromkeys(
         (
@@ -414,35 +416,35 @@ _ACTIONS: Mapping[str, Callable[[Work, int, pg.AlterTableCmd], list[_Ranked]]] =
 # -------------------------------------------------------------------- RENAME
 
 
-def bind_rename_part(work: Work, node: pg.RenameStmt) -> None:
+def bind_rename_part(ddl: DdlContext, node: pg.RenameStmt) -> None:
     """RenameStmt of a column, a field, an index, a constraint or a trigger."""
     kind, old, new = node["renameType"], node.get("subname", ""), node["newname"]
     if kind == "OBJECT_ATTRIBUTE":
-        rename_attribute(work, node["relation"], old, new)
+        rename_attribute(ddl, node["relation"], old, new)
         return
     if kind == "OBJECT_DOMCONSTRAINT":
-        bind_rename_check(work, node)
+        bind_rename_check(ddl, node)
         return
     if kind not in ("OBJECT_INDEX", "OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
         raise FeatureNotSupported(f"ALTER {kind.removeprefix('OBJECT_')} ... RENAME is not supported")
-    name, if_exists = QualifiedName.of(work.names, node["relation"]), "missing_ok" in node
+    name, if_exists = QualifiedName.of(ddl.names, node["relation"]), "missing_ok" in node
     if kind == "OBJECT_INDEX":
-        if (table := find_index(work, name, if_exists)) is not None:
-            work.add(lambda catalog: Change(rename_index(catalog, table.id, name.name, new)))
+        if (table := find_index(ddl, name, if_exists)) is not None:
+            ddl.add(lambda catalog: Change(rename_index(catalog, table.id, name.name, new)))
         return
-    relation = find(work, name, if_exists)
+    relation = find(ddl, name, if_exists)
     if relation is None:
         return
     if isinstance(relation, View) and kind == "OBJECT_COLUMN":
-        work.add(lambda catalog: Change(rename_view_column(catalog, relation.id, old, new)))
+        ddl.add(lambda catalog: Change(rename_view_column(catalog, relation.id, old, new)))
         return
     if isinstance(relation, Table | View) and kind == "OBJECT_TRIGGER":
-        work.add(partial(rename_trigger, table=relation.id, name=old, new_name=new))
+        ddl.add(partial(rename_trigger, table=relation.id, name=old, new_name=new))
         return
     if not isinstance(relation, Table):
         raise _wrong_type(name, "table")
     rename = _rename_column if kind == "OBJECT_COLUMN" else rename_constraint
-    work.add(lambda catalog: Change(rename(catalog, relation.id, old, new)))
+    ddl.add(lambda catalog: Change(rename(catalog, relation.id, old, new)))
 
 
 def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
@@ -477,8 +479,8 @@ def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
 # -------------------------------------------------------------------- indexes
 
 
-def _alter_index(work: Work, name: QualifiedName, if_exists: bool, commands: list[pg.AlterTableCmd]) -> None:
-    table = find_index(work, name, if_exists)
+def _alter_index(ddl: DdlContext, name: QualifiedName, if_exists: bool, commands: list[pg.AlterTableCmd]) -> None:
+    table = find_index(ddl, name, if_exists)
     for command in commands:
         if command["subtype"] not in ("AT_SetRelOptions", "AT_ResetRelOptions"):
             raise _unsupported(command, "OBJECT_INDEX")
@@ -487,65 +489,65 @@ def _alter_index(work: Work, name: QualifiedName, if_exists: bool, commands: lis
                 raise FeatureNotSupported(f"{option['defname']} cannot be changed", position=option.get("location"))
             ttl_s = expiry(option) if "arg" in option else None
             if table is not None:
-                work.add(partial(_set_expiry, table=table.id, name=name.name, ttl_s=ttl_s))
+                ddl.add(partial(_set_expiry, table=table.id, name=name.name, ttl_s=ttl_s))
 
 
 def _set_expiry(catalog: Catalog, table: int, name: str, ttl_s: float | None) -> Change:
     return Change(set_expiry(catalog, table, name, ttl_s))
 
 
-def find_index(work: Work, name: QualifiedName, if_exists: bool) -> Table | None:
+def find_index(ddl: DdlContext, name: QualifiedName, if_exists: bool) -> Table | None:
     """The table of an index. May raise UndefinedObject or UndefinedSchema."""
-    if if_exists and name.schema and work.names.catalog.schema(work.names.database.id, name.schema) is None:
-        work.notice(f'schema "{name.schema}" does not exist, skipping')
+    if if_exists and name.schema and ddl.names.catalog.schema(ddl.names.database.id, name.schema) is None:
+        ddl.notice(f'schema "{name.schema}" does not exist, skipping')
         return None
-    path = work.names.path(name.schema, name.position)
-    entry = work.names.catalog.find_index(path, name.name)
+    path = ddl.names.path(name.schema, name.position)
+    entry = ddl.names.catalog.find_index(path, name.name)
     if entry is not None:
         return entry[0]
-    if work.names.catalog.find(path, name.name) is not None:
+    if ddl.names.catalog.find(path, name.name) is not None:
         raise WrongObjectType(f'"{name.name}" is not an index', position=name.position, table=name.name)
     if not if_exists:
         raise UndefinedObject(f'index "{name}" does not exist', position=name.position)
-    work.notice(f'index "{name}" does not exist, skipping')
+    ddl.notice(f'index "{name}" does not exist, skipping')
     return None
 
 
 # -------------------------------------------------------------------- sequences
 
 
-def bind_alter_sequence(work: Work, node: pg.AlterSeqStmt) -> None:
+def bind_alter_sequence(ddl: DdlContext, node: pg.AlterSeqStmt) -> None:
     """AlterSeqStmt."""
-    only(work, node, "sequence", "options", "missing_ok")
-    name = QualifiedName.of(work.names, node["sequence"])
-    sequence = find(work, name, "missing_ok" in node)
+    only(ddl, node, "sequence", "options", "missing_ok")
+    name = QualifiedName.of(ddl.names, node["sequence"])
+    sequence = find(ddl, name, "missing_ok" in node)
     if sequence is not None and not isinstance(sequence, Sequence):
         raise _wrong_type(name, "sequence")
     chosen = sequence_options(node["options"], of_sequence=True)
     if sequence is None:
         return
     if chosen.values or chosen.type or chosen.owner is not None:
-        work.add(lambda catalog: _alter_sequence(work, catalog, sequence.id, chosen))
+        ddl.add(lambda catalog: _alter_sequence(ddl, catalog, sequence.id, chosen))
     if chosen.is_restarted:
-        work.definition.steps.append(Restart(sequence.id, chosen.restart))
+        ddl.definition.steps.append(Restart(sequence.id, chosen.restart))
 
 
-def _alter_sequence(work: Work, catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Change:
+def _alter_sequence(ddl: DdlContext, catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Change:
     catalog = altered(catalog, sequence, chosen)
     if chosen.owner is not None:
         table, column = catalog.sequence(sequence).owner or (0, 0)
         if table and (user := catalog.table(table).column_by_id(column)).identity and user.sequence == sequence:
             raise FeatureNotSupported("cannot change ownership of identity sequence")
-        owner = sequence_owner(work, catalog, chosen.owner)
+        owner = sequence_owner(ddl, catalog, chosen.owner)
         catalog = catalog.with_object(replace(catalog.sequence(sequence), owner=owner))
     return Change(catalog)
 
 
-def sequence_owner(work: Work, catalog: Catalog, path: list[str]) -> tuple[int, int] | None:
+def sequence_owner(ddl: DdlContext, catalog: Catalog, path: list[str]) -> tuple[int, int] | None:
     """OWNED BY table.column as ids; None for NONE. WrongObjectType, UndefinedTable, UndefinedColumn."""
     if not path:
         return None
     if len(path) not in (2, 3):
         raise WrongObjectType("OWNED BY takes table.column or NONE")
-    table = work.names_in(catalog).table(path[-2], path[0] if len(path) == 3 else "")
+    table = ddl.names_in(catalog).table(path[-2], path[0] if len(path) == 3 else "")
     return table.id, column_of(table, path[-1]).id

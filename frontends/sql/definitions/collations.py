@@ -15,7 +15,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.types import Collation
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text, options
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
@@ -24,27 +24,27 @@ if TYPE_CHECKING:
 _OPTIONS = {"provider", "locale", "lc_collate", "lc_ctype", "deterministic", "version"}
 
 
-def bind_define(work: Work, node: pg.DefineStmt) -> None:
+def bind_define(ddl: DdlContext, node: pg.DefineStmt) -> None:
     """DefineStmt, which also stands for CREATE AGGREGATE, and for CREATE OPERATOR and others that are refused."""
     if node["kind"] == "OBJECT_AGGREGATE":
         from phantomdb.frontends.sql.routines.aggregates.definitions import bind_create_aggregate
 
-        bind_create_aggregate(work, node)
+        bind_create_aggregate(ddl, node)
         return
     if node["kind"] != "OBJECT_COLLATION":
-        raise FeatureNotSupported(f"{work.definition.tag} is not supported")
-    only(work, node, "kind", "defnames", "definition", "if_not_exists")
-    name = QualifiedName.joined(work.names, names_of(node["defnames"]))
-    schema = work.names.creation_schema(name.schema).id
-    if node.get("if_not_exists") and work.names.catalog.find_object((Collation,), [schema], name.name):
-        work.notice(f'collation "{name.name}" already exists, skipping')
+        raise FeatureNotSupported(f"{ddl.definition.tag} is not supported")
+    only(ddl, node, "kind", "defnames", "definition", "if_not_exists")
+    name = QualifiedName.joined(ddl.names, names_of(node["defnames"]))
+    schema = ddl.names.creation_schema(name.schema).id
+    if node.get("if_not_exists") and ddl.names.catalog.find_object((Collation,), [schema], name.name):
+        ddl.notice(f'collation "{name.name}" already exists, skipping')
         return
     settings = options(node.get("definition", []))
     if list(settings) == ["from"]:
-        like = work.names.collation(settings["from"]["arg"]["List"]["items"])
+        like = ddl.names.collation(settings["from"]["arg"]["List"]["items"])
     else:
         like = _described(settings)
-    work.add(lambda catalog: create_collation(catalog, replace(like, schema=schema, name=name.name, comment="")))
+    ddl.add(lambda catalog: create_collation(catalog, replace(like, schema=schema, name=name.name, comment="")))
 
 
 def _described(settings: dict[str, pg.DefElem]) -> Collation:
@@ -69,8 +69,8 @@ def _described(settings: dict[str, pg.DefElem]) -> Collation:
     return Collation(0, 0, "", locale)
 
 
-def bind_refresh_collation(work: Work, node: pg.AlterCollationStmt) -> None:
+def bind_refresh_collation(ddl: DdlContext, node: pg.AlterCollationStmt) -> None:
     """AlterCollationStmt: REFRESH VERSION has nothing to do, since each index records the version of its keys."""
-    only(work, node, "collname")
-    work.names.collation(node["collname"])
-    work.notice("version has not changed")
+    only(ddl, node, "collname")
+    ddl.names.collation(node["collname"])
+    ddl.notice("version has not changed")

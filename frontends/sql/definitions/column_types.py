@@ -31,25 +31,25 @@ from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import plain_collation
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def change_type(work: Work, catalog: Catalog, table: int, name: str, node: pg.ColumnDef) -> Change:
+def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: pg.ColumnDef) -> Change:
     """`node`: the ColumnDef with the new type of column `name`. UndefinedColumn, UndefinedObject, DatatypeMismatch, and
     all errors of alteration.change_type()."""
-    only(work, node, "typeName", "collClause", "raw_default")
+    only(ddl, node, "typeName", "collClause", "raw_default")
     if is_serial(node["typeName"]):
         raise UndefinedObject(
             f'type "{name_of_type(node["typeName"])}" does not exist', position=node["typeName"].get("location")
         )
-    of, queries = catalog.table(table), work.queries
-    type_ = work.names.collated(stored_type(node["typeName"], work.names, tests_elements=True), node)
+    of, queries = catalog.table(table), ddl.queries
+    type_ = ddl.names.collated(stored_type(node["typeName"], ddl.names, tests_elements=True), node)
     collation = plain_collation(type_, node)
     column = column_of(of, name)
-    declared = domain_of(node["typeName"], work.names), element_domain_of(node["typeName"], work.names)
+    declared = domain_of(node["typeName"], ddl.names), element_domain_of(node["typeName"], ddl.names)
     domain, of_elements = (None if item is None else item.id for item in declared)
     require_free_column(catalog, table, name, "alter")
     if trigger := next((trigger for trigger in of.triggers if uses_column(trigger, column.id)), None):
@@ -116,7 +116,7 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: pg.Co
     except QueryError as error:
         error.position = None  # it points into their text
         raise
-    using = Written.behind_word(work.statement, node["raw_default"]) if "raw_default" in node else None
+    using = Written.behind_word(ddl.statement, node["raw_default"]) if "raw_default" in node else None
     change = alteration.change_type(catalog, after, column, _conversion(queries, of, column, type_, using))
     if not is_moved:
         return change

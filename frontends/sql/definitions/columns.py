@@ -24,7 +24,7 @@ from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, options, pass_over
 from phantomdb.frontends.sql.definitions.sequences import sequence_options
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.extensions import MARK
 from phantomdb.frontends.sql.syntax.parse import names_of
 
@@ -60,21 +60,21 @@ def plain_collation(type_: Type, node: pg.ColumnDef) -> str:
 # -------------------------------------------------------------------- columns
 
 
-def bind_column(work: Work, node: pg.ColumnDef, columns: x.Columns) -> ColumnDefinition:
+def bind_column(ddl: DdlContext, node: pg.ColumnDef, columns: x.Columns) -> ColumnDefinition:
     """The column of a ColumnDef without the constraints that own_constraints() gives. SyntaxFailure,
     FeatureNotSupported, UndefinedObject: no such type; and all errors of expressions.py."""
-    only(work, node, "colname", "typeName", "collClause", "constraints")
+    only(ddl, node, "colname", "typeName", "collClause", "constraints")
     name, position = node["colname"], node.get("location")
     collation = node.get("collClause", {})
     constraints = [item["Constraint"] for item in node.get("constraints", ())]
-    type_ = work.names.collated(stored_type(node["typeName"], work.names, tests_elements=True), node)
+    type_ = ddl.names.collated(stored_type(node["typeName"], ddl.names, tests_elements=True), node)
     nullable: set[bool] = set()
     values: dict[str, Any] = {"sequence": SequenceDefinition()} if is_serial(node["typeName"]) else {}
     for item in constraints:
         kind = item["contype"]
         if kind not in _OF_COLUMN:
             continue
-        only(work, item, "contype", "conname", "raw_expr", "generated_when", "options")
+        only(ddl, item, "contype", "conname", "raw_expr", "generated_when", "options")
         if kind in ("CONSTR_NULL", "CONSTR_NOTNULL"):
             nullable.add(kind == "CONSTR_NULL")
             continue
@@ -84,11 +84,11 @@ def bind_column(work: Work, node: pg.ColumnDef, columns: x.Columns) -> ColumnDef
             )
         if kind == "CONSTR_DEFAULT":
             stops = {other["location"] for other in (collation, *constraints) if "location" in other}
-            written = Written.behind_word(work.statement, item["raw_expr"], stops)
-            values["default"] = x.default(work.queries, written, type_, name, columns)
+            written = Written.behind_word(ddl.statement, item["raw_expr"], stops)
+            values["default"] = x.default(ddl.queries, written, type_, name, columns)
         elif kind == "CONSTR_GENERATED":
-            written = Written.enclosed(work.statement, item["raw_expr"])
-            values["generated"] = x.generated(work.queries, written, type_, name, columns)
+            written = Written.enclosed(ddl.statement, item["raw_expr"])
+            values["generated"] = x.generated(ddl.queries, written, type_, name, columns)
         else:
             values = {
                 "identity": IDENTITIES[item["generated_when"]],
@@ -98,9 +98,9 @@ def bind_column(work: Work, node: pg.ColumnDef, columns: x.Columns) -> ColumnDef
         raise SyntaxFailure(
             f'conflicting NULL/NOT NULL declarations for column "{name}"', position=position, column=name
         )
-    if (domain := element_domain_of(node["typeName"], work.names)) is not None:
+    if (domain := element_domain_of(node["typeName"], ddl.names)) is not None:
         values["element_domain"] = domain.id
-    if (domain := domain_of(node["typeName"], work.names)) is not None:
+    if (domain := domain_of(node["typeName"], ddl.names)) is not None:
         values["domain"] = domain.id
         nullable |= set() if domain.is_nullable else {False}
         if domain.default is not None and not values.keys() & {"default", "generated", "sequence"}:
@@ -135,34 +135,34 @@ def own_constraints(node: pg.ColumnDef) -> list[pg.Constraint]:
 
 
 def bind_constraint(
-    work: Work, names: Names, node: pg.Constraint, columns: x.Columns, own: tuple[int, str] | None = None
+    ddl: DdlContext, names: Names, node: pg.Constraint, columns: x.Columns, own: tuple[int, str] | None = None
 ) -> ConstraintDefinition:
     """`own`: (schema, name) of a table that is being made, which a foreign key may refer to. FeatureNotSupported,
     UndefinedTable, WrongObjectType, and all errors of expressions.py."""
     node = node.copy()
     node.pop("skip_validation", None)  # it concerns existing rows
     kind, name = node["contype"], node.get("conname", "")
-    if kind != "CONSTR_FOREIGN" and not work.statement.is_enforced(node.get("location", 0)):
+    if kind != "CONSTR_FOREIGN" and not ddl.statement.is_enforced(node.get("location", 0)):
         raise FeatureNotSupported("only a foreign key may be NOT ENFORCED", position=node.get("location"))
     if kind == "CONSTR_CHECK":
-        only(work, node, "contype", "conname", "raw_expr", "keys")
-        written = Written.enclosed(work.statement, node["raw_expr"])
-        return CheckDefinition(x.condition(work.queries, written, columns, x.CHECK), name)
+        only(ddl, node, "contype", "conname", "raw_expr", "keys")
+        written = Written.enclosed(ddl.statement, node["raw_expr"])
+        return CheckDefinition(x.condition(ddl.queries, written, columns, x.CHECK), name)
     if kind in ("CONSTR_PRIMARY", "CONSTR_UNIQUE"):
-        return bind_key(work, node)
+        return bind_key(ddl, node)
     if kind == "CONSTR_FOREIGN":
-        return _bind_foreign_key(work, names, node, own)
+        return _bind_foreign_key(ddl, names, node, own)
     raise FeatureNotSupported(
         f"{kind.removeprefix('CONSTR_')} constraints are not supported", position=node.get("location")
     )
 
 
-def bind_key(work: Work, node: pg.Constraint) -> KeyDefinition:
+def bind_key(ddl: DdlContext, node: pg.Constraint) -> KeyDefinition:
     """PRIMARY KEY or UNIQUE; its columns, unless an index has them."""
-    only(work, node, "contype", "conname", "keys", "nulls_not_distinct", "options", "including", *_TIMED)
-    pass_over(work, options(node.get("options", ())).values())
+    only(ddl, node, "contype", "conname", "keys", "nulls_not_distinct", "options", "including", *_TIMED)
+    pass_over(ddl, options(node.get("options", ())).values())
     if "including" in node and node["contype"] == "CONSTR_PRIMARY":
-        work.notice("INCLUDE has no effect here: rows are stored by their primary key")
+        ddl.notice("INCLUDE has no effect here: rows are stored by their primary key")
     return KeyDefinition(
         tuple(names_of(node.get("keys", []))),
         node.get("conname", ""),
@@ -180,10 +180,10 @@ def timing_of(node: pg.Constraint) -> tuple[bool, bool]:
 
 
 def _bind_foreign_key(
-    work: Work, names: Names, node: pg.Constraint, own: tuple[int, str] | None
+    ddl: DdlContext, names: Names, node: pg.Constraint, own: tuple[int, str] | None
 ) -> ForeignKeyDefinition | ReferenceDefinition:
     only(
-        work,
+        ddl,
         node,
         "contype",
         "conname",
@@ -199,7 +199,7 @@ def _bind_foreign_key(
     name, position, target = (
         node.get("conname", ""),
         node.get("location"),
-        QualifiedName.of(work.names, node["pktable"]),
+        QualifiedName.of(ddl.names, node["pktable"]),
     )
     paths, target_paths = (
         tuple(tuple(path.split(MARK)) for path in names_of(listed))
@@ -215,7 +215,7 @@ def _bind_foreign_key(
     table = SELF if is_own else names.table(target.name, target.schema, target.position).id
     on_delete, on_update = _ACTIONS[node["fk_del_action"]], _ACTIONS[node["fk_upd_action"]]
     timing = timing_of(node)
-    if not work.statement.is_enforced(position or 0):
+    if not ddl.statement.is_enforced(position or 0):
         if {on_delete, on_update} != {Action.NO_ACTION} or any(timing):
             raise SyntaxFailure(
                 "a reference that is not enforced has no actions and is never deferred", position=position

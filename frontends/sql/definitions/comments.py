@@ -18,7 +18,7 @@ from phantomdb.frontends.sql.definitions.domains import find_domain
 from phantomdb.frontends.sql.definitions.extensions import is_only_noted
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of, only
 from phantomdb.frontends.sql.definitions.objects import classes_of, find_object
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of, text_of
 
 if TYPE_CHECKING:
@@ -27,78 +27,78 @@ if TYPE_CHECKING:
 Part = TypeVar("Part", Index, Check, ForeignKey, Trigger)
 
 
-def bind_comment(work: Work, node: pg.CommentStmt) -> None:
+def bind_comment(ddl: DdlContext, node: pg.CommentStmt) -> None:
     """CommentStmt."""
-    only(work, node, "objtype", "object", "comment")
-    work.definition.tag = "COMMENT"
+    only(ddl, node, "objtype", "object", "comment")
+    ddl.definition.tag = "COMMENT"
     kind, text = node["objtype"], node.get("comment", "")
     if kind == "OBJECT_COLUMN":
-        _on_column(work, names_of(node["object"]["List"]["items"]), text)
+        _on_column(ddl, names_of(node["object"]["List"]["items"]), text)
     elif kind in ("OBJECT_INDEX", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
-        _on_part(work, kind, names_of(node["object"]["List"]["items"]), text)
-    elif (item := _object(work, kind, node["object"])) is not None:
-        _change(work, item, lambda now: replace(now, comment=text))
+        _on_part(ddl, kind, names_of(node["object"]["List"]["items"]), text)
+    elif (item := _object(ddl, kind, node["object"])) is not None:
+        _change(ddl, item, lambda now: replace(now, comment=text))
     else:
-        _require_existence(work, kind, node["object"])
-        work.notice(f"COMMENT ON {kind.removeprefix('OBJECT_')} has no effect here")
+        _require_existence(ddl, kind, node["object"])
+        ddl.notice(f"COMMENT ON {kind.removeprefix('OBJECT_')} has no effect here")
 
 
-def _require_existence(work: Work, kind: str, node: pg.Node) -> None:
+def _require_existence(ddl: DdlContext, kind: str, node: pg.Node) -> None:
     """Of an object that keeps no comment."""
     if kind == "OBJECT_ROLE":
-        require_role(work.names.catalog, text_of(node))
+        require_role(ddl.names.catalog, text_of(node))
     elif kind == "OBJECT_POLICY":
         *path, name = names_of(node["List"]["items"])
-        owner = QualifiedName.joined(work.names, path)
-        if all(policy.name != name for policy in work.names.table(owner.name, owner.schema).policies):
+        owner = QualifiedName.joined(ddl.names, path)
+        if all(policy.name != name for policy in ddl.names.table(owner.name, owner.schema).policies):
             raise UndefinedObject(f'policy "{name}" for table "{owner.name}" does not exist')
     elif kind == "OBJECT_DOMCONSTRAINT":
         type_, name = node["List"]["items"][0], text_of(node["List"]["items"][1])
-        domain = find_domain(work, names_of(type_["TypeName"]["names"]))
+        domain = find_domain(ddl, names_of(type_["TypeName"]["names"]))
         if all(check.name != name for check in domain.checks):
             raise UndefinedObject(f'constraint "{name}" for domain {domain.name} does not exist')
 
 
-def _change(work: Work, item: CatalogObject, change: Callable[..., CatalogObject]) -> None:
-    work.add(lambda catalog: Change(catalog.with_object(change(catalog.objects[item.id]))))
+def _change(ddl: DdlContext, item: CatalogObject, change: Callable[..., CatalogObject]) -> None:
+    ddl.add(lambda catalog: Change(catalog.with_object(change(catalog.objects[item.id]))))
 
 
-def _object(work: Work, kind: str, node: pg.Node) -> CatalogObject | None:
+def _object(ddl: DdlContext, kind: str, node: pg.Node) -> CatalogObject | None:
     """None: objects of this kind keep no comment."""
     if kind == "OBJECT_TABLE":
-        name = QualifiedName.joined(work.names, names_of(node["List"]["items"]))
-        return work.names.table(name.name, name.schema)
+        name = QualifiedName.joined(ddl.names, names_of(node["List"]["items"]))
+        return ddl.names.table(name.name, name.schema)
     if kind == "OBJECT_ROLE":
-        return None if text_of(node) in BUILT_IN else work.names.catalog.role(text_of(node))
-    is_noted = kind == "OBJECT_EXTENSION" and is_only_noted(work, text_of(node))
-    return None if is_noted or not classes_of(kind) else find_object(work, kind, node)
+        return None if text_of(node) in BUILT_IN else ddl.names.catalog.role(text_of(node))
+    is_noted = kind == "OBJECT_EXTENSION" and is_only_noted(ddl, text_of(node))
+    return None if is_noted or not classes_of(kind) else find_object(ddl, kind, node)
 
 
-def _on_column(work: Work, path: list[str], text: str) -> None:
+def _on_column(ddl: DdlContext, path: list[str], text: str) -> None:
     column = path.pop()
     if not path:
         raise WrongObjectType("a comment is on table.column")
-    name = QualifiedName.joined(work.names, path)
-    relation = work.names.relation(name.name, name.schema)
+    name = QualifiedName.joined(ddl.names, path)
+    relation = ddl.names.relation(name.name, name.schema)
     if not isinstance(relation, View):
         column_of(relation, column)
-        work.add(lambda catalog: Change(set_comment(catalog, relation.id, text, column)))
+        ddl.add(lambda catalog: Change(set_comment(catalog, relation.id, text, column)))
         return
     if column not in relation.column_names:
         raise UndefinedColumn(f'column "{column}" of relation "{relation.name}" does not exist', column=column)
     comments = dict(relation.column_comments) | {relation.column_names.index(column) + 1: text}
-    _change(work, relation, lambda now: replace(now, column_comments=tuple(comments.items())))
+    _change(ddl, relation, lambda now: replace(now, column_comments=tuple(comments.items())))
 
 
-def _on_part(work: Work, kind: str, path: list[str], text: str) -> None:
+def _on_part(ddl: DdlContext, kind: str, path: list[str], text: str) -> None:
     name = path[-1]
-    owner = QualifiedName.joined(work.names, path if kind == "OBJECT_INDEX" else path[:-1])
-    view = work.names.find(owner.name, owner.schema) if kind == "OBJECT_TRIGGER" else None
+    owner = QualifiedName.joined(ddl.names, path if kind == "OBJECT_INDEX" else path[:-1])
+    view = ddl.names.find(owner.name, owner.schema) if kind == "OBJECT_TRIGGER" else None
     if isinstance(view, View) and any(trigger.name == name for trigger in view.triggers):
         triggers = tuple([replace(item, comment=text) if item.name == name else item for item in view.triggers])
-        _change(work, view, lambda now: replace(now, triggers=triggers))
+        _change(ddl, view, lambda now: replace(now, triggers=triggers))
         return
-    table = find_index(work, owner, False) if kind == "OBJECT_INDEX" else work.names.table(owner.name, owner.schema)
+    table = find_index(ddl, owner, False) if kind == "OBJECT_INDEX" else ddl.names.table(owner.name, owner.schema)
     assert table is not None
 
     def commented(items: tuple[Part, ...]) -> tuple[Part, ...]:
@@ -117,9 +117,9 @@ def _on_part(work: Work, kind: str, path: list[str], text: str) -> None:
     parts: tuple[Index | Check | ForeignKey | Trigger, ...]
     parts = table.triggers if kind == "OBJECT_TRIGGER" else (*table.indexes, *table.checks, *table.foreign_keys)
     if any(item.name == name for item in parts):
-        _change(work, table, change)
+        _change(ddl, table, change)
     elif name in (table.primary_key_name, *(item.name for item in table.references)):
-        work.notice("COMMENT ON a primary key or a foreign key NOT ENFORCED has no effect here")
+        ddl.notice("COMMENT ON a primary key or a foreign key NOT ENFORCED has no effect here")
     else:
         word = "trigger" if kind == "OBJECT_TRIGGER" else "constraint"
         raise UndefinedObject(f'{word} "{name}" for table "{table.name}" does not exist', table=table.name)

@@ -23,7 +23,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.values import Composite, Type
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, type_of
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -34,24 +34,24 @@ class _Field(NamedTuple):
     domain: int | None
 
 
-def find_composite(work: Work, path: list[str]) -> Composite | None:
+def find_composite(ddl: DdlContext, path: list[str]) -> Composite | None:
     """A type of CREATE TYPE, not that of a table's rows."""
-    composite = work.names.composite(path)
-    return composite if composite is not None and work.names.catalog.get(composite.id) is composite else None
+    composite = ddl.names.composite(path)
+    return composite if composite is not None and ddl.names.catalog.get(composite.id) is composite else None
 
 
-def _existing(work: Work, relation: pg.RangeVar) -> Composite:
-    name = QualifiedName.of(work.names, relation)
-    if (composite := find_composite(work, [name.schema, name.name] if name.schema else [name.name])) is None:
+def _existing(ddl: DdlContext, relation: pg.RangeVar) -> Composite:
+    name = QualifiedName.of(ddl.names, relation)
+    if (composite := find_composite(ddl, [name.schema, name.name] if name.schema else [name.name])) is None:
         raise UndefinedObject(f'composite type "{name.name}" does not exist', position=name.position)
     return composite
 
 
-def _field(work: Work, column: pg.ColumnDef) -> _Field:
-    only(work, column, "colname", "typeName", "collClause", "is_local")
+def _field(ddl: DdlContext, column: pg.ColumnDef) -> _Field:
+    only(ddl, column, "colname", "typeName", "collClause", "is_local")
     written = column["typeName"]
-    domain = domain_of(written, work.names) or element_domain_of(written, work.names)
-    type_ = work.names.collated(type_of(written, work.names, tests_elements=True), column)
+    domain = domain_of(written, ddl.names) or element_domain_of(written, ddl.names)
+    type_ = ddl.names.collated(type_of(written, ddl.names, tests_elements=True), column)
     return _Field(type_, None if domain is None else domain.id)
 
 
@@ -71,13 +71,13 @@ def _missing(name: str, composite: Composite) -> UndefinedColumn:
     return UndefinedColumn(f'column "{name}" of type {composite.name} does not exist', column=name)
 
 
-def bind_create_composite(work: Work, node: pg.CompositeTypeStmt) -> None:
+def bind_create_composite(ddl: DdlContext, node: pg.CompositeTypeStmt) -> None:
     """CompositeTypeStmt."""
-    name, fields = QualifiedName.of(work.names, node["typevar"]), dict[str, _Field]()
+    name, fields = QualifiedName.of(ddl.names, node["typevar"]), dict[str, _Field]()
     for column in (item["ColumnDef"] for item in node.get("coldeflist", ())):
-        fields[_new_name(column["colname"], fields)] = _field(work, column)
-    schema = work.names.creation_schema(name.schema).id
-    work.add(
+        fields[_new_name(column["colname"], fields)] = _field(ddl, column)
+    schema = ddl.names.creation_schema(name.schema).id
+    ddl.add(
         lambda catalog: Change(
             catalog.with_object(
                 _with_fields(Composite(catalog.new_id(), schema, checked_name(name.name), (), ()), fields)
@@ -86,39 +86,39 @@ def bind_create_composite(work: Work, node: pg.CompositeTypeStmt) -> None:
     )
 
 
-def alter_attributes(work: Work, node: pg.AlterTableStmt) -> None:
+def alter_attributes(ddl: DdlContext, node: pg.AlterTableStmt) -> None:
     """AlterTableStmt of a type."""
-    composite = _existing(work, node["relation"])
-    columns = columns_with(work.names.catalog, composite)
+    composite = _existing(ddl, node["relation"])
+    columns = columns_with(ddl.names.catalog, composite)
     for command in (item["AlterTableCmd"] for item in node["cmds"]):
         declared = map(_Field, composite.types, composite.domains or repeat(None))
         fields = dict(zip(composite.names, declared, strict=True))
         if command["subtype"] == "AT_AddColumn":
             column = command["def"]["ColumnDef"]
-            fields[_new_name(column["colname"], fields)] = _field(work, column)
+            fields[_new_name(column["colname"], fields)] = _field(ddl, column)
         elif command["name"] not in fields:
             if "missing_ok" not in command:
                 raise _missing(command["name"], composite)
-            work.notice(f"{_missing(command['name'], composite)}, skipping")
+            ddl.notice(f"{_missing(command['name'], composite)}, skipping")
             continue
         elif command["subtype"] == "AT_DropColumn":
             del fields[command["name"]]
         else:
-            fields[command["name"]] = _field(work, command["def"]["ColumnDef"])
+            fields[command["name"]] = _field(ddl, command["def"]["ColumnDef"])
         composite = _with_fields(composite, fields)
         if any(isinstance(part, Composite) and part.id == composite.id for part in parts_of(composite.types)):
             raise InvalidDefinition(f"composite type {composite.name} cannot be made a member of itself")
-        if columns and (reason := obstacle_to_storing(work.names.catalog, composite)) is not None:
+        if columns and (reason := obstacle_to_storing(ddl.names.catalog, composite)) is not None:
             raise FeatureNotSupported(f"a column has the type {composite.name}, which is not supported if {reason}")
         for table, number in columns:
-            work.add(partial(convert_column, table=table, column=number, composite=composite))
-    work.add(lambda catalog: replace_object(catalog, composite))
+            ddl.add(partial(convert_column, table=table, column=number, composite=composite))
+    ddl.add(lambda catalog: replace_object(catalog, composite))
 
 
-def rename_attribute(work: Work, relation: pg.RangeVar, old: str, new: str) -> None:
-    composite = _existing(work, relation)
-    columns_with(work.names.catalog, composite)  # the texts of views and expressions have the old name
+def rename_attribute(ddl: DdlContext, relation: pg.RangeVar, old: str, new: str) -> None:
+    composite = _existing(ddl, relation)
+    columns_with(ddl.names.catalog, composite)  # the texts of views and expressions have the old name
     if old not in composite.names:
         raise _missing(old, composite)
     names = tuple([_new_name(new, composite.names) if name == old else name for name in composite.names])
-    work.add(lambda catalog: replace_object(catalog, replace(composite, names=names)))
+    ddl.add(lambda catalog: replace_object(catalog, replace(composite, names=names)))

@@ -21,7 +21,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.roles import OWNER
 from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -38,9 +38,9 @@ _WITHOUT_EFFECT = "lc_collate lc_ctype locale locale_provider tablespace connect
 _EMPTY_TEMPLATES = ("template0", "template1")
 
 
-def database_named(work: Work, name: str) -> Database:
+def database_named(ddl: DdlContext, name: str) -> Database:
     """Raises UndefinedDatabase."""
-    if (database := work.names.catalog.database_meant(name)) is None:
+    if (database := ddl.names.catalog.database_meant(name)) is None:
         raise UndefinedDatabase(f'database "{name}" does not exist')
     return database
 
@@ -50,7 +50,7 @@ def _holds_anyway(word: str, option: pg.DefElem) -> bool:
     return word in _AS_ALL_DATABASES and ("arg" not in option or option_text(option).lower() in _AS_ALL_DATABASES[word])
 
 
-def bind_create_database(work: Work, node: pg.CreatedbStmt) -> None:
+def bind_create_database(ddl: DdlContext, node: pg.CreatedbStmt) -> None:
     """CreatedbStmt."""
     name, chosen = node["dbname"], options(node.get("options", ()))
     given = chosen.pop("template", {})
@@ -60,55 +60,55 @@ def bind_create_database(work: Work, node: pg.CreatedbStmt) -> None:
         if word == "if_not_exists" or _holds_anyway(word, option):
             continue
         if word in _WITHOUT_EFFECT:
-            work.notice(f"{word.upper()} has no effect here")
+            ddl.notice(f"{word.upper()} has no effect here")
         else:
             raise FeatureNotSupported(f"{word.upper()} of CREATE DATABASE is not supported")
-    if "if_not_exists" in chosen and work.names.catalog.database(name) is not None:
-        work.notice(f'database "{name}" already exists, skipping')
+    if "if_not_exists" in chosen and ddl.names.catalog.database(name) is not None:
+        ddl.notice(f'database "{name}" already exists, skipping')
     elif template is None or template.lower() in _EMPTY_TEMPLATES:
-        _add_database(work, partial(create_database, name=name), owner)
+        _add_database(ddl, partial(create_database, name=name), owner)
     else:
-        original = work.names.catalog.database(template)
-        if work.rights is not None and original is not None and not work.rights.owns(original):
+        original = ddl.names.catalog.database(template)
+        if ddl.rights is not None and original is not None and not ddl.rights.owns(original):
             raise InsufficientPrivilege(f'permission denied to copy database "{template}"')
-        _add_database(work, partial(copy_database, name=name, template=template), owner)
+        _add_database(ddl, partial(copy_database, name=name, template=template), owner)
 
 
-def _add_database(work: Work, create: Callable[[Catalog], Change], owner: pg.DefElem) -> None:
+def _add_database(ddl: DdlContext, create: Callable[[Catalog], Change], owner: pg.DefElem) -> None:
     """`owner`: the option OWNER; empty if there is none."""
-    if "arg" not in owner and work.rights is None:
-        work.add(create)
+    if "arg" not in owner and ddl.rights is None:
+        ddl.add(create)
         return
     from phantomdb.frontends.sql.access.roles import current_role, owner_named
 
-    role = owner_named(work, option_text(owner) if "arg" in owner else current_role(), "OWNER") or OWNER
+    role = owner_named(ddl, option_text(owner) if "arg" in owner else current_role(), "OWNER") or OWNER
 
     def apply(catalog: Catalog) -> Change:
         change = create(catalog)
         return change._replace(catalog=with_owner(change.catalog, change.created, role))
 
-    work.add(apply)
+    ddl.add(apply)
 
 
-def bind_alter_database(work: Work, node: pg.AlterDatabaseStmt) -> None:
+def bind_alter_database(ddl: DdlContext, node: pg.AlterDatabaseStmt) -> None:
     """AlterDatabaseStmt."""
-    work.require_owner(database_named(work, node["dbname"]))
+    ddl.require_owner(database_named(ddl, node["dbname"]))
     for word, option in options(node.get("options", ())).items():
         if not _holds_anyway(word, option):
             raise FeatureNotSupported(f"{word.upper()} of ALTER DATABASE is not supported, except with its default")
 
 
-def bind_drop_database(work: Work, node: pg.DropdbStmt) -> None:
+def bind_drop_database(ddl: DdlContext, node: pg.DropdbStmt) -> None:
     """DropdbStmt."""
-    only(work, node, "dbname", "missing_ok", "options")  # FORCE is the only option, and no session is in the way
+    only(ddl, node, "dbname", "missing_ok", "options")  # FORCE is the only option, and no session is in the way
     name = node["dbname"]
-    database = work.names.catalog.database(name)
+    database = ddl.names.catalog.database(name)
     if database is None:
         if "missing_ok" not in node:
             raise UndefinedDatabase(f'database "{name}" does not exist')
-        work.notice(f'database "{name}" does not exist, skipping')
-    elif database.id == work.names.database.id:
+        ddl.notice(f'database "{name}" does not exist, skipping')
+    elif database.id == ddl.names.database.id:
         raise DependentObjects("cannot drop the currently open database")
     else:
-        work.require_owner(database)
-        work.add(partial(drop_objects, ids=[database.id], cascade=True))
+        ddl.require_owner(database)
+        ddl.add(partial(drop_objects, ids=[database.id], cascade=True))

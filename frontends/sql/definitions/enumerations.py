@@ -9,45 +9,45 @@ from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObj
 from phantomdb.core.values import Enumeration
 from phantomdb.frontends.sql.definitions.composites import find_composite
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_create_type(work: Work, node: pg.CreateEnumStmt) -> None:
+def bind_create_type(ddl: DdlContext, node: pg.CreateEnumStmt) -> None:
     """CreateEnumStmt."""
-    only(work, node, "typeName", "vals")
-    name = QualifiedName.joined(work.names, names_of(node["typeName"]))
-    schema, labels = work.names.creation_schema(name.schema).id, tuple(names_of(node.get("vals", [])))
-    work.add(lambda catalog: create_enumeration(catalog, schema, name.name, labels))
+    only(ddl, node, "typeName", "vals")
+    name = QualifiedName.joined(ddl.names, names_of(node["typeName"]))
+    schema, labels = ddl.names.creation_schema(name.schema).id, tuple(names_of(node.get("vals", [])))
+    ddl.add(lambda catalog: create_enumeration(catalog, schema, name.name, labels))
 
 
-def bind_add_value(work: Work, node: pg.AlterEnumStmt) -> None:
+def bind_add_value(ddl: DdlContext, node: pg.AlterEnumStmt) -> None:
     """AlterEnumStmt."""
-    only(work, node, "typeName", "newVal", "newValNeighbor", "newValIsAfter", "skipIfNewValExists", "oldVal")
+    only(ddl, node, "typeName", "newVal", "newValNeighbor", "newValIsAfter", "skipIfNewValExists", "oldVal")
     label, neighbour = node["newVal"], node.get("newValNeighbor")
-    enumeration = find_type(work, names_of(node["typeName"]))
+    enumeration = find_type(ddl, names_of(node["typeName"]))
     if "oldVal" in node:
-        work.add(lambda catalog: rename_label(catalog, enumeration, node["oldVal"], label))
+        ddl.add(lambda catalog: rename_label(catalog, enumeration, node["oldVal"], label))
         return
     if label in enumeration.labels and "skipIfNewValExists" in node:
-        work.notice(f'enum label "{label}" already exists, skipping')
+        ddl.notice(f'enum label "{label}" already exists, skipping')
         return
     if neighbour not in (None, *enumeration.labels):
         raise InvalidParameterValue(f'"{neighbour}" is not an existing enum label')
     index = len(enumeration.labels)
     if neighbour is not None:
         index = enumeration.labels.index(neighbour) + node.get("newValIsAfter", False)
-    work.add(lambda catalog: add_label(catalog, enumeration, label, index))
+    ddl.add(lambda catalog: add_label(catalog, enumeration, label, index))
 
 
-def find_type(work: Work, path: list[str]) -> Enumeration:
+def find_type(ddl: DdlContext, path: list[str]) -> Enumeration:
     """Raises UndefinedSchema or UndefinedObject if the path names none."""
-    enumeration = work.names.enumeration(path)
+    enumeration = ddl.names.enumeration(path)
     if enumeration is None:
-        if find_composite(work, path) is not None:
+        if find_composite(ddl, path) is not None:
             raise WrongObjectType(f"{path[-1]} is not an enum")
         raise UndefinedObject(f'type "{".".join(path)}" does not exist')
     return enumeration

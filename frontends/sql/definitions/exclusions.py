@@ -20,7 +20,7 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import bind_constraint, timing_of
 from phantomdb.frontends.sql.definitions.indexes import bind_part
 from phantomdb.frontends.sql.definitions.nodes import Written, only, options, pass_over
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
@@ -33,28 +33,28 @@ def is_exclusion(node: pg.Constraint) -> bool:
     return node["contype"] == "CONSTR_EXCLUSION"
 
 
-def bind_constraint_of(work: Work, catalog: Catalog, table: int, node: pg.Constraint) -> ConstraintDefinition:
+def bind_constraint_of(ddl: DdlContext, catalog: Catalog, table: int, node: pg.Constraint) -> ConstraintDefinition:
     """Binds any constraint of a table that exists in the catalog."""
     of = catalog.table(table)
     if is_exclusion(node):
-        return _bind_exclusion(work, of, node)
-    return bind_constraint(work, work.names_in(catalog), node, x.Columns.of(of))
+        return _bind_exclusion(ddl, of, node)
+    return bind_constraint(ddl, ddl.names_in(catalog), node, x.Columns.of(of))
 
 
-def _bind_exclusion(work: Work, table: Table, node: pg.Constraint) -> IndexDefinition:
-    only(work, node, "contype", "conname", *_CLAUSES)
-    if not work.statement.is_enforced(node.get("location", 0)):
+def _bind_exclusion(ddl: DdlContext, table: Table, node: pg.Constraint) -> IndexDefinition:
+    only(ddl, node, "contype", "conname", *_CLAUSES)
+    if not ddl.statement.is_enforced(node.get("location", 0)):
         raise FeatureNotSupported("only a foreign key may be NOT ENFORCED", position=node.get("location"))
-    pass_over(work, options(node.get("options", ())).values())
+    pass_over(ddl, options(node.get("options", ())).values())
     columns, parts = x.Columns.of(table), []
     for position, item in enumerate(node["exclusions"]):
         element, operator = item["List"]["items"]
-        part = bind_part(work, table, columns, element["IndexElem"], position == 0)
+        part = bind_part(ddl, table, columns, element["IndexElem"], position == 0)
         parts.append(replace(part, exclusion=names_of(operator["List"]["items"])[-1]))
     predicate = None
     if "where_clause" in node:
-        written = Written.enclosed(work.statement, node["where_clause"])
-        predicate = x.condition(work.queries, written, columns, x.PREDICATE)
+        written = Written.enclosed(ddl.statement, node["where_clause"])
+        predicate = x.condition(ddl.queries, written, columns, x.PREDICATE)
     included = columns_named(table, names_of(node["including"]), "index") if "including" in node else ()
     is_deferrable, is_deferred = timing_of(node)
     return IndexDefinition(

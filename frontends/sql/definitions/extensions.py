@@ -21,90 +21,90 @@ from phantomdb.core.errors.statements import (
     UndefinedSchema,
 )
 from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_create_extension(work: Work, node: pg.CreateExtensionStmt) -> None:
+def bind_create_extension(ddl: DdlContext, node: pg.CreateExtensionStmt) -> None:
     """CreateExtensionStmt."""
-    only(work, node, "extname", "if_not_exists", "options")
-    name, database = node["extname"], work.names.database
+    only(ddl, node, "extname", "if_not_exists", "options")
+    name, database = node["extname"], ddl.names.database
     if name not in EXTENSIONS:
         raise FeatureNotSupported(f'extension "{name}" is not available; there are {", ".join(sorted(EXTENSIONS))}')
     chosen = options(node.get("options", ()))
     schema_name = option_text(chosen["schema"]) if "schema" in chosen else ""
-    is_stored = name in work.names.catalog.extensions(database.id)
+    is_stored = name in ddl.names.catalog.extensions(database.id)
     if is_stored or name == "plpgsql" or (name in database.extensions and "if_not_exists" in node):
-        _complain(work, name, DuplicateObject(f'extension "{name}" already exists'), "if_not_exists" in node)
+        _complain(ddl, name, DuplicateObject(f'extension "{name}" already exists'), "if_not_exists" in node)
         return
-    _check_version(work, name, chosen)
+    _check_version(ddl, name, chosen)
     if "cascade" in chosen:
-        work.notice("CASCADE has no effect here: no extension requires another")
+        ddl.notice("CASCADE has no effect here: no extension requires another")
     try:
-        schema = _schema(work, schema_name)
+        schema = _schema(ddl, schema_name)
     except (UndefinedSchema, FeatureNotSupported) as error:
-        _complain(work, name, error)
+        _complain(ddl, name, error)
         schema = None
-    public = work.names.catalog.schema(database.id, DEFAULT_SCHEMA)
+    public = ddl.names.catalog.schema(database.id, DEFAULT_SCHEMA)
     if schema is None or (EXTENSIONS[name].is_always_there and public is not None and schema == public.id):
-        work.add(partial(note_extension, database=database.id, name=name, is_noted=True))
+        ddl.add(partial(note_extension, database=database.id, name=name, is_noted=True))
     else:
-        work.add(partial(install_extension, database=database, name=name, schema=schema))
+        ddl.add(partial(install_extension, database=database, name=name, schema=schema))
 
 
-def _complain(work: Work, name: str, error: QueryError, is_allowed: bool = False) -> None:
+def _complain(ddl: DdlContext, name: str, error: QueryError, is_allowed: bool = False) -> None:
     if not (is_allowed or EXTENSIONS[name].is_always_there):
         raise error
-    work.notice(f"{error}, skipping")
+    ddl.notice(f"{error}, skipping")
 
 
-def _schema(work: Work, name: str) -> int:
+def _schema(ddl: DdlContext, name: str) -> int:
     """The id of the schema for an extension; without a name, of the first in the search path."""
     if name == TEMPORARY_SCHEMA:
         raise FeatureNotSupported("an extension cannot be in a temporary schema")
-    return SYSTEM_SCHEMA_ID if name == "pg_catalog" else work.names.creation_schema(name).id
+    return SYSTEM_SCHEMA_ID if name == "pg_catalog" else ddl.names.creation_schema(name).id
 
 
-def _check_version(work: Work, name: str, chosen: dict[str, pg.DefElem]) -> None:
+def _check_version(ddl: DdlContext, name: str, chosen: dict[str, pg.DefElem]) -> None:
     """Each extension has one version."""
     version = EXTENSIONS[name].version
     if "new_version" in chosen and (asked := option_text(chosen["new_version"])) != version:
-        _complain(work, name, InvalidParameterValue(f'extension "{name}" has no version "{asked}", only "{version}"'))
+        _complain(ddl, name, InvalidParameterValue(f'extension "{name}" has no version "{asked}", only "{version}"'))
 
 
-def is_only_noted(work: Work, name: str) -> bool:
+def is_only_noted(ddl: DdlContext, name: str) -> bool:
     """Whether the extension counts as installed although the catalog has no object for it."""
     is_always_there = name in EXTENSIONS and EXTENSIONS[name].is_always_there
-    return is_always_there and name not in work.names.catalog.extensions(work.names.database.id)
+    return is_always_there and name not in ddl.names.catalog.extensions(ddl.names.database.id)
 
 
-def _require(work: Work, name: str) -> None:
-    if name not in work.names.extensions:
+def _require(ddl: DdlContext, name: str) -> None:
+    if name not in ddl.names.extensions:
         raise UndefinedObject(f'extension "{name}" does not exist')
 
 
-def bind_update_extension(work: Work, node: pg.AlterExtensionStmt) -> None:
+def bind_update_extension(ddl: DdlContext, node: pg.AlterExtensionStmt) -> None:
     """AlterExtensionStmt."""
     name = node["extname"]
-    _require(work, name)
-    _check_version(work, name, options(node.get("options", ())))
-    work.notice(f'version "{EXTENSIONS[name].version}" of extension "{name}" is already installed')
+    _require(ddl, name)
+    _check_version(ddl, name, options(node.get("options", ())))
+    ddl.notice(f'version "{EXTENSIONS[name].version}" of extension "{name}" is already installed')
 
 
-def move_extension(work: Work, name: str, schema: str) -> None:
+def move_extension(ddl: DdlContext, name: str, schema: str) -> None:
     """ALTER EXTENSION ... SET SCHEMA."""
-    _require(work, name)
+    _require(ddl, name)
     if name == "plpgsql":
         raise FeatureNotSupported('extension "plpgsql" does not support SET SCHEMA')
-    work.add(partial(install_extension, database=work.names.database, name=name, schema=_schema(work, schema)))
+    ddl.add(partial(install_extension, database=ddl.names.database, name=name, schema=_schema(ddl, schema)))
 
 
-def forget_noted(work: Work, name: str) -> bool:
+def forget_noted(ddl: DdlContext, name: str) -> bool:
     """DROP EXTENSION of one that has no object in the catalog. Returns False for any other."""
-    if not is_only_noted(work, name):
+    if not is_only_noted(ddl, name):
         return False
-    work.notice(f'the functions of extension "{name}" remain: they are built in')
-    work.add(partial(note_extension, database=work.names.database.id, name=name, is_noted=False))
+    ddl.notice(f'the functions of extension "{name}" remain: they are built in')
+    ddl.add(partial(note_extension, database=ddl.names.database.id, name=name, is_noted=False))
     return True

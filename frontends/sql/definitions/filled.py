@@ -20,7 +20,7 @@ from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.columns import IDENTITIES
 from phantomdb.frontends.sql.definitions.nodes import column_of
 from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
-from phantomdb.frontends.sql.definitions.steps import Restart, Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext, Restart
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -28,16 +28,16 @@ if TYPE_CHECKING:
 _Apply = Callable[[Catalog], Change]
 
 
-def add_identity(work: Work, table: int, command: pg.AlterTableCmd) -> _Apply:
+def add_identity(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> _Apply:
     node = command["def"]["Constraint"]
-    schema = work.names.catalog.schema_by_id(work.names.catalog.table(table).schema).name
+    schema = ddl.names.catalog.schema_by_id(ddl.names.catalog.table(table).schema).name
     sequence = SequenceDefinition(**sequence_options(node.get("options", ()), schema=schema).values)
     return lambda catalog: Change(
         alteration.add_identity(catalog, table, command["name"], IDENTITIES[node["generated_when"]], sequence)
     )
 
 
-def set_identity(_work: Work, table: int, command: pg.AlterTableCmd) -> _Apply:
+def set_identity(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> _Apply:
     """SET GENERATED, and options of the sequence. RESTART is a step of its own: restarts()."""
     when, chosen = _identity_options(command)
 
@@ -62,17 +62,17 @@ def _identity_options(command: pg.AlterTableCmd) -> tuple[str, SequenceOptions]:
     )
 
 
-def restarts(work: Work, table: int, commands: list[pg.AlterTableCmd]) -> list[Restart]:
+def restarts(ddl: DdlContext, table: int, commands: list[pg.AlterTableCmd]) -> list[Restart]:
     """The steps of RESTART, for columns that were identity columns before the statement."""
     steps = []
     for command in commands:
         if command["subtype"] == "AT_SetIdentity" and (chosen := _identity_options(command)[1]).is_restarted:
-            column = identity_column(work.names.catalog, table, command["name"])
+            column = identity_column(ddl.names.catalog, table, command["name"])
             steps.append(Restart(column.sequence or 0, chosen.restart))
     return steps
 
 
-def drop_filling(work: Work, table: int, command: pg.AlterTableCmd) -> _Apply:
+def drop_filling(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> _Apply:
     """DROP IDENTITY and DROP EXPRESSION: the rows keep their values."""
     is_identity = command["subtype"] == "AT_DropIdentity"
 
@@ -83,7 +83,7 @@ def drop_filling(work: Work, table: int, command: pg.AlterTableCmd) -> _Apply:
         of = catalog.table(table)
         if "missing_ok" in command and not is_filled(column_of(of, command["name"])):
             kind = "an identity column" if is_identity else "a stored generated column"
-            work.notice(f'column "{command["name"]}" of relation "{of.name}" is not {kind}, skipping')
+            ddl.notice(f'column "{command["name"]}" of relation "{of.name}" is not {kind}, skipping')
             return Change(catalog)
         drop = drop_identity if is_identity else drop_expression
         return drop(catalog, table, command["name"])

@@ -50,17 +50,17 @@ from phantomdb.frontends.sql.definitions.nodes import (
     options,
     pass_over,
 )
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_create_index(work: Work, node: pg.IndexStmt) -> None:
+def bind_create_index(ddl: DdlContext, node: pg.IndexStmt) -> None:
     """IndexStmt."""
     only(
-        work,
+        ddl,
         node,
         "idxname",
         "relation",
@@ -74,18 +74,18 @@ def bind_create_index(work: Work, node: pg.IndexStmt) -> None:
         "if_not_exists",
         "nulls_not_distinct",
     )
-    name, target, method = node.get("idxname", ""), QualifiedName.of(work.names, node["relation"]), node["accessMethod"]
-    table = work.names.table(target.name, target.schema, target.position)
-    work.require_owner(table)
+    name, target, method = node.get("idxname", ""), QualifiedName.of(ddl.names, node["relation"]), node["accessMethod"]
+    table = ddl.names.table(target.name, target.schema, target.position)
+    ddl.require_owner(table)
     if not has_index_method(method):
         raise UndefinedObject(f'access method "{method}" does not exist')
     is_unique = "unique" in node
     settings = options(node.get("options", []))
     of_method = checked_options(method, {name: option_text(option) for name, option in settings.items()})
     others = {name: option for name, option in settings.items() if name not in dict(of_method)}
-    is_multi_key, ttl_s, collation = _options(work, others)
-    if node.get("if_not_exists") and work.names.catalog.is_taken(table.schema, name):
-        work.notice(f'relation "{name}" already exists, skipping')
+    is_multi_key, ttl_s, collation = _options(ddl, others)
+    if node.get("if_not_exists") and ddl.names.catalog.is_taken(table.schema, name):
+        ddl.notice(f'relation "{name}" already exists, skipping')
         return
 
     def apply(catalog: Catalog) -> Change:
@@ -93,10 +93,10 @@ def bind_create_index(work: Work, node: pg.IndexStmt) -> None:
         columns = x.Columns.of(of)
         predicate = None
         if "whereClause" in node:
-            written = Written.behind_word(work.statement, node["whereClause"])
-            predicate = x.condition(work.queries, written, columns, x.PREDICATE)
+            written = Written.behind_word(ddl.statement, node["whereClause"])
+            predicate = x.condition(ddl.queries, written, columns, x.PREDICATE)
         parts = tuple(
-            bind_part(work, of, columns, item["IndexElem"], index == 0, searches_parts=method in ("gin", "gist"))
+            bind_part(ddl, of, columns, item["IndexElem"], index == 0, searches_parts=method in ("gin", "gist"))
             for index, item in enumerate(node["indexParams"])
         )
         included = tuple(item["IndexElem"]["name"] for item in node.get("indexIncludingParams", ()))
@@ -122,17 +122,17 @@ def bind_create_index(work: Work, node: pg.IndexStmt) -> None:
         )
         after = change.catalog.table(of.id)
         for notice in check_index(after.indexes[-1], after):
-            work.notice(notice)
+            ddl.notice(notice)
         return change
 
-    work.add(apply)
+    ddl.add(apply)
 
 
-def _options(work: Work, settings: dict[str, pg.DefElem]) -> tuple[bool | None, float | None, str]:
+def _options(ddl: DdlContext, settings: dict[str, pg.DefElem]) -> tuple[bool | None, float | None, str]:
     """(multi_key, or None: the table decides; expire_after in seconds; the locale of the option collation)"""
     multi_key, expire_after = settings.pop("multi_key", None), settings.pop("expire_after", None)
     collation = settings.pop("collation", None)
-    pass_over(work, settings.values())
+    pass_over(ddl, settings.values())
     return (
         None if multi_key is None else option_flag(multi_key),
         None if expire_after is None else expiry(expire_after),
@@ -179,10 +179,16 @@ def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ..
 
 
 def bind_part(
-    work: Work, table: Table, columns: x.Columns, node: pg.IndexElem, is_first: bool, *, searches_parts: bool = False
+    ddl: DdlContext,
+    table: Table,
+    columns: x.Columns,
+    node: pg.IndexElem,
+    is_first: bool,
+    *,
+    searches_parts: bool = False,
 ) -> IndexColumn:
     """`searches_parts`: the index finds values by their parts, which json has only as jsonb."""
-    only(work, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
+    only(ddl, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
     operator_class = "".join(names_of(node.get("opclass", []))[-1:])
     is_descending = node["ordering"] == "SORTBY_DESC"
     nulls_first = node["nulls_ordering"] == "SORTBY_NULLS_FIRST" or (
@@ -197,16 +203,16 @@ def bind_part(
         if searches_parts and table.column_by_id(column).type == JSON_TEXT:
             steps = "".join(f" -> {string_text(name)}" for name in rest)
             written = Written.parsed(text := f"({quote_ident(path[0])}{steps})")
-        elif "collation" not in node or (rest and not work.names.collation(node["collation"]).locale):
+        elif "collation" not in node or (rest and not ddl.names.collation(node["collation"]).locale):
             return replace(part, column=column, path=rest)
     else:
-        written = Written.enclosed(work.statement, expression, is_first)
+        written = Written.enclosed(ddl.statement, expression, is_first)
         text = f"({written.text})"
     if "collation" in node:
         written = Written.parsed(f"{text} COLLATE {'.'.join(map(quote_ident, names_of(node['collation'])))}")
-    stored = x.indexed(work.queries, written, columns)
+    stored = x.indexed(ddl.queries, written, columns)
     if searches_parts and stored.bound.type == JSON_TEXT:
-        stored = x.indexed(work.queries, Written.parsed(f"{text}::jsonb"), columns)
+        stored = x.indexed(ddl.queries, Written.parsed(f"{text}::jsonb"), columns)
     if isinstance(stored.bound, plan.Column):
         return replace(part, column=stored.bound.id)
     return replace(part, expression=stored)

@@ -18,7 +18,7 @@ from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.rewrite import renumbered
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.steps import Clear, Fill, Work
+from phantomdb.frontends.sql.definitions.steps import Clear, DdlContext, Fill
 from phantomdb.frontends.sql.definitions.tables import bind_create_as
 from phantomdb.frontends.sql.definitions.views import view_definition, with_query_anew
 from phantomdb.frontends.sql.syntax.parse import names_of
@@ -27,33 +27,33 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_create_materialized(work: Work, node: pg.CreateTableAsStmt) -> None:
+def bind_create_materialized(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
     """CreateTableAsStmt of a materialized view."""
     into = node["into"]
-    name = QualifiedName.of(work.names, into["rel"])
+    name = QualifiedName.of(ddl.names, into["rel"])
     start = next(
-        stop for text, begin, stop in work.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)
+        stop for text, begin, stop in ddl.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)
     )
-    text = work.statement.between(start)
+    text = ddl.statement.between(start)
     for ending in ("WITH NO DATA", "WITH DATA"):
         if " ".join(text.upper().split()).endswith(ending):
             text = text[: text.upper().rindex("WITH")].rstrip()
     definition = view_definition(
-        work.queries,
+        ddl.queries,
         name.name,
         names_of(into.get("colNames", [])),
         node["query"],
         text,
-        is_roles=work.rights is not None,
+        is_roles=ddl.rights is not None,
     )
     depends_on = tuple(sorted(tables_of(definition.query) | set(definition.views)))
-    bind_create_as(work, {**node, "objtype": "OBJECT_TABLE"})
-    work.definition.tag = "SELECT" if "skipData" not in into else "CREATE MATERIALIZED VIEW"
-    if not work.definition.steps:  # it is there already
+    bind_create_as(ddl, {**node, "objtype": "OBJECT_TABLE"})
+    ddl.definition.tag = "SELECT" if "skipData" not in into else "CREATE MATERIALIZED VIEW"
+    if not ddl.definition.steps:  # it is there already
         return
 
     def keep(catalog: Catalog) -> Change:
-        table = catalog.find((work.names_in(catalog).creation_schema(name.schema).id,), name.name)
+        table = catalog.find((ddl.names_in(catalog).creation_schema(name.schema).id,), name.name)
         assert isinstance(table, Table)
         return Change(
             catalog.with_object(
@@ -76,24 +76,24 @@ def bind_create_materialized(work: Work, node: pg.CreateTableAsStmt) -> None:
             created=table.id,
         )
 
-    work.add(keep)
+    ddl.add(keep)
 
 
-def bind_refresh(work: Work, node: pg.RefreshMatViewStmt) -> None:
+def bind_refresh(ddl: DdlContext, node: pg.RefreshMatViewStmt) -> None:
     """RefreshMatViewStmt."""
-    only(work, node, "relation", "concurrent", "skipData")
-    work.definition.tag = "REFRESH MATERIALIZED VIEW"
-    name = QualifiedName.of(work.names, node["relation"])
-    table = work.names.table(name.name, name.schema, name.position)
+    only(ddl, node, "relation", "concurrent", "skipData")
+    ddl.definition.tag = "REFRESH MATERIALIZED VIEW"
+    name = QualifiedName.of(ddl.names, node["relation"])
+    table = ddl.names.table(name.name, name.schema, name.position)
     view = table.materialized
     if view is None:
         raise FeatureNotSupported(f'"{name.name}" is not a materialized view', position=name.position, table=name.name)
-    work.require_owner(table)
-    catalog = work.names.catalog
+    ddl.require_owner(table)
+    catalog = ddl.names.catalog
     if views := {number for number in view.depends_on if isinstance(catalog.get(number), View)}:
         # release 799e944 did not bind it again when one of these was replaced
         with suppress(DependentObjects):
-            again = with_query_anew(work.names, catalog, table).table(table.id).materialized
+            again = with_query_anew(ddl.names, catalog, table).table(table.id).materialized
             is_same = (
                 again is not None
                 and set(again.depends_on) >= views
@@ -106,7 +106,7 @@ def bind_refresh(work: Work, node: pg.RefreshMatViewStmt) -> None:
     if "skipData" not in node and catalog.has_roles:
         guard = guard_for_views(catalog, table.owned_by or Role.ADMIN)
         source = guard.query_of(replace(view, owned_by=table.owned_by))
-    query = renumbered(source, builder.column, work.queries.new_table)
+    query = renumbered(source, builder.column, ddl.queries.new_table)
     assignments = tuple(
         [
             plan.Assignment(column.id, builder.assign(value, column.type, column.name))
@@ -119,13 +119,13 @@ def bind_refresh(work: Work, node: pg.RefreshMatViewStmt) -> None:
     def without_query(catalog: Catalog) -> Change:
         return Change(catalog.with_object(replace(catalog.table(table.id), materialized=None)))
 
-    work.add(without_query)  # so that it takes rows
-    work.definition.steps.append(Clear((table.id,), has_readers="concurrent" in node))
+    ddl.add(without_query)  # so that it takes rows
+    ddl.definition.steps.append(Clear((table.id,), has_readers="concurrent" in node))
     if "skipData" not in node:
-        work.definition.steps.append(
+        ddl.definition.steps.append(
             Fill(lambda _catalog, _created: plan.Insert(table.id, query.plan, assignments), table)
         )
-    work.add(
+    ddl.add(
         lambda catalog: Change(
             catalog.with_object(
                 replace(catalog.table(table.id), materialized=view, is_populated="skipData" not in node)

@@ -28,7 +28,7 @@ from phantomdb.frontends.sql.syntax.parse import (
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 # Fields that the parser sets in every node, and their values if the clause was left out.
 _DEFAULTS = {
@@ -82,14 +82,14 @@ _STORAGE_PARAMETERS = frozenset(
 _BRACKETS = {"(": 1, "[": 1, ")": -1, "]": -1}
 
 
-def only(work: Work, node: Mapping[str, object], *known: str) -> None:
-    """FeatureNotSupported: the statement has a clause other than `known`. A clause that only says how PostgreSQL stores
+def only(ddl: DdlContext, node: Mapping[str, object], *handled: str) -> None:
+    """FeatureNotSupported: the statement has a clause other than `handled`. A clause that only says how PostgreSQL stores
     the object leaves a notice."""
     for name, value in node.items():
-        if name in known or (name in _DEFAULTS and _DEFAULTS[name] in (None, value)):
+        if name in handled or (name in _DEFAULTS and _DEFAULTS[name] in (None, value)):
             continue
         if name in _STORAGE:
-            work.notice(f"{_IN_SQL[name]} has no effect here")
+            ddl.notice(f"{_IN_SQL[name]} has no effect here")
             continue
         position = location_of(value)
         if position is None and isinstance(own := node.get("location"), int):
@@ -97,13 +97,13 @@ def only(work: Work, node: Mapping[str, object], *known: str) -> None:
         raise FeatureNotSupported(f"{_IN_SQL.get(name, name)} is not supported", position=position)
 
 
-def pass_over(work: Work, parameters: Iterable[pg.DefElem]) -> None:
+def pass_over(ddl: DdlContext, parameters: Iterable[pg.DefElem]) -> None:
     """Ignores storage parameters, with a notice for each. InvalidParameterValue: PostgreSQL has none of that name."""
     for option in parameters:
         name = option["defname"]
         if name not in _STORAGE_PARAMETERS and not name.startswith("autovacuum_"):
             raise InvalidParameterValue(f'unrecognized parameter "{name}"', position=option.get("location"))
-        work.notice(f"{name} has no effect here")
+        ddl.notice(f"{name} has no effect here")
 
 
 class QualifiedName(Struct, frozen=True):

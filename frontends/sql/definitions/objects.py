@@ -32,7 +32,7 @@ from phantomdb.frontends.sql.access.owners import bind_owner_to
 from phantomdb.frontends.sql.definitions.alterations import bind_rename_part, find, find_index
 from phantomdb.frontends.sql.definitions.extensions import forget_noted, move_extension
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.partitions.statements import drop_partition
 from phantomdb.frontends.sql.routines.definitions import existing_function
 from phantomdb.frontends.sql.routines.triggers import drop_triggers
@@ -71,18 +71,18 @@ def classes_of(object_type: str) -> tuple[type[CatalogObject], ...]:
 
 
 def find_object(
-    work: Work, object_type: str, node: pg.Node, *, if_exists: bool = False, word: str = "relation"
+    ddl: DdlContext, object_type: str, node: pg.Node, *, if_exists: bool = False, word: str = "relation"
 ) -> CatalogObject | None:
     """The object that a statement names. A relation may be of another kind than the statement says, and is called
     `word` if it is missing. Returns None, and leaves a notice, if there is no such object and `if_exists`."""
-    classes, names = classes_of(object_type), work.names
+    classes, names = classes_of(object_type), ddl.names
     if issubclass(classes[0], Relation):
         relation = node.get("RangeVar")
         name = QualifiedName.joined(names, _path(node)) if relation is None else QualifiedName.of(names, relation)
-        return find(work, name, if_exists, word)
+        return find(ddl, name, if_exists, word)
     try:
         if classes[0] is Function:
-            return existing_function(work, node["ObjectWithArgs"], object_type)
+            return existing_function(ddl, node["ObjectWithArgs"], object_type)
         path, kind = _path(node), KINDS[classes[0]]
         if classes[0] in (Database, Schema, Extension):
             scopes = [0 if classes[0] is Database else names.database.id]
@@ -93,7 +93,7 @@ def find_object(
     except (UndefinedFunction, UndefinedObject, UndefinedSchema) as error:
         if not if_exists:
             raise
-        work.notice(f"{error}, skipping")
+        ddl.notice(f"{error}, skipping")
         return None
     return item
 
@@ -106,7 +106,7 @@ def _path(node: pg.Node) -> list[str]:
 
 
 def _named(
-    work: Work, object_type: str, node: pg.RenameStmt | pg.AlterObjectSchemaStmt | pg.AlterOwnerStmt
+    ddl: DdlContext, object_type: str, node: pg.RenameStmt | pg.AlterObjectSchemaStmt | pg.AlterOwnerStmt
 ) -> CatalogObject | None:
     """The object of an ALTER statement."""
     name: pg.Node
@@ -114,109 +114,109 @@ def _named(
         name = {"RangeVar": node["relation"]}
     else:
         name = node.get("object") or {"String": {"sval": node.get("subname", "")}}
-    item = find_object(work, object_type, name, if_exists="missing_ok" in node)
+    item = find_object(ddl, object_type, name, if_exists="missing_ok" in node)
     if isinstance(item, Owned):
-        work.require_owner(item)
+        ddl.require_owner(item)
     return item
 
 
 # -------------------------------------------------------------------- DROP
 
 
-def bind_drop(work: Work, node: pg.DropStmt) -> None:
+def bind_drop(ddl: DdlContext, node: pg.DropStmt) -> None:
     """DropStmt."""
-    only(work, node, "objects", "removeType", "behavior", "missing_ok", "concurrent")
+    only(ddl, node, "objects", "removeType", "behavior", "missing_ok", "concurrent")
     object_type, if_exists, cascade = node["removeType"], "missing_ok" in node, node["behavior"] == "DROP_CASCADE"
     if object_type == "OBJECT_TRIGGER":
-        drop_triggers(work, list(map(_path, node["objects"])), if_exists)
+        drop_triggers(ddl, list(map(_path, node["objects"])), if_exists)
     elif object_type == "OBJECT_INDEX":
-        for name in (QualifiedName.joined(work.names, _path(item)) for item in node["objects"]):
-            if (table := find_index(work, name, if_exists)) is not None:
-                work.add(partial(drop_index, table=table.id, name=name.name, cascade=cascade))
+        for name in (QualifiedName.joined(ddl.names, _path(item)) for item in node["objects"]):
+            if (table := find_index(ddl, name, if_exists)) is not None:
+                ddl.add(partial(drop_index, table=table.id, name=name.name, cascade=cascade))
     elif classes_of(object_type):
-        _drop_objects(work, object_type, node["objects"], if_exists, cascade)
+        _drop_objects(ddl, object_type, node["objects"], if_exists, cascade)
     elif if_exists and object_type in _NEVER_CREATED:
-        work.definition.tag = f"DROP {_NEVER_CREATED[object_type]}"
-        work.notice(f"no {_NEVER_CREATED[object_type].lower()} can be created here, skipping")
+        ddl.definition.tag = f"DROP {_NEVER_CREATED[object_type]}"
+        ddl.notice(f"no {_NEVER_CREATED[object_type].lower()} can be created here, skipping")
     else:
-        raise FeatureNotSupported(f"{work.definition.tag} is not supported")
+        raise FeatureNotSupported(f"{ddl.definition.tag} is not supported")
 
 
-def _drop_objects(work: Work, object_type: str, nodes: list[pg.Node], if_exists: bool, cascade: bool) -> None:
-    word = work.definition.tag.removeprefix("DROP ").lower().replace("materialized", "materialized view")
-    catalog, ids = work.names.catalog, []
+def _drop_objects(ddl: DdlContext, object_type: str, nodes: list[pg.Node], if_exists: bool, cascade: bool) -> None:
+    word = ddl.definition.tag.removeprefix("DROP ").lower().replace("materialized", "materialized view")
+    catalog, ids = ddl.names.catalog, []
     for node in nodes:
-        if object_type == "OBJECT_EXTENSION" and forget_noted(work, text_of(node)):
+        if object_type == "OBJECT_EXTENSION" and forget_noted(ddl, text_of(node)):
             continue
-        item = find_object(work, object_type, node, if_exists=if_exists, word=word)
+        item = find_object(ddl, object_type, node, if_exists=if_exists, word=word)
         if item is None:
             continue
-        if isinstance(item, Relation) and not _is_meant(work, item, object_type):
+        if isinstance(item, Relation) and not _is_meant(ddl, item, object_type):
             raise WrongObjectType(f'"{item.name}" is not a {word}', table=item.name)
         if isinstance(item, Function) and item.aggregate is not None and object_type == "OBJECT_FUNCTION":
             raise WrongObjectType(f'"{item.name}" is an aggregate function; use DROP AGGREGATE')
         schema = catalog.get(getattr(item, "schema", 0))
-        if isinstance(item, Owned) and not (isinstance(schema, Schema) and work.rights and work.rights.owns(schema)):
-            work.require_owner(item)
+        if isinstance(item, Owned) and not (isinstance(schema, Schema) and ddl.rights and ddl.rights.owns(schema)):
+            ddl.require_owner(item)
         if partition_of(catalog, item.id) is not None:
-            drop_partition(work, item.id, cascade)
+            drop_partition(ddl, item.id, cascade)
             continue
         for view in catalog.views(item.id) if cascade and isinstance(item, Schema) else ():
             if view.partition is not None and catalog.table(view.partition.root).schema != item.id:
-                drop_partition(work, view.id, cascade)  # its rows are in a table that stays
+                drop_partition(ddl, view.id, cascade)  # its rows are in a table that stays
         ids.append(item.id)
     if ids:
-        work.add(partial(drop_objects, ids=ids, cascade=cascade, search_path=work.names.search_path))
+        ddl.add(partial(drop_objects, ids=ids, cascade=cascade, search_path=ddl.names.search_path))
 
 
-def _is_meant(work: Work, relation: Relation, object_type: str) -> bool:
+def _is_meant(ddl: DdlContext, relation: Relation, object_type: str) -> bool:
     """Whether the relation is of the kind that DROP names."""
-    if partition_of(work.names.catalog, relation.id) is not None:
+    if partition_of(ddl.names.catalog, relation.id) is not None:
         return object_type == "OBJECT_TABLE"
     if not isinstance(relation, Table):
         return isinstance(relation, classes_of(object_type))
     if relation.materialized is not None:
         return object_type == "OBJECT_MATVIEW"
-    return object_type == "OBJECT_TABLE" and (relation.is_flexible or not work.statement.is_collection)
+    return object_type == "OBJECT_TABLE" and (relation.is_flexible or not ddl.statement.is_collection)
 
 
 # -------------------------------------------------------------------- ALTER
 
 
-def bind_rename(work: Work, node: pg.RenameStmt) -> None:
+def bind_rename(ddl: DdlContext, node: pg.RenameStmt) -> None:
     """RenameStmt."""
-    only(work, node, "renameType", "relation", "object", "subname", "newname", "missing_ok")
+    only(ddl, node, "renameType", "relation", "object", "subname", "newname", "missing_ok")
     object_type = node["renameType"]
     classes = classes_of(object_type)
     if classes in ((), (Database,)):
-        bind_rename_part(work, node)
-    elif (item := _named(work, object_type, node)) is not None:
+        bind_rename_part(ddl, node)
+    elif (item := _named(ddl, object_type, node)) is not None:
         if not isinstance(item, classes) and object_type != "OBJECT_TABLE":  # which means any relation, as there
             word = object_type.removeprefix("OBJECT_").lower()
             raise WrongObjectType(f'"{item.name}" is not a {word}', table=item.name)
-        work.add(partial(rename_object, number=item.id, name=node["newname"]))
+        ddl.add(partial(rename_object, number=item.id, name=node["newname"]))
 
 
-def bind_set_schema(work: Work, node: pg.AlterObjectSchemaStmt) -> None:
+def bind_set_schema(ddl: DdlContext, node: pg.AlterObjectSchemaStmt) -> None:
     """AlterObjectSchemaStmt."""
-    only(work, node, "objectType", "relation", "object", "newschema", "missing_ok")
-    object_type, names = node["objectType"], work.names
+    only(ddl, node, "objectType", "relation", "object", "newschema", "missing_ok")
+    object_type, names = node["objectType"], ddl.names
     if object_type == "OBJECT_EXTENSION":
-        move_extension(work, text_of(node["object"]), node["newschema"])
+        move_extension(ddl, text_of(node["object"]), node["newschema"])
         return
     schema = names.schema(node["newschema"])
     if not classes_of(object_type):
-        raise FeatureNotSupported(f"{work.definition.tag} ... SET SCHEMA is not supported")
-    if (item := _named(work, object_type, node)) is not None:
+        raise FeatureNotSupported(f"{ddl.definition.tag} ... SET SCHEMA is not supported")
+    if (item := _named(ddl, object_type, node)) is not None:
         present = names.catalog.schema_by_id(getattr(item, "schema", 0))
         if TEMPORARY_SCHEMA in (present.name, schema.name):
             raise FeatureNotSupported("cannot move objects into or out of temporary schemas")
-        work.add(partial(move_object, number=item.id, schema=schema.id))
+        ddl.add(partial(move_object, number=item.id, schema=schema.id))
 
 
-def bind_alter_owner(work: Work, node: pg.AlterOwnerStmt) -> None:
+def bind_alter_owner(ddl: DdlContext, node: pg.AlterOwnerStmt) -> None:
     """AlterOwnerStmt; for relations OWNER TO is an action of ALTER TABLE."""
     if not classes_of(node["objectType"]):
-        raise FeatureNotSupported(f"{work.definition.tag} ... OWNER TO is not supported")
-    if isinstance(item := _named(work, node["objectType"], node), Owned):
-        bind_owner_to(work, item, node["newowner"])
+        raise FeatureNotSupported(f"{ddl.definition.tag} ... OWNER TO is not supported")
+    if isinstance(item := _named(ddl, node["objectType"], node), Owned):
+        bind_owner_to(ddl, item, node["newowner"])

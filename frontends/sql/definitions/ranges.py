@@ -10,7 +10,7 @@ from phantomdb.core.values import Type
 from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
@@ -19,21 +19,21 @@ if TYPE_CHECKING:
 _BY_CODE_POINT = ("C", "POSIX", "default", "ucs_basic")
 
 
-def bind_create_range(work: Work, node: pg.CreateRangeStmt) -> None:
+def bind_create_range(ddl: DdlContext, node: pg.CreateRangeStmt) -> None:
     """CreateRangeStmt."""
-    only(work, node, "typeName", "params")
-    name = QualifiedName.joined(work.names, names_of(node["typeName"]))
-    schema, settings = work.names.creation_schema(name.schema).id, options(node.get("params", ()))
+    only(ddl, node, "typeName", "params")
+    name = QualifiedName.joined(ddl.names, names_of(node["typeName"]))
+    schema, settings = ddl.names.creation_schema(name.schema).id, options(node.get("params", ()))
     if "subtype" not in settings:
         raise SyntaxFailure('type attribute "subtype" is required')
-    subtype, multirange = _subtype(work, _name_in(settings.pop("subtype"))), None
+    subtype, multirange = _subtype(ddl, _name_in(settings.pop("subtype"))), None
     for word, option in settings.items():
         position = option.get("location")
         if word == "multirange_type_name":
-            other = QualifiedName.joined(work.names, names_of(_name_in(option)["names"]))
-            multirange = work.names.creation_schema(other.schema).id, other.name
+            other = QualifiedName.joined(ddl.names, names_of(_name_in(option)["names"]))
+            multirange = ddl.names.creation_schema(other.schema).id, other.name
         elif word == "subtype_diff":
-            work.notice("subtype_diff has no effect here: indexes do not need it")
+            ddl.notice("subtype_diff has no effect here: indexes do not need it")
         elif word == "collation" and not subtype.innermost.is_text:
             raise WrongObjectType("range collation specified but subtype does not support collation", position=position)
         elif word in ("canonical", "subtype_opclass", "collation"):
@@ -41,7 +41,7 @@ def bind_create_range(work: Work, node: pg.CreateRangeStmt) -> None:
                 raise FeatureNotSupported(f"range types with their own {word} are not supported", position=position)
         else:
             raise SyntaxFailure(f'type attribute "{word}" not recognized', position=position)
-    work.add(lambda catalog: create_range(catalog, schema, name.name, subtype, multirange))
+    ddl.add(lambda catalog: create_range(catalog, schema, name.name, subtype, multirange))
 
 
 def _name_in(option: pg.DefElem) -> pg.TypeName:
@@ -51,7 +51,7 @@ def _name_in(option: pg.DefElem) -> pg.TypeName:
     return name
 
 
-def _subtype(work: Work, type_name: pg.TypeName) -> Type:
-    if domain_of(type_name, work.names) is not None:
+def _subtype(ddl: DdlContext, type_name: pg.TypeName) -> Type:
+    if domain_of(type_name, ddl.names) is not None:
         raise FeatureNotSupported("ranges of a domain are not supported", position=type_name.get("location"))
-    return without_parameters(type_of(type_name, work.names))
+    return without_parameters(type_of(type_name, ddl.names))

@@ -13,39 +13,39 @@ from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.routines.replacing import reindexed
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def bind_reindex(work: Work, node: pg.ReindexStmt) -> None:
+def bind_reindex(ddl: DdlContext, node: pg.ReindexStmt) -> None:
     """Only an index over a Python function, or a key of an outdated format, can be out of step with its table. These
     are built again, and approximate indexes, which then fit the rows of today. Any other would come out the same."""
-    work.definition.tag, catalog, number = "REINDEX", work.names.catalog, None
+    ddl.definition.tag, catalog, number = "REINDEX", ddl.names.catalog, None
     if node["kind"] == "REINDEX_OBJECT_INDEX":
-        name = QualifiedName.of(work.names, node["relation"])
+        name = QualifiedName.of(ddl.names, node["relation"])
         try:
-            find_index(work, name, False)
+            find_index(ddl, name, False)
         except UndefinedObject:
             raise UndefinedTable(f'relation "{name}" does not exist', position=name.position) from None
-        table, index = catalog.find_index(work.names.path(name.schema), name.name) or (None, None)
+        table, index = catalog.find_index(ddl.names.path(name.schema), name.name) or (None, None)
         relations, number = ([], None) if table is None else ([table.id], (index or table).id)
     elif node["kind"] == "REINDEX_OBJECT_TABLE":
-        relation = find(work, QualifiedName.of(work.names, node["relation"]), False)
+        relation = find(ddl, QualifiedName.of(ddl.names, node["relation"]), False)
         relations = [] if relation is None else [relation.id]
     else:
         is_schema = node["kind"] == "REINDEX_OBJECT_SCHEMA"
-        schemas = [work.names.schema(node["name"])] if is_schema else catalog.schemas(work.names.database.id)
+        schemas = [ddl.names.schema(node["name"])] if is_schema else catalog.schemas(ddl.names.database.id)
         relations = [table.id for schema in schemas for table in catalog.tables(schema.id)]
     tables = [catalog.table(table) for relation_id in relations for table in catalog.tables_below(relation_id)]
     if node["kind"] in ("REINDEX_OBJECT_INDEX", "REINDEX_OBJECT_TABLE"):
         for table in tables:
-            work.require_owner(table)
-    elif work.rights is not None:
-        work.require_owner(work.names.schema(node["name"]) if is_schema else work.names.database)
-        tables = list(filter(work.rights.owns, tables))
+            ddl.require_owner(table)
+    elif ddl.rights is not None:
+        ddl.require_owner(ddl.names.schema(node["name"]) if is_schema else ddl.names.database)
+        tables = list(filter(ddl.rights.owns, tables))
     steps = [
         partial(rebuilt, table_id=table.id, number=key)
         for table in tables
@@ -58,9 +58,9 @@ def bind_reindex(work: Work, node: pg.ReindexStmt) -> None:
         if (numbers := {index.id for index in table.indexes if number in (None, index.id) and _may_gain(index, table)})
     ]
     for step in steps:
-        work.add(step)
+        ddl.add(step)
     if not steps:
-        work.notice("REINDEX has nothing to do: an index is never out of step with its table")
+        ddl.notice("REINDEX has nothing to do: an index is never out of step with its table")
 
 
 def _may_gain(index: Index, table: Table) -> bool:

@@ -14,7 +14,7 @@ from phantomdb.core.errors.statements import FeatureNotSupported, InvalidDefinit
 from phantomdb.core.roles import BUILT_IN, OWNER
 from phantomdb.frontends.sql.access.roles import current_role, name_of, role_in
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.steps import Nested, Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext, Nested
 from phantomdb.frontends.sql.syntax.parse import Statement
 
 if TYPE_CHECKING:
@@ -25,30 +25,30 @@ _ELEMENTS = ("CreateSeqStmt", "CreateStmt", "ViewStmt", "IndexStmt", "CreateTrig
 _NEVER_BEFORE_AN_ELEMENT = ("GRANT", "WITH", "AS", ",", ".")  # as in GRANT USAGE, CREATE ... WITH GRANT OPTION
 
 
-def bind_create_schema(work: Work, node: pg.CreateSchemaStmt) -> None:
+def bind_create_schema(ddl: DdlContext, node: pg.CreateSchemaStmt) -> None:
     """CreateSchemaStmt."""
-    only(work, node, "schemaname", "authrole", "schemaElts", "if_not_exists")
-    owner = role_in(work, node["authrole"]) if "authrole" in node else current_role()
-    require_role(work.names.catalog, owner)
+    only(ddl, node, "schemaname", "authrole", "schemaElts", "if_not_exists")
+    owner = role_in(ddl, node["authrole"]) if "authrole" in node else current_role()
+    require_role(ddl.names.catalog, owner)
     if owner in BUILT_IN and owner not in ADMINS and "authrole" in node:
         raise FeatureNotSupported(f'role "{owner}" can own nothing; use a role of CREATE ROLE')
     role = "" if owner in BUILT_IN or owner == OWNER else owner
     if not role and "authrole" in node:
-        work.require_member(OWNER, f'must be member of role "{owner}"')
-    name, database = node.get("schemaname") or name_of(node["authrole"]), work.names.database.id
-    if node.get("if_not_exists") and work.names.catalog.schema(database, name) is not None:
-        work.notice(f'schema "{name}" already exists, skipping')
+        ddl.require_member(OWNER, f'must be member of role "{owner}"')
+    name, database = node.get("schemaname") or name_of(node["authrole"]), ddl.names.database.id
+    if node.get("if_not_exists") and ddl.names.catalog.schema(database, name) is not None:
+        ddl.notice(f'schema "{name}" already exists, skipping')
         return
 
     def create(catalog: Catalog) -> Change:
         change = create_schema(catalog, database, name)
         return change._replace(catalog=with_owner(change.catalog, change.created, role)) if role else change
 
-    work.add(create)
+    ddl.add(create)
     for element in node.get("schemaElts", ()):
-        _require_inside(work, name, element)
-    for statement in sorted(_elements(work.statement), key=lambda element: _ELEMENTS.index(element.kind)):
-        work.definition.steps.append(Nested(statement, (name, *work.names.search_path), role))
+        _require_inside(ddl, name, element)
+    for statement in sorted(_elements(ddl.statement), key=lambda element: _ELEMENTS.index(element.kind)):
+        ddl.definition.steps.append(Nested(statement, (name, *ddl.names.search_path), role))
 
 
 def _relation_of(element: pg.Node) -> pg.RangeVar | None:
@@ -61,10 +61,10 @@ def _relation_of(element: pg.Node) -> pg.RangeVar | None:
     return None if of_table is None else of_table["relation"]
 
 
-def _require_inside(work: Work, schema: str, element: pg.Node) -> None:
+def _require_inside(ddl: DdlContext, schema: str, element: pg.Node) -> None:
     if (relation := _relation_of(element)) is None:
         return
-    name = QualifiedName.of(work.names, relation)
+    name = QualifiedName.of(ddl.names, relation)
     if name.schema not in ("", schema):
         raise InvalidSchemaDefinition(
             f"CREATE specifies a schema ({name.schema}) different from the one being created ({schema})",

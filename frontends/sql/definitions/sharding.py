@@ -13,7 +13,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.sharding import set_shard_columns
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.frontends.sql.syntax.extensions import SPREAD
+from phantomdb.frontends.sql.syntax.extensions import SHARD_KEY
 from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
@@ -37,8 +37,8 @@ def take_clause(node: pg.CreateStmt) -> tuple[pg.CreateStmt, list[str]]:
     return table, [part["name"] for part in parts]
 
 
-def spread(create: Callable[[Catalog], Change], columns: list[str]) -> Callable[[Catalog], Change]:
-    """`create`, whose table is spread by these columns, if there are any."""
+def sharded(create: Callable[[Catalog], Change], columns: list[str]) -> Callable[[Catalog], Change]:
+    """`create`, whose table is sharded by these columns, if there are any."""
 
     def apply(catalog: Catalog) -> Change:
         change = create(catalog)
@@ -49,6 +49,6 @@ def spread(create: Callable[[Catalog], Change], columns: list[str]) -> Callable[
 
 def sharding_action(command: pg.AlterTableCmd) -> list[str] | None:
     """The columns of PARTITION BY HASH in ALTER TABLE; none for REMOVE PARTITIONING. None: it is another action."""
-    if command["subtype"] == "AT_AddConstraint" and (key := command["def"]["Constraint"]).get("conname") == SPREAD:
+    if command["subtype"] == "AT_AddConstraint" and (key := command["def"]["Constraint"]).get("conname") == SHARD_KEY:
         return names_of(key["keys"])
-    return [] if command["subtype"] == "AT_DropConstraint" and command.get("name") == SPREAD else None
+    return [] if command["subtype"] == "AT_DropConstraint" and command.get("name") == SHARD_KEY else None

@@ -56,12 +56,12 @@ from phantomdb.frontends.sql.definitions.sequences import sequence_options, with
 from phantomdb.frontends.sql.definitions.steps import (
     ChangeCatalog,
     Clear,
+    DdlContext,
     Definition,
     Fill,
     Fire,
     Nested,
     Restart,
-    Work,
 )
 from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_create_table, bind_select_into, free_name
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
@@ -71,7 +71,7 @@ from phantomdb.frontends.sql.syntax.parse import Statement, kind_of, part
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
-_Binder = Callable[[Work, Any], None]  # it takes the fields of its kind of statement
+_Binder = Callable[[DdlContext, Any], None]  # it takes the fields of its kind of statement
 # Binders that are loaded when they are first needed, since many programs begin with CREATE TABLE IF NOT EXISTS. By the
 # kind of statement, or by that and the kind of object of a DROP or RENAME.
 _LATER_BINDERS = {
@@ -180,7 +180,7 @@ def _perform(
     if (is_table_as or statement.is_select_into) and not variables:
         queries.running = Running(sql.session, parameter_values(statement.parameters, parameters))
     definition = DefinitionBinder(queries).bind(statement)
-    queries.require_moments_used()
+    queries.require_as_of_used()
     for used in map(rows.catalog.get, names.used if rights is not None else ()):
         if rights is not None and isinstance(used, Table | View):
             rights.require_use(used)
@@ -308,15 +308,15 @@ class DefinitionBinder:
             raise FeatureNotSupported(f"{tag} is not supported")
         if statement.parameters and kind not in ("CreateTableAsStmt", "SelectStmt"):
             raise UndefinedParameter("a definition takes no parameters; write the value into the text")
-        work = Work(self.queries, statement, tag)
+        ddl = DdlContext(self.queries, statement, tag)
         for text in statement.words(MAX_NAME_BYTES):  # the parser truncates them, as in every statement
             if len(name := text.strip('"').encode()) > MAX_NAME_BYTES:
-                work.notice(
+                ddl.notice(
                     f'identifier "{name.decode()}" will be truncated to '
                     f'"{name[:MAX_NAME_BYTES].decode(errors="ignore")}"'
                 )
-        partitions.bind_for_partition(work, partial(bind, work, fields))
-        return work.definition
+        partitions.bind_for_partition(ddl, partial(bind, ddl, fields))
+        return ddl.definition
 
 
 def _binder(statement: pg.Node) -> _Binder | None:
@@ -330,22 +330,22 @@ def _binder(statement: pg.Node) -> _Binder | None:
 # -------------------------------------------------------------------- sequences
 
 
-def _create_sequence(work: Work, node: pg.CreateSeqStmt) -> None:
+def _create_sequence(ddl: DdlContext, node: pg.CreateSeqStmt) -> None:
     from phantomdb.frontends.sql.definitions.alterations import sequence_owner
 
-    only(work, node, "sequence", "options", "if_not_exists")
+    only(ddl, node, "sequence", "options", "if_not_exists")
     chosen = sequence_options(node.get("options", ()), of_sequence=True)
     if chosen.is_restarted:
         raise SyntaxFailure("RESTART is for ALTER SEQUENCE")
-    if (target := free_name(work, node["sequence"], node)) is not None:
+    if (target := free_name(ddl, node["sequence"], node)) is not None:
         schema, name = target
-        work.add(
+        ddl.add(
             lambda catalog: create_sequence(
                 catalog,
                 schema,
                 SequenceDefinition(name, **chosen.values),
                 chosen.type or BIGINT,
-                sequence_owner(work, catalog, chosen.owner or []),
+                sequence_owner(ddl, catalog, chosen.owner or []),
             )
         )
 
@@ -353,20 +353,20 @@ def _create_sequence(work: Work, node: pg.CreateSeqStmt) -> None:
 # -------------------------------------------------------------------- TRUNCATE
 
 
-def _truncate(work: Work, node: pg.TruncateStmt) -> None:
-    only(work, node, "relations", "restart_seqs", "behavior")
-    work.definition.tag = "TRUNCATE TABLE"
+def _truncate(ddl: DdlContext, node: pg.TruncateStmt) -> None:
+    only(ddl, node, "relations", "restart_seqs", "behavior")
+    ddl.definition.tag = "TRUNCATE TABLE"
     tables: dict[int, Table] = {}
     for item in node["relations"]:
-        name = QualifiedName.of(work.names, item["RangeVar"])
-        number = work.names.relation(name.name, name.schema, name.position).id
-        if not item["RangeVar"].get("inh") and partitioning_of(work.names.catalog, number) is not None:
+        name = QualifiedName.of(ddl.names, item["RangeVar"])
+        number = ddl.names.relation(name.name, name.schema, name.position).id
+        if not item["RangeVar"].get("inh") and partitioning_of(ddl.names.catalog, number) is not None:
             raise WrongObjectType("cannot truncate only a partitioned table", position=name.position, table=name.name)
-        if partition_of(work.names.catalog, number) is not None:
-            work.add(partial(emptied, number=number))
+        if partition_of(ddl.names.catalog, number) is not None:
+            ddl.add(partial(emptied, number=number))
         else:
-            tables[number] = work.names.table(name.name, name.schema, name.position)
-    waiting, catalog = list(tables.values()), work.names.catalog
+            tables[number] = ddl.names.table(name.name, name.schema, name.position)
+    waiting, catalog = list(tables.values()), ddl.names.catalog
     while waiting:
         table = waiting.pop(0)
         for user, key in catalog.referencing(table.id):
@@ -380,24 +380,24 @@ def _truncate(work: Work, node: pg.TruncateStmt) -> None:
                     detail=f'table "{user.name}" references "{table.name}"; truncate it at the same time, or use '
                     "CASCADE",
                 )
-            work.notice(f'truncate cascades to table "{user.name}"')
+            ddl.notice(f'truncate cascades to table "{user.name}"')
             tables[user.id] = user
             waiting.append(user)
-    work.definition.steps += [Fire(tuple(tables), is_after=False), Clear(tuple(tables))]
+    ddl.definition.steps += [Fire(tuple(tables), is_after=False), Clear(tuple(tables))]
     if node.get("restart_seqs"):
-        work.definition.steps += [
+        ddl.definition.steps += [
             Restart(sequence.id) for table in tables.values() for sequence in catalog.owned_sequences(table.id)
         ]
-    work.definition.steps.append(Fire(tuple(tables), is_after=True))
+    ddl.definition.steps.append(Fire(tuple(tables), is_after=True))
 
 
-def _create_as(work: Work, node: pg.CreateTableAsStmt) -> None:
+def _create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
     if node["objtype"] == "OBJECT_MATVIEW":
         from phantomdb.frontends.sql.definitions.materialized import bind_create_materialized
 
-        bind_create_materialized(work, node)
+        bind_create_materialized(ddl, node)
     else:
-        bind_create_as(work, node)
+        bind_create_as(ddl, node)
 
 
 _BINDERS: Mapping[str, _Binder] = {

@@ -84,7 +84,7 @@ class Definition(Struct):
     notices: list[str] = field(default_factory=list)
 
 
-class Work:
+class DdlContext:
     """One definition while it is bound."""
 
     def __init__(self, queries: BaseQueryBinder, statement: Statement, tag: str) -> None:

@@ -65,8 +65,8 @@ from phantomdb.frontends.sql.definitions.columns import bind_column, bind_constr
 from phantomdb.frontends.sql.definitions.exclusions import bind_constraint_of, is_exclusion
 from phantomdb.frontends.sql.definitions.filled import with_sequences
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options, pass_over
-from phantomdb.frontends.sql.definitions.sharding import spread, take_clause
-from phantomdb.frontends.sql.definitions.steps import Fill, Work
+from phantomdb.frontends.sql.definitions.sharding import sharded, take_clause
+from phantomdb.frontends.sql.definitions.steps import DdlContext, Fill
 from phantomdb.frontends.sql.partitions.clauses import partitioned
 from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of
 
@@ -86,12 +86,12 @@ class _TableParts(Struct):
 
 
 def bind_create_table(
-    work: Work, node: pg.CreateStmt, *, bind_partition: Callable[[Work, pg.CreateStmt, int, str], None]
+    ddl: DdlContext, node: pg.CreateStmt, *, bind_partition: Callable[[DdlContext, pg.CreateStmt, int, str], None]
 ) -> None:
     """CreateStmt. `bind_partition` takes PARTITION OF, with the schema and the name."""
     node, hashed = (node, []) if "partbound" in node else take_clause(node)
     only(
-        work,
+        ddl,
         node,
         "relation",
         "tableElts",
@@ -102,24 +102,24 @@ def bind_create_table(
         *["inhRelations", "partbound"] * ("partbound" in node),
     )
     settings = options(node.get("options", ())).values()
-    if (target := free_name(work, node["relation"], node)) is None:
+    if (target := free_name(ddl, node["relation"], node)) is None:
         return
     schema, name = target
-    if work.statement.is_collection:
+    if ddl.statement.is_collection:
         validator = next(map(read_validator, settings), "")
-        work.add(spread(lambda catalog: create_table(catalog, schema, collection(name, validator)), hashed))
+        ddl.add(sharded(lambda catalog: create_table(catalog, schema, collection(name, validator)), hashed))
         return
-    pass_over(work, settings)
+    pass_over(ddl, settings)
     elements = node.get("tableElts", [])
     if "partbound" in node:
-        bind_partition(work, node, schema, name)
+        bind_partition(ddl, node, schema, name)
         return
 
     def create(catalog: Catalog) -> Change:
-        change = _create(work, catalog, schema, name, elements)
-        return partitioned(work, node["partspec"], change) if "partspec" in node else change
+        change = _create(ddl, catalog, schema, name, elements)
+        return partitioned(ddl, node["partspec"], change) if "partspec" in node else change
 
-    work.add(ending(schema, node, spread(create, hashed)))
+    ddl.add(ending(schema, node, sharded(create, hashed)))
 
 
 def read_validator(option: pg.DefElem) -> str:
@@ -138,7 +138,7 @@ def read_validator(option: pg.DefElem) -> str:
 
 
 def free_name(
-    work: Work,
+    ddl: DdlContext,
     relation: pg.RangeVar,
     node: pg.CreateStmt | pg.CreateTableAsStmt | pg.CreateSeqStmt | pg.ViewStmt,
     *,
@@ -146,36 +146,36 @@ def free_name(
 ) -> tuple[int, str] | None:
     """(schema, name) of a new relation. None, and a notice: it exists, and IF NOT EXISTS allows that.
     InvalidDefinition."""
-    name, persistence = QualifiedName.of(work.names, relation), relation["relpersistence"]
+    name, persistence = QualifiedName.of(ddl.names, relation), relation["relpersistence"]
     if persistence == "u":
-        work.notice("UNLOGGED has no effect here")
-    if is_temporary or persistence == "t" or is_in_temporary_schema(work, name):
+        ddl.notice("UNLOGGED has no effect here")
+    if is_temporary or persistence == "t" or is_in_temporary_schema(ddl, name):
         if name.schema not in ("", TEMPORARY_SCHEMA):
             raise InvalidDefinition("cannot create temporary relation in non-temporary schema", position=name.position)
-        schema = temporary_schema(work)
+        schema = temporary_schema(ddl)
     else:
-        schema = work.names.creation_schema(name.schema, name.position).id
-    if node.get("if_not_exists") and work.names.catalog.is_taken(schema, name.name):
-        work.notice(f'relation "{name.name}" already exists, skipping')
+        schema = ddl.names.creation_schema(name.schema, name.position).id
+    if node.get("if_not_exists") and ddl.names.catalog.is_taken(schema, name.name):
+        ddl.notice(f'relation "{name.name}" already exists, skipping')
         return None
     return schema, name.name
 
 
-def is_in_temporary_schema(work: Work, name: QualifiedName) -> bool:
+def is_in_temporary_schema(ddl: DdlContext, name: QualifiedName) -> bool:
     """Whether a new object goes to pg_temp: by its name, or since the search path names that schema and no other."""
     if name.schema:
         return name.schema == TEMPORARY_SCHEMA
-    schemas = {work.names.catalog.schema_by_id(number).name for number in work.names.path()}
+    schemas = {ddl.names.catalog.schema_by_id(number).name for number in ddl.names.path()}
     return schemas <= {TEMPORARY_SCHEMA} and context.current().names_temporary_schema
 
 
-def temporary_schema(work: Work) -> int:
+def temporary_schema(ddl: DdlContext) -> int:
     """The schema of temporary objects, which the first one of a session creates."""
-    names = work.names
+    names = ddl.names
     if (schema := names.catalog.schema(names.database.id, TEMPORARY_SCHEMA)) is None:
         schema = temporary = Schema(names.catalog.new_id(), names.database.id, TEMPORARY_SCHEMA)
         names.search_path = (TEMPORARY_SCHEMA, *names.search_path)
-        work.add(lambda catalog: Change(catalog.with_object(temporary)))
+        ddl.add(lambda catalog: Change(catalog.with_object(temporary)))
     return schema.id
 
 
@@ -201,8 +201,8 @@ def ending(
 # -------------------------------------------------------------------- columns and constraints
 
 
-def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list[pg.Node]) -> Change:
-    names = work.names_in(catalog)
+def _create(ddl: DdlContext, catalog: Catalog, schema: int, name: str, elements: list[pg.Node]) -> Change:
+    names = ddl.names_in(catalog)
     definition = _TableParts()
     columns = x.Columns(name, _numbered(names, elements))
     constraints: list[pg.Constraint] = []
@@ -210,11 +210,11 @@ def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list
         if (like := element.get("TableLikeClause")) is not None:
             _copy(catalog, _source(names, like), like.get("options", 0), definition)
         elif (column := element.get("ColumnDef")) is not None:
-            definition.columns.append(bind_column(work, column, columns))
+            definition.columns.append(bind_column(ddl, column, columns))
             constraints += own_constraints(column)
     constraints += [element["Constraint"] for element in elements if "Constraint" in element]
     definition.constraints += [
-        bind_constraint(work, names, constraint, columns, (schema, name))
+        bind_constraint(ddl, names, constraint, columns, (schema, name))
         for constraint in constraints
         if not is_exclusion(constraint)
     ]
@@ -222,18 +222,18 @@ def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list
         catalog, schema, TableDefinition(name, tuple(definition.columns), tuple(definition.constraints))
     )
     catalog = change.catalog
-    exclusions = [bind_constraint_of(work, catalog, change.created, node) for node in filter(is_exclusion, constraints)]
+    exclusions = [bind_constraint_of(ddl, catalog, change.created, node) for node in filter(is_exclusion, constraints)]
     for index in (*exclusions, *definition.indexes):
         added = add_constraint(catalog, change.created, index)
         catalog = set_index_state(added.catalog, change.created, added.created, IndexState.PUBLIC)
-    return with_sequences(work.names, change.created, Change(catalog, change.work, change.created))
+    return with_sequences(ddl.names, change.created, Change(catalog, change.work, change.created))
 
 
-def with_constraints(work: Work, catalog: Catalog, table: int, elements: list[pg.Node]) -> Catalog:
+def with_constraints(ddl: DdlContext, catalog: Catalog, table: int, elements: list[pg.Node]) -> Catalog:
     """Adds the constraints among the elements of a CREATE TABLE to a table without rows."""
     for element in elements:
         for node in own_constraints(element["ColumnDef"]) if "ColumnDef" in element else [element["Constraint"]]:
-            catalog = add_constraint(catalog, table, bind_constraint_of(work, catalog, table, node)).catalog
+            catalog = add_constraint(catalog, table, bind_constraint_of(ddl, catalog, table, node)).catalog
     return catalog
 
 
@@ -371,31 +371,31 @@ def _renumbered(expression: StoredExpression, numbers: dict[int, int]) -> Stored
 # -------------------------------------------------------------------- AS query
 
 
-def bind_select_into(work: Work, node: pg.SelectStmt) -> None:
+def bind_select_into(ddl: DdlContext, node: pg.SelectStmt) -> None:
     """SELECT ... INTO is another spelling of CREATE TABLE AS."""
     query = node.copy()
     del query["intoClause"]
-    bind_create_as(work, {"query": {"SelectStmt": query}, "into": node["intoClause"], "objtype": "OBJECT_TABLE"})
+    bind_create_as(ddl, {"query": {"SelectStmt": query}, "into": node["intoClause"], "objtype": "OBJECT_TABLE"})
 
 
-def bind_create_as(work: Work, node: pg.CreateTableAsStmt) -> None:
+def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
     """CreateTableAsStmt."""
-    only(work, node, "query", "into", "objtype", "if_not_exists")
+    only(ddl, node, "query", "into", "objtype", "if_not_exists")
     into, query_node = node["into"], node["query"]
-    only(work, into, "rel", "colNames", "skipData", "options", "onCommit")
-    pass_over(work, options(into.get("options", ())).values())
+    only(ddl, into, "rel", "colNames", "skipData", "options", "onCommit")
+    pass_over(ddl, options(into.get("options", ())).values())
     if node["objtype"] != "OBJECT_TABLE" or kind_of(query_node) != "SelectStmt":
         raise WrongObjectType("prepared statement is not a SELECT")
-    if (target := free_name(work, into["rel"], node)) is None:
+    if (target := free_name(ddl, into["rel"], node)) is None:
         return
     schema, name = target
-    work.queries.may_have_effects = True  # the plan runs once, and is not stored
-    query = work.queries.resolve_types(work.queries.bind(query_node))
+    ddl.queries.may_have_effects = True  # the plan runs once, and is not stored
+    query = ddl.queries.resolve_types(ddl.queries.bind(query_node))
     names = names_of(into.get("colNames", []))
     if len(names) > len(query.names):
         raise SyntaxFailure("too many column names were specified", position=location_of(query_node))
     columns = tuple(
-        ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
+        ColumnDefinition(shown, _kept_type(ddl.names.catalog, query.plan, column))
         for shown, column in zip([*names, *query.names[len(names) :]], query.columns, strict=True)
     )
 
@@ -406,7 +406,7 @@ def bind_create_as(work: Work, node: pg.CreateTableAsStmt) -> None:
             tuple(plan.Assignment(number, column) for number, column in enumerate(query.columns, 1)),
         )
 
-    work.add(
+    ddl.add(
         ending(
             schema,
             into,
@@ -414,10 +414,10 @@ def bind_create_as(work: Work, node: pg.CreateTableAsStmt) -> None:
         )
     )
     if "skipData" in into:
-        work.definition.tag = "CREATE TABLE AS"
+        ddl.definition.tag = "CREATE TABLE AS"
     else:
-        work.definition.tag = "SELECT"
-        work.definition.steps.append(Fill(insert))
+        ddl.definition.tag = "SELECT"
+        ddl.definition.steps.append(Fill(insert))
 
 
 def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:

@@ -42,7 +42,7 @@ from phantomdb.frontends.sql.definitions.nodes import (
     option_text,
     options,
 )
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import free_name
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, names_of
 
@@ -54,47 +54,47 @@ _NO_CHECK = "NO_CHECK_OPTION"
 _NO_QUERY = plan.Query(plan.Values((), ()), (), ())
 
 
-def bind_create_view(work: Work, node: pg.ViewStmt) -> None:
+def bind_create_view(ddl: DdlContext, node: pg.ViewStmt) -> None:
     """ViewStmt."""
-    only(work, node, "view", "aliases", "query", "replace", "options", "withCheckOption")
-    name, queries = QualifiedName.of(work.names, node["view"]), work.queries
+    only(ddl, node, "view", "aliases", "query", "replace", "options", "withCheckOption")
+    name, queries = QualifiedName.of(ddl.names, node["view"]), ddl.queries
     columns = names_of(node.get("aliases", []))
     start = next(
-        stop for text, begin, stop in work.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)
+        stop for text, begin, stop in ddl.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)
     )
     option = "" if node["withCheckOption"] == _NO_CHECK else node["withCheckOption"].partition("_")[0].lower()
     chosen = _with_options(ViewDefinition("", (), (), "", _NO_QUERY, (), option), node.get("options", ()))
     stop = None
     if node["withCheckOption"] != _NO_CHECK:
-        stop = next(begin for text, begin, _ in reversed(work.statement.tokens) if text.upper() == "WITH")
-    text = work.statement.between(start, stop)
+        stop = next(begin for text, begin, _ in reversed(ddl.statement.tokens) if text.upper() == "WITH")
+    text = ddl.statement.between(start, stop)
     if node["query"]["SelectStmt"].get("withClause", {}).get("location") == -1:  # RECURSIVE VIEW
         quoted = ['"' + column.replace('"', '""') + '"' for column in (name.name, *columns)]
         shown = ", ".join(quoted[1:])
         text = f"WITH RECURSIVE {quoted[0]} ({shown}) AS ({text}) SELECT {shown} FROM {quoted[0]}"
-    old = work.names.catalog.find(work.names.path(name.schema), name.name) if "replace" in node else None
-    is_roles = work.rights is not None or (old is not None and bool(old.owned_by))
+    old = ddl.names.catalog.find(ddl.names.path(name.schema), name.name) if "replace" in node else None
+    is_roles = ddl.rights is not None or (old is not None and bool(old.owned_by))
     definition = view_definition(
         queries, name.name, columns, node["query"], text, is_invoker=chosen.is_invoker, is_roles=is_roles
     )
     definition = replace(definition, check_option=chosen.check_option, is_barrier=chosen.is_barrier)
     _require_updatable(definition, location_of(node["query"]))
-    temporary = work.names.catalog.schema(work.names.database.id, TEMPORARY_SCHEMA)
+    temporary = ddl.names.catalog.schema(ddl.names.database.id, TEMPORARY_SCHEMA)
     is_temporary = temporary is not None and any(
-        getattr(work.names.catalog.get(number), "schema", None) == temporary.id for number in work.names.used
+        getattr(ddl.names.catalog.get(number), "schema", None) == temporary.id for number in ddl.names.used
     )
     if is_temporary and node["view"]["relpersistence"] != "t":
-        work.notice(f'view "{name.name}" will be a temporary view')
-    if (begin := free_name(work, node["view"], node, is_temporary=is_temporary)) is None:
+        ddl.notice(f'view "{name.name}" will be a temporary view')
+    if (begin := free_name(ddl, node["view"], node, is_temporary=is_temporary)) is None:
         return
     schema, _ = begin
 
     def apply(catalog: Catalog) -> Change:
         if "replace" in node and (replaced := catalog.find((schema,), name.name)) is not None:
-            work.require_owner(replaced)
+            ddl.require_owner(replaced)
         return with_views_over(queries.names, create_view(catalog, schema, definition, "replace" in node))
 
-    work.add(apply)
+    ddl.add(apply)
 
 
 def _with_options(definition: V, items: Iterable[pg.Node], *, are_reset: bool = False) -> V:
@@ -121,7 +121,7 @@ def _require_updatable(view: View | ViewDefinition, position: int | None = None)
         )
 
 
-def alter_view_options(work: Work, view: View, commands: list[pg.AlterTableCmd]) -> None:
+def alter_view_options(ddl: DdlContext, view: View, commands: list[pg.AlterTableCmd]) -> None:
     """ALTER VIEW ... SET and RESET."""
     after = view
     for command in commands:
@@ -132,28 +132,28 @@ def alter_view_options(work: Work, view: View, commands: list[pg.AlterTableCmd])
         if after.is_invoker is view.is_invoker:
             return Change(catalog.with_object(after))
         if any(isinstance(catalog.get(number), View) for number in view.depends_on):
-            changed = _rebound(work.names, catalog, after)  # only its text tells its own tables from those of these
+            changed = _rebound(ddl.names, catalog, after)  # only its text tells its own tables from those of these
             if changed.view(view.id).column_names != view.column_names:
                 raise DependentObjects(f'the query of view "{view.name}" has other columns by now; replace the view')
         else:
             changed = catalog.with_object(replace(after, query=_read_as(after.query, is_invokers=after.is_invoker)))
         return with_views_over(
-            work.names, Change(changed, tuple([RebindView(over.id) for over in views_over(changed, view.id)]))
+            ddl.names, Change(changed, tuple([RebindView(over.id) for over in views_over(changed, view.id)]))
         )
 
-    work.add(apply)
+    ddl.add(apply)
 
 
-def alter_view_defaults(work: Work, view: View, commands: list[pg.AlterTableCmd]) -> None:
+def alter_view_defaults(ddl: DdlContext, view: View, commands: list[pg.AlterTableCmd]) -> None:
     """ALTER VIEW ... SET DEFAULT and DROP DEFAULT."""
     table = table_for(view)
     for command in commands:
         column, default = column_of(table, command["name"]), None
         if "def" in command:
-            written = Written.behind_word(work.statement, command["def"])
-            default = x.default(work.queries, written, column.type, column.name, x.Columns.of(table))
+            written = Written.behind_word(ddl.statement, command["def"])
+            default = x.default(ddl.queries, written, column.type, column.name, x.Columns.of(table))
         view = with_default(view, column.id, default)
-    work.add(lambda catalog: Change(catalog.with_object(view)))
+    ddl.add(lambda catalog: Change(catalog.with_object(view)))
 
 
 def view_definition(

@@ -77,19 +77,19 @@ def _explained(
     values = parameter_values(bound.keys, parameters)
     with context.use(context.StatementContext(catalog=sql.session.catalog)):  # for the names of users' functions
         root, is_for_rows = _statement(sql, bound.statement, values, "verbose" in options, profiles)
-    figures: dict[str, Any] = {
+    summary: dict[str, Any] = {
         "Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows),
         "Executor": _EXECUTORS[is_for_rows],
         **measured,
     }
     if options["format"] == "json":
-        return result_of(["QUERY PLAN"], [JSON], [([{"Plan": _as_json(root), **figures}],)], "EXPLAIN")
+        return result_of(["QUERY PLAN"], [JSON], [([{"Plan": _as_json(root), **summary}],)], "EXPLAIN")
     if options["format"] != "text":
         from phantomdb.frontends.sql.explain.formats import as_xml, as_yaml
 
-        spelled = (as_xml if options["format"] == "xml" else as_yaml)({"Plan": _as_json(root), **figures})
+        spelled = (as_xml if options["format"] == "xml" else as_yaml)({"Plan": _as_json(root), **summary})
         return result_of(["QUERY PLAN"], [TEXT], [(spelled,)], "EXPLAIN")
-    lines = [*_lines(root, 0), *(f"{name}: {_figure(name, value)}" for name, value in figures.items())]
+    lines = [*_lines(root, 0), *(f"{name}: {_shown_metric(name, value)}" for name, value in summary.items())]
     return result_of(["QUERY PLAN"], [TEXT], [(line,) for line in lines], "EXPLAIN")
 
 
@@ -107,16 +107,16 @@ def _as_it_runs(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> 
 def _options(nodes: list[pg.Node]) -> dict[str, str]:
     """The options by name, without those that are off."""
     options = options_of(nodes, {*_SWITCHES, "format"}, "EXPLAIN")
-    form = options.pop("format", "text").lower()
-    if form not in ("text", "json", "xml", "yaml"):
+    output_format = options.pop("format", "text").lower()
+    if output_format not in ("text", "json", "xml", "yaml"):
         raise InvalidParameterValue(
-            f'unrecognized value for EXPLAIN option "format": "{form}"', position=location_of(nodes)
+            f'unrecognized value for EXPLAIN option "format": "{output_format}"', position=location_of(nodes)
         )
-    return {"format": form} | {name: value for name, value in options.items() if is_true(value, name)}
+    return {"format": output_format} | {name: value for name, value in options.items() if is_true(value, name)}
 
 
 def _measured(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tuple[list[Profile], dict[str, Any]]:
-    """Runs the statement. (profiles of its queries, figures of the whole)"""
+    """Runs the statement. (profiles of its queries, summary of the whole)"""
     session = sql.session
     values = parameter_values(bound.keys, parameters)
     statement = bound.statement
@@ -198,7 +198,7 @@ def _query(
     return of_rows(row_plan.summary, is_measured=False), True
 
 
-# -------------------------------------------------------------------- forms
+# -------------------------------------------------------------------- formats
 
 
 def _lines(shown: ExplainedNode, depth: int) -> list[str]:
@@ -214,7 +214,7 @@ def _lines(shown: ExplainedNode, depth: int) -> list[str]:
     return lines
 
 
-def _figure(name: str, value: Any) -> str:
+def _shown_metric(name: str, value: Any) -> str:
     return f"{value:.3f} ms" if name.endswith("Time") else str(value)
 
 

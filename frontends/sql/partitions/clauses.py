@@ -21,38 +21,38 @@ from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def partitioned(work: Work, node: pg.PartitionSpec, change: Change) -> Change:
+def partitioned(ddl: DdlContext, node: pg.PartitionSpec, change: Change) -> Change:
     """PARTITION BY of the table that `change` creates."""
     table = change.catalog.table(change.created)
-    catalog = change.catalog.with_object(replace(table, partitioning=bind_partitioning(work, table, node)))
+    catalog = change.catalog.with_object(replace(table, partitioning=bind_partitioning(ddl, table, node)))
     return change._replace(catalog=in_step(catalog, table.id).catalog)
 
 
-def bind_partitioning(work: Work, table: Table, node: pg.PartitionSpec) -> Partitioning:
+def bind_partitioning(ddl: DdlContext, table: Table, node: pg.PartitionSpec) -> Partitioning:
     """PartitionSpec. May raise UndefinedColumn or InvalidObjectDefinition."""
     key = []
     for place, item in enumerate(node["partParams"]):
         part = item["PartitionElem"]
-        if "collation" in part and work.names.collation(part["collation"]).locale:
+        if "collation" in part and ddl.names.collation(part["collation"]).locale:
             raise FeatureNotSupported("COLLATE in a partition key is not supported; give the column that collation")
         if "name" in part:
             key.append(StoredExpression(part["name"], x.plan_column(column_of(table, part["name"], part["location"]))))
         else:
-            written = Written.enclosed(work.statement, part["expr"], place == 0)
-            key.append(x.indexed(work.queries, written, x.Columns.of(table)))
+            written = Written.enclosed(ddl.statement, part["expr"], place == 0)
+            key.append(x.indexed(ddl.queries, written, x.Columns.of(table)))
     partitioning = Partitioning(node["strategy"].removeprefix("PARTITION_STRATEGY_").lower(), tuple(key))
     require_key(table, partitioning)
     return partitioning
 
 
-def bind_bound(work: Work, partitioning: Partitioning, node: pg.PartitionBoundSpec) -> Bound:
+def bind_bound(ddl: DdlContext, partitioning: Partitioning, node: pg.PartitionBoundSpec) -> Bound:
     """PartitionBoundSpec. InvalidDefinition, InvalidObjectDefinition, DatatypeMismatch, and the errors of the
     values."""
     strategy, position = partitioning.strategy, node.get("location")
@@ -69,24 +69,24 @@ def bind_bound(work: Work, partitioning: Partitioning, node: pg.PartitionBoundSp
         return Bound(modulus=modulus, remainder=remainder)
     types = [part.bound.type for part in partitioning.key]
     if strategy == "list":
-        return Bound(listed=tuple(dict.fromkeys(_value(work, item, types[0]) for item in node["listdatums"])))
+        return Bound(listed=tuple(dict.fromkeys(_value(ddl, item, types[0]) for item in node["listdatums"])))
     return Bound(
-        low=_point(work, node["lowerdatums"], types, "FROM"), high=_point(work, node["upperdatums"], types, "TO")
+        low=_point(ddl, node["lowerdatums"], types, "FROM"), high=_point(ddl, node["upperdatums"], types, "TO")
     )
 
 
-def _value(work: Work, node: pg.Node, type_: Type) -> plan.Literal:
-    stored = x.default(work.queries, Written(node, ""), type_, "partition key", x.Columns("", ()))
+def _value(ddl: DdlContext, node: pg.Node, type_: Type) -> plan.Literal:
+    stored = x.default(ddl.queries, Written(node, ""), type_, "partition key", x.Columns("", ()))
     return plan.Literal(type_, x.evaluated(stored))
 
 
-def _point(work: Work, nodes: list[pg.Node], types: list[Type], word: str) -> tuple[plan.Expression | str, ...]:
+def _point(ddl: DdlContext, nodes: list[pg.Node], types: list[Type], word: str) -> tuple[plan.Expression | str, ...]:
     if len(nodes) != len(types):
         raise InvalidDefinition(f"{word} must specify exactly one value per partitioning column")
     point: list[plan.Expression | str] = []
     for node, type_ in zip(nodes, types, strict=True):
         name = ".".join(names_of(node.get("ColumnRef", {}).get("fields", []))).upper()
-        value = name if name in (MINVALUE, MAXVALUE) else _value(work, node, type_)
+        value = name if name in (MINVALUE, MAXVALUE) else _value(ddl, node, type_)
         if isinstance(value, plan.Literal) and value.value is None:
             raise InvalidObjectDefinition("cannot specify NULL in range bound")
         if point and isinstance(point[-1], str) and value != point[-1]:

@@ -43,7 +43,7 @@ from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.column_types import change_type
 from phantomdb.frontends.sql.definitions.expressions import plan_column
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of
-from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Work
+from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, DdlContext
 from phantomdb.frontends.sql.definitions.tables import ending, with_constraints
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.partitions.clauses import bind_bound, partitioned
@@ -55,9 +55,9 @@ if TYPE_CHECKING:
 Apply = Callable[[Catalog], Change]
 
 
-def _with_views(work: Work, apply: Apply) -> None:
+def _with_views(ddl: DdlContext, apply: Apply) -> None:
     """A view over a partition contains its bounds, so it is bound again when they change."""
-    work.add(lambda catalog: with_views_over(work.names, apply(catalog)))
+    ddl.add(lambda catalog: with_views_over(ddl.names, apply(catalog)))
 
 
 def _partitioning(catalog: Catalog, number: int) -> Partitioning:
@@ -66,13 +66,13 @@ def _partitioning(catalog: Catalog, number: int) -> Partitioning:
     return partitioning
 
 
-def _relation(work: Work, node: pg.RangeVar) -> int:
-    name = QualifiedName.of(work.names, node)
-    return work.names.relation(name.name, name.schema, name.position).id
+def _relation(ddl: DdlContext, node: pg.RangeVar) -> int:
+    name = QualifiedName.of(ddl.names, node)
+    return ddl.names.relation(name.name, name.schema, name.position).id
 
 
 def _with_hash(catalog: Catalog, number: int) -> Catalog:
-    """PARTITION BY HASH only spreads a table over nodes, until the table gets a partition or becomes one."""
+    """PARTITION BY HASH only shards a table over nodes, until the table gets a partition or becomes one."""
     table = catalog.get(number)
     if not isinstance(table, Table) or table.partitioning is not None or not table.spread_by or table.is_flexible:
         return catalog
@@ -87,14 +87,14 @@ def _with_hash(catalog: Catalog, number: int) -> Catalog:
     )
 
 
-def _attached(work: Work, catalog: Catalog, parent: int, table: int, bound: pg.PartitionBoundSpec) -> Change:
+def _attached(ddl: DdlContext, catalog: Catalog, parent: int, table: int, bound: pg.PartitionBoundSpec) -> Change:
     catalog = _with_hash(_with_hash(catalog, parent), table)
-    return attach(catalog, parent, table, bind_bound(work, _partitioning(catalog, parent), bound))
+    return attach(catalog, parent, table, bind_bound(ddl, _partitioning(catalog, parent), bound))
 
 
-def bind_create_partition(work: Work, node: pg.CreateStmt, schema: int, name: str) -> None:
+def bind_create_partition(ddl: DdlContext, node: pg.CreateStmt, schema: int, name: str) -> None:
     """CREATE TABLE ... PARTITION OF: a table like its parent, which is then attached."""
-    parent, elements = _relation(work, node["inhRelations"][0]["RangeVar"]), node.get("tableElts", [])
+    parent, elements = _relation(ddl, node["inhRelations"][0]["RangeVar"]), node.get("tableElts", [])
 
     def apply(catalog: Catalog) -> Change:
         _partitioning(_with_hash(catalog, parent), parent)
@@ -102,7 +102,7 @@ def bind_create_partition(work: Work, node: pg.CreateStmt, schema: int, name: st
         require_same_life(catalog, replace(root, schema=schema), root)
         not_null = set()
         for column in (element["ColumnDef"] for element in elements if "ColumnDef" in element):
-            if "collClause" in column and work.names.collation(column["collClause"]["collname"]).locale:
+            if "collClause" in column and ddl.names.collation(column["collClause"]["collname"]).locale:
                 raise FeatureNotSupported("a column of a partition has the collation of its table")
             kinds = {item["Constraint"]["contype"] for item in column.get("constraints", ())}
             if kinds & {"CONSTR_DEFAULT", "CONSTR_GENERATED", "CONSTR_IDENTITY"}:
@@ -131,49 +131,49 @@ def bind_create_partition(work: Work, node: pg.CreateStmt, schema: int, name: st
             tuple([column.id for column in columns]),
             root.next_column_id,
         )
-        change = Change(with_constraints(work, catalog.with_object(table), table.id, elements), created=table.id)
+        change = Change(with_constraints(ddl, catalog.with_object(table), table.id, elements), created=table.id)
         if "partspec" in node:
-            change = partitioned(work, node["partspec"], change)
-        return _attached(work, change.catalog, parent, table.id, node["partbound"])._replace(created=table.id)
+            change = partitioned(ddl, node["partspec"], change)
+        return _attached(ddl, change.catalog, parent, table.id, node["partbound"])._replace(created=table.id)
 
-    _with_views(work, ending(schema, node, apply))
+    _with_views(ddl, ending(schema, node, apply))
 
 
-def bind_partition_command(work: Work, node: pg.AlterTableStmt, command: pg.AlterTableCmd) -> None:
+def bind_partition_command(ddl: DdlContext, node: pg.AlterTableStmt, command: pg.AlterTableCmd) -> None:
     """ATTACH PARTITION and DETACH PARTITION of ALTER TABLE; ATTACH PARTITION of ALTER INDEX."""
     body = command["def"]["PartitionCmd"]
     if node["objtype"] == "OBJECT_INDEX":  # an index like its parent's has become a part of it already
         parent, own = (
-            _index(work.names, QualifiedName.of(work.names, item)) for item in (node["relation"], body["name"])
+            _index(ddl.names, QualifiedName.of(ddl.names, item)) for item in (node["relation"], body["name"])
         )
         if own.parent != parent.oid:
             raise InvalidObjectDefinition(
                 f'cannot attach index "{own.index.name}" as a partition of index "{parent.index.name}"'
             )
         return
-    above, number = _relation(work, node["relation"]), _relation(work, body["name"])
-    work.require_owner(work.names.catalog.relation(number))
-    name, partition = body["name"]["relname"], partition_of(work.names.catalog, number)
-    _partitioning(_with_hash(work.names.catalog, above), above)
+    above, number = _relation(ddl, node["relation"]), _relation(ddl, body["name"])
+    ddl.require_owner(ddl.names.catalog.relation(number))
+    name, partition = body["name"]["relname"], partition_of(ddl.names.catalog, number)
+    _partitioning(_with_hash(ddl.names.catalog, above), above)
     if command["subtype"] != "AT_AttachPartition":
         if partition is None or partition.parent != above:
             raise UndefinedTable(f'relation "{name}" is not a partition of relation "{node["relation"]["relname"]}"')
-        _with_views(work, partial(detach, number=number))
+        _with_views(ddl, partial(detach, number=number))
     elif partition is not None:
         raise WrongObjectType(f'"{name}" is already a partition', table=name)
     else:
-        _follow_json(work, above, number)
-        _with_views(work, partial(_attached, work, parent=above, table=number, bound=body["bound"]))
+        _follow_json(ddl, above, number)
+        _with_views(ddl, partial(_attached, ddl, parent=above, table=number, bound=body["bound"]))
 
 
-def _follow_json(work: Work, parent: int, number: int) -> None:
+def _follow_json(ddl: DdlContext, parent: int, number: int) -> None:
     """Lets a table store json as its future parent does: an earlier release may have declared only one of them."""
-    table, root = work.names.catalog.get(number), root_of(work.names.catalog, parent)
+    table, root = ddl.names.catalog.get(number), root_of(ddl.names.catalog, parent)
     for column in table.columns if isinstance(table, Table) else ():
         wanted = root.column(column.name)
         if wanted and wanted.type != column.type and with_documents(wanted.type) == with_documents(column.type):
             spelled = Written.parsed(f"NULL::{wanted.type}").node["TypeCast"]["typeName"]
-            work.add(partial(change_type, work, table=number, name=column.name, node={"typeName": spelled}))
+            ddl.add(partial(change_type, ddl, table=number, name=column.name, node={"typeName": spelled}))
 
 
 def _index(names: Names, name: QualifiedName) -> IndexEntry:
@@ -190,8 +190,8 @@ def _index(names: Names, name: QualifiedName) -> IndexEntry:
     return entry
 
 
-def drop_partition(work: Work, number: int, cascade: bool) -> None:
-    _with_views(work, partial(definition.drop, number=number, cascade=cascade))
+def drop_partition(ddl: DdlContext, number: int, cascade: bool) -> None:
+    _with_views(ddl, partial(definition.drop, number=number, cascade=cascade))
 
 
 # -------------------------------------------------------------------- statements that are written for tables
@@ -236,26 +236,24 @@ def _named_partition(names: Names, statement: pg.Node) -> int | None:
     return relation.id if relation and partition_of(names.catalog, relation.id) else None
 
 
-def bind_for_partition(work: Work, bind: Callable[[], None]) -> None:
+def bind_for_partition(ddl: DdlContext, bind: Callable[[], None]) -> None:
     """Calls `bind`, the binder of the statement. If that names a partition, `bind` sees a table in its place."""
-    statement = work.statement.node
+    statement = ddl.statement.node
     if "DropStmt" in statement:
-        _require_not_inherited(work.names, statement["DropStmt"])
-    if (number := _named_partition(work.names, statement)) is None:
+        _require_not_inherited(ddl.names, statement["DropStmt"])
+    if (number := _named_partition(ddl.names, statement)) is None:
         bind()
         return
     for item in statement.get("AlterTableStmt", {}).get("cmds", ()):
-        _require_own_triggers(work.names.catalog, number, item["AlterTableCmd"])
-        _require_own_constraint(work.names, number, item["AlterTableCmd"])
+        _require_own_triggers(ddl.names.catalog, number, item["AlterTableCmd"])
+        _require_own_constraint(ddl.names, number, item["AlterTableCmd"])
         if item["AlterTableCmd"]["subtype"] == "AT_DisableTrigAll":
-            work.notice(
-                "the foreign keys of a partition are checked unless its partitioned table disables all triggers"
-            )
-    work.names = work.queries.names = work.names_in(with_table_for(work.names.catalog, number))
+            ddl.notice("the foreign keys of a partition are checked unless its partitioned table disables all triggers")
+    ddl.names = ddl.queries.names = ddl.names_in(with_table_for(ddl.names.catalog, number))
     bind()
-    work.definition.steps = [
+    ddl.definition.steps = [
         ChangeCatalog(partial(altered, number=number, apply=step.apply)) if isinstance(step, ChangeCatalog) else step
-        for step in work.definition.steps
+        for step in ddl.definition.steps
     ]
 
 

@@ -110,13 +110,13 @@ def _listed(declared: Declared, is_array: bool) -> Declared:
 def _cached(resolve: _Resolve, checked: list[_Resolve]) -> Callable[[Frame], Declared]:
     """Looks the type up once for a catalog and a search path."""
     checked.append(resolve)
-    known: tuple[object, Declared] = None, (None, None)
+    cached: tuple[object, Declared] = None, (None, None)
 
     def find(frame: Frame) -> Declared:
-        nonlocal known
-        key, last = (frame.rows.catalog.version, frame.session.scope), known
+        nonlocal cached
+        key, last = (frame.rows.catalog.version, frame.session.scope), cached
         if last[0] != key:
-            last = known = key, resolve(frame.sql.names())
+            last = cached = key, resolve(frame.sql.names())
         return last[1]
 
     return find

@@ -51,7 +51,7 @@ from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, option_flag, option_text
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
 from phantomdb.frontends.sql.routines.embedded import unplaced
 from phantomdb.frontends.sql.routines.inlining import inside, result_types
@@ -75,11 +75,11 @@ _MODES = {"DEFAULT": "i", "IN": "i", "OUT": "o", "TABLE": "o", "INOUT": "b", "VA
 _PSEUDO_TYPES = {"any", "event_trigger", "internal"}
 
 
-def bind_create_function(work: Work, node: pg.CreateFunctionStmt) -> None:
+def bind_create_function(ddl: DdlContext, node: pg.CreateFunctionStmt) -> None:
     """CreateFunctionStmt."""
-    only(work, node, "is_procedure", "replace", "funcname", "parameters", "returnType", "options", "sql_body")
+    only(ddl, node, "is_procedure", "replace", "funcname", "parameters", "returnType", "options", "sql_body")
     name, options = (
-        QualifiedName.joined(work.names, names_of(node["funcname"])),
+        QualifiedName.joined(ddl.names, names_of(node["funcname"])),
         [item["DefElem"] for item in node.get("options", ())],
     )
     named = {option["defname"]: option for option in options}
@@ -90,29 +90,29 @@ def bind_create_function(work: Work, node: pg.CreateFunctionStmt) -> None:
     language = option_text(named["language"]).lower() if "language" in named else "sql"
     if language not in ("sql", "plpgsql"):
         raise FeatureNotSupported(f"functions in LANGUAGE {language} are not supported; use sql or plpgsql")
-    is_temporary = is_in_temporary_schema(work, name)
-    schema = temporary_schema(work) if is_temporary else work.names.creation_schema(name.schema).id
+    is_temporary = is_in_temporary_schema(ddl, name)
+    schema = temporary_schema(ddl) if is_temporary else ddl.names.creation_schema(name.schema).id
     function = Function(
         0,
         schema,
         checked_name(name.name),
         (),
         VOID,
-        _body(work, node, named),
+        _body(ddl, node, named),
         is_procedure="is_procedure" in node,
         language=language,
     )
-    function = with_parameters(work, function, node.get("parameters", ()))
-    function = with_generic_types(_with_result(work.names, function, node.get("returnType")))
+    function = with_parameters(ddl, function, node.get("parameters", ()))
+    function = with_generic_types(_with_result(ddl.names, function, node.get("returnType")))
     if "sql_body" in node and language != "sql":
         raise InvalidFunctionDefinition("inline SQL function body only valid for language SQL")
     if "sql_body" in node and any(is_polymorphic(parameter.type) for parameter in function.parameters):
         raise InvalidFunctionDefinition("SQL function with unquoted function body cannot have polymorphic arguments")
-    function = _with_options(work, function, [item for item in options if item["defname"] not in ("as", "language")])
-    work.add(partial(create_function, work=work, function=function, may_replace="replace" in node))
+    function = _with_options(ddl, function, [item for item in options if item["defname"] not in ("as", "language")])
+    ddl.add(partial(create_function, ddl=ddl, function=function, may_replace="replace" in node))
 
 
-def _body(work: Work, node: pg.CreateFunctionStmt, options: dict[str, pg.DefElem]) -> str:
+def _body(ddl: DdlContext, node: pg.CreateFunctionStmt, options: dict[str, pg.DefElem]) -> str:
     """The text of AS, the statements of BEGIN ATOMIC, or the expression of RETURN as a query."""
     if "as" in options:
         if "sql_body" in node:
@@ -124,9 +124,9 @@ def _body(work: Work, node: pg.CreateFunctionStmt, options: dict[str, pg.DefElem
     if "sql_body" not in node:
         raise InvalidFunctionDefinition("no function body specified")
     if "ReturnStmt" not in node["sql_body"]:
-        return _atomic_body(work.statement)
-    start = next(stop for text, _, stop in work.statement.tokens if text.upper() == "RETURN")
-    return f"SELECT {work.statement.between(start)}"
+        return _atomic_body(ddl.statement)
+    start = next(stop for text, _, stop in ddl.statement.tokens if text.upper() == "RETURN")
+    return f"SELECT {ddl.statement.between(start)}"
 
 
 def _atomic_body(statement: Statement) -> str:
@@ -165,7 +165,7 @@ def declared_type(names: Names, type_name: pg.TypeName, *, is_of_aggregate: bool
     return variable_type({**type_name, "setof": False}, names)
 
 
-def with_parameters(work: Work, function: Function, nodes: Sequence[pg.Node]) -> Function:
+def with_parameters(ddl: DdlContext, function: Function, nodes: Sequence[pg.Node]) -> Function:
     passed: list[FunctionParameter] = []
     outputs: list[tuple[str, Type, int | None]] = []
     modes = ""
@@ -173,7 +173,7 @@ def with_parameters(work: Work, function: Function, nodes: Sequence[pg.Node]) ->
         body = item["FunctionParameter"]
         mode, name = _MODES[body["mode"].removeprefix("FUNC_PARAM_")], body.get("name", "")
         mode = "b" if mode == "o" and function.is_procedure else mode  # CALL passes these, too
-        type_, domain = declared_type(work.names, body["argType"], is_of_aggregate=function.language == "internal")
+        type_, domain = declared_type(ddl.names, body["argType"], is_of_aggregate=function.language == "internal")
         if type_ == RECORD and mode != "o" and function.language == "sql":
             raise InvalidFunctionDefinition("SQL functions cannot have arguments of type record")
         if name and (
@@ -188,7 +188,7 @@ def with_parameters(work: Work, function: Function, nodes: Sequence[pg.Node]) ->
                 raise InvalidFunctionDefinition("VARIADIC parameter must be an array, and the last input parameter")
             default = None
             if "defexpr" in body:
-                default = _default(work, Written.behind_word(work.statement, body["defexpr"]), type_, name)
+                default = _default(ddl, Written.behind_word(ddl.statement, body["defexpr"]), type_, name)
             elif passed and passed[-1].default is not None:
                 raise InvalidFunctionDefinition(
                     "input parameters after one with a default value must also have defaults"
@@ -205,15 +205,15 @@ def with_parameters(work: Work, function: Function, nodes: Sequence[pg.Node]) ->
     )
 
 
-def _default(work: Work, written: Written, type_: Type, name: str) -> StoredExpression:
+def _default(ddl: DdlContext, written: Written, type_: Type, name: str) -> StoredExpression:
     """The default of a polymorphic parameter keeps its own type."""
     if not is_polymorphic(type_) and type_ != RECORD:
-        return x.default(work.queries, written, type_, name, x.Columns("", ()))
+        return x.default(ddl.queries, written, type_, name, x.Columns("", ()))
     cast = written.node.get("TypeCast")
     is_unknown = cast is not None and name_of_type(cast["typeName"]) == "unknown"  # as pg_dump writes it
     if "isnull" in (cast["arg"] if cast and is_unknown else written.node).get("A_Const", ()):
         return StoredExpression("NULL", plan.Literal(NULL, None))
-    own = x.converted(work.queries, written, x.Columns("", ()))
+    own = x.converted(ddl.queries, written, x.Columns("", ()))
     if deduced([type_], [own.bound.type]) is None:
         raise DatatypeMismatch(f"argument of DEFAULT must be type {type_}, not type {own.bound.type}")
     return own
@@ -257,7 +257,7 @@ def _with_result(names: Names, function: Function, returned: pg.TypeName | None)
     return replace(function, result=result, is_set=is_set, domains=() if domain is None else (domain,))
 
 
-def _with_options(work: Work, function: Function, options: Sequence[pg.DefElem]) -> Function:
+def _with_options(ddl: DdlContext, function: Function, options: Sequence[pg.DefElem]) -> Function:
     """IMMUTABLE, STRICT, SET and so on."""
     for option in options:
         name = option["defname"]
@@ -269,37 +269,37 @@ def _with_options(work: Work, function: Function, options: Sequence[pg.DefElem])
             function = replace(function, is_definer=option_flag(option))
         elif name == "set":
             body = option["arg"]["VariableSetStmt"]
-            setting, value = stored_setting(body, work.queries.configuration)
+            setting, value = stored_setting(body, ddl.queries.configuration)
             others = (
                 [] if body["kind"] == "VAR_RESET_ALL" else [item for item in function.settings if item[0] != setting]
             )
             function = replace(function, settings=tuple(others if value is None else [*others, (setting, value)]))
         elif name == "window":
-            work.notice("WINDOW has no effect here")
+            ddl.notice("WINDOW has no effect here")
         elif name not in _NO_EFFECT:
             raise FeatureNotSupported(f"{name.upper()} of a function is not supported")
     return function
 
 
-def create_function(catalog: Catalog, work: Work, function: Function, may_replace: bool) -> Change:
+def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_replace: bool) -> Change:
     signature = signature_of(function, catalog)
     old = _with_types(catalog, catalog.functions(function.schema, function.name), signature.arguments)
     if old is None:
-        function = replace(function, id=catalog.new_id(), owned_by="" if work.rights is None else str(work.rights.role))
+        function = replace(function, id=catalog.new_id(), owned_by="" if ddl.rights is None else str(ddl.rights.role))
         change = Change(catalog.with_object(function), created=function.id)
     elif may_replace:
-        work.require_owner(old)
+        ddl.require_owner(old)
         if _has_documents_for_json(old):  # stored calls pass and expect documents
             function = _with_documents_for_json(function)
             signature = signature_of(function, catalog)
         _require_same_use(old, function, catalog)
         function = replace(function, comment=old.comment, id=old.id, grants=old.grants, owned_by=old.owned_by)
-        change = with_replaced(work, catalog, function)
+        change = with_replaced(ddl, catalog, function)
     else:
         raise DuplicateFunction(f'function "{function.name}" already exists with same argument types')
     try:
         if function.aggregate is None:
-            _check_body(work, change.catalog, function, signature)
+            _check_body(ddl, change.catalog, function, signature)
     except QueryError as error:
         unplaced(error)
         raise
@@ -360,16 +360,16 @@ def _require_same_use(old: Function, new: Function, catalog: Catalog) -> None:
             raise InvalidFunctionDefinition("cannot change return type of existing function; drop it first")
 
 
-def _check_body(work: Work, catalog: Catalog, function: Function, signature: Signature) -> None:
+def _check_body(ddl: DdlContext, catalog: Catalog, function: Function, signature: Signature) -> None:
     """Raises what can be known without running it. The names in PL/pgSQL are looked up when they are reached."""
     program = compiled(function, signature)
-    if work.queries.configuration is not None and work.queries.configuration.show("check_function_bodies") == "off":
+    if ddl.queries.configuration is not None and ddl.queries.configuration.show("check_function_bodies") == "off":
         return
     path = dict(function.settings).get("search_path")
     has_open_types = any(is_polymorphic(type_) or type_ == RECORD for type_ in signature.arguments)
     if path is not None or has_open_types:  # names and types are those of the call
         return
-    names = work.names_in(catalog)
+    names = ddl.names_in(catalog)
     for find_type in program.types:
         with suppress(UndefinedObject, UndefinedTable):  # a later statement of the migration may create it
             find_type(names)
@@ -406,28 +406,28 @@ def _types_of(queries: QueryBinder, node: pg.Node) -> list[Type | None]:
 # -------------------------------------------------------------------- ALTER
 
 
-def bind_alter_function(work: Work, node: pg.AlterFunctionStmt) -> None:
+def bind_alter_function(ddl: DdlContext, node: pg.AlterFunctionStmt) -> None:
     """AlterFunctionStmt."""
-    function = existing_function(work, node["func"], node["objtype"])
-    work.require_owner(function)
+    function = existing_function(ddl, node["func"], node["objtype"])
+    ddl.require_owner(function)
     if function.aggregate is not None:
         raise WrongObjectType(f'"{function.name}" is an aggregate function')
-    function = _with_options(work, function, [item["DefElem"] for item in node["actions"]])
-    work.add(lambda catalog: with_replaced(work, catalog, function))
+    function = _with_options(ddl, function, [item["DefElem"] for item in node["actions"]])
+    ddl.add(lambda catalog: with_replaced(ddl, catalog, function))
 
 
-def existing_function(work: Work, body: pg.ObjectWithArgs, kind: str) -> Function:
+def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str) -> Function:
     """The routine that an ObjectWithArgs names; `kind`: one of KINDS. UndefinedFunction, WrongObjectType;
     AmbiguousFunction: several have the name."""
-    path, catalog, word = names_of(body["objname"]), work.names.catalog, KINDS[kind]
-    functions, shown = functions_named(work.names, path), ".".join(path)
+    path, catalog, word = names_of(body["objname"]), ddl.names.catalog, KINDS[kind]
+    functions, shown = functions_named(ddl.names, path), ".".join(path)
     if body.get("args_unspecified"):
         functions = [item for item in functions if item.is_procedure is (word == "procedure") or not word]
         if len({item.signature for item in functions}) > 1:
             raise AmbiguousFunction(f'function name "{shown}" is not unique; add the types of its arguments')
         function = next(iter(functions), None)
     else:
-        named = [declared_type(work.names, item["TypeName"], is_of_aggregate=True) for item in body.get("objargs", ())]
+        named = [declared_type(ddl.names, item["TypeName"], is_of_aggregate=True) for item in body.get("objargs", ())]
         types = [current_type(type_, catalog) for type_, _ in named]
         swapped = [
             (JSON if type_.data_type.name == "json" else JSON_TEXT) if type_.is_json else type_ for type_ in types

@@ -46,13 +46,13 @@ class Invocation(NamedTuple):
 
 
 class _Candidate(NamedTuple):
-    """`types`: what each written argument has to become. `is_spread`: the last ones are the items of VARIADIC."""
+    """`types`: what each written argument has to become. `is_expanded`: the last ones are the items of VARIADIC."""
 
     function: Function
     signature: Signature
     places: list[int]
     types: list[Type]
-    is_spread: bool
+    is_expanded: bool
 
 
 def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
@@ -198,10 +198,10 @@ def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
     for candidate in candidates:
         same = next((other for other in visible if other.types == candidate.types), None)
         if same is None or (
-            same.function.schema == candidate.function.schema and same.is_spread is candidate.is_spread
+            same.function.schema == candidate.function.schema and same.is_expanded is candidate.is_expanded
         ):
             visible.append(candidate)
-        elif same.function.schema == candidate.function.schema and same.is_spread:
+        elif same.function.schema == candidate.function.schema and same.is_expanded:
             visible[visible.index(same)] = candidate
     return visible
 
@@ -270,7 +270,7 @@ def _built_in_wins(name: str, values: list[plan.Expression], candidate: _Candida
 def _with_arguments(
     binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression], position: int | None
 ) -> Invocation:
-    function, signature, places, types, is_spread = candidate
+    function, signature, places, types, is_expanded = candidate
     if function.is_generic:
         return _instantiated(binder, candidate, values, position)
     values = [
@@ -278,7 +278,7 @@ def _with_arguments(
         for value, type_ in zip(values, types, strict=True)
     ]
     given = dict(zip(places, values, strict=True))
-    if is_spread:
+    if is_expanded:
         last = places[-1]
         given[last] = plan.Call(signature.arguments[last], "array", tuple(values[last:]))
     arguments = [
@@ -295,7 +295,7 @@ def _instantiated(
 ) -> Invocation:
     """The call of a generic function, whose defaults take part in deciding its types. Raises DatatypeMismatch if the
     arguments do not decide them."""
-    function, signature, places, declared, is_spread = candidate
+    function, signature, places, declared, is_expanded = candidate
     defaults = {
         at: parameter.default.bound
         for at, parameter in enumerate(function.parameters)
@@ -318,7 +318,7 @@ def _instantiated(
         is_explicit = is_list(value) or wanted == REGCLASS
         arguments.append(binder.builder.cast(value, wanted, is_explicit=is_explicit, position=position))
     by_place = dict(zip([*places, *defaults], arguments, strict=True))
-    if is_spread:
+    if is_expanded:
         items = arguments[places[-1] :]
         if is_polymorphic(declared[-1]) and items[0].type.element is not None:
             raise _undecided(signature.arguments[-1], items[0].type, position)

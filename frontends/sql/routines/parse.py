@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.frontends.sql.binding.datatypes import type_named
-from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_moment
+from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_timestamp
 from phantomdb.frontends.sql.syntax.parse import parsed
 
 if TYPE_CHECKING:
@@ -156,7 +156,7 @@ class _Editor:
         while index < end:
             is_statement = index == first or words[index - 1] in _BEFORE_STATEMENT
             if words[index + 1 : index + 5] == ["as", "of", "system", "time"]:
-                stop = end_of_moment(self.data, self.tokens, index + 5) + 1
+                stop = end_of_timestamp(self.data, self.tokens, index + 5) + 1
                 index = self._stand_in(index, stop, f'"{MARK}{len(self.stand_ins)}"')
             else:
                 index = self._statement(index) if is_statement else index + 1

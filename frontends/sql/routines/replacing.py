@@ -27,13 +27,13 @@ from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import Written
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.routines.inlining import inlined, versioned
 
 
-def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
+def with_replaced(ddl: DdlContext, catalog: Catalog, function: Function) -> Change:
     """Puts `function` in the place of the one with its id."""
     old, catalog = catalog.get(function.id), catalog.with_object(function)
     assert isinstance(old, Function)
@@ -48,13 +48,13 @@ def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
             continue
         if old.owned_by and not _calls(item, function):  # a role's function is inlined into no other
             continue
-        queries = _binder(work, catalog, item.schema)
+        queries = _binder(ddl, catalog, item.schema)
         after = _with_expressions(item, partial(_inlined_anew, queries))
         if isinstance(item, Table):
             indexes = _with_expressions(item.indexes, partial(_inlined_anew, queries, is_indexed=True))
             after = replace(after, indexes=indexes)
         if isinstance(item, Table) and not old.language:
-            after = _bound_anew(work, queries, after)
+            after = _bound_anew(ddl, queries, after)
         if isinstance(item, Table):
             after = _with_indexes(catalog, item, after, builds, function.id if has_new_values else 0)
             after = replace(after, triggers=tuple([_without_steps(trigger, function) for trigger in after.triggers]))
@@ -63,9 +63,9 @@ def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
     for item in list(catalog.objects.values()) if not old.language else ():
         view = item.materialized if isinstance(item, Table) else item
         if isinstance(view, View) and _names_function(catalog, view.text):
-            with _or_notice(work, f"view {view.name}"):
+            with _or_notice(ddl, f"view {view.name}"):
                 catalog = with_views_over(
-                    work.names,
+                    ddl.names,
                     Change(
                         catalog, (RebindView(view.id), *[RebindView(over.id) for over in views_over(catalog, view.id)])
                     ),
@@ -77,10 +77,10 @@ def _calls(item: object, function: Function) -> bool:
     return any(plan.called_routine(part) == function.id for part in parts_of(item))
 
 
-def _binder(work: Work, catalog: Catalog, schema: int) -> QueryBinder:
+def _binder(ddl: DdlContext, catalog: Catalog, schema: int) -> QueryBinder:
     own = catalog.schema_by_id(schema)
     return QueryBinder(
-        Builder(), Names(catalog, catalog.objects[own.database].name, [*work.names.search_path, own.name])
+        Builder(), Names(catalog, catalog.objects[own.database].name, [*ddl.names.search_path, own.name])
     )
 
 
@@ -142,12 +142,12 @@ def _with_indexes(catalog: Catalog, before: Table, after: Table, builds: list[Ro
 # -------------------------------------------------------------------- what release 799e944 has stored
 
 
-def _bound_anew(work: Work, queries: QueryBinder, table: Table) -> Table:
+def _bound_anew(ddl: DdlContext, queries: QueryBinder, table: Table) -> Table:
     """That release kept no trace of the functions that it inlined, so expressions are bound again from their texts."""
 
     def change(stored: StoredExpression) -> StoredExpression:
         if stored.with_calls is None and _names_function(queries.names.catalog, stored.text):
-            with _or_notice(work, f"{stored.text} in table {table.name}"):
+            with _or_notice(ddl, f"{stored.text} in table {table.name}"):
                 again = x.converted(queries, Written.stored(stored), x.Columns.of(table))
                 return again.changed(lambda bound: queries.builder.assign(bound, stored.bound.type, table.name))
         return stored
@@ -162,11 +162,11 @@ def _names_function(catalog: Catalog, text: str) -> bool:
 
 
 @contextmanager
-def _or_notice(work: Work, what: str) -> Iterator[None]:
+def _or_notice(ddl: DdlContext, what: str) -> Iterator[None]:
     try:
         yield
     except QueryError as error:
-        work.notice(f"{what} keeps the functions that it was defined with; define it again: {error}")
+        ddl.notice(f"{what} keeps the functions that it was defined with; define it again: {error}")
 
 
 def _without_steps(trigger: Trigger, function: Function) -> Trigger:

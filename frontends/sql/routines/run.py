@@ -166,13 +166,13 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
             return RETURN
         if not result.has_rows:
             raise InvalidFunctionDefinition(f"return type mismatch in function declared to return {signature.result}")
-        if (known := fitting)[0] is not row:
+        if (cached := fitting)[0] is not row:
             types = [None if type_ == TEXT else type_ for type_ in result.types]
-            known = fitting = row, tuple(result_types(function, signature, types)) == (signature.result,)
+            cached = fitting = row, tuple(result_types(function, signature, types)) == (signature.result,)
         rows, first = result.fetchall() if function.is_set else result.fetchmany(1), result.types[0]
         frame.returned = [
             converted(held_value(values[0], first), first, signature.result)
-            if known[1]
+            if cached[1]
             else converted(values, row, signature.result)
             for values in rows
         ]

@@ -205,9 +205,11 @@ class Compiler:
         path = _path(place["A_Indirection"]["arg"] if steps else place, statement) or []
         has_subscripts = any("A_Indices" in step for step in steps)
         # the names after those of a variable or its field are of parts of that value
-        known = next((count for count in range(len(path), 1, -1) if names.find(path[:count])), len(path))
-        if has_subscripts or known < len(path):
-            return _assigning(self._target(path[:known], names), ChangedElement(f"{written}, {text}", names, known))
+        name_count = next((count for count in range(len(path), 1, -1) if names.find(path[:count])), len(path))
+        if has_subscripts or name_count < len(path):
+            return _assigning(
+                self._target(path[:name_count], names), ChangedElement(f"{written}, {text}", names, name_count)
+            )
         return _assigning(self._target([*path, *names_of(steps)], names), EmbeddedExpression(text, names))
 
     def _getdiag(self, node: pl.StmtGetdiag, names: Namespace) -> Run:
@@ -681,16 +683,16 @@ def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
     slot, name = target.variable.slot, target.field
     if name is None:
         return lambda frame: frame.assign(target, *expression.value(frame))
-    known: tuple[Type | None, Type | None, int, Callable[[Any], Any]] = None, None, 0, bool
+    cached: tuple[Type | None, Type | None, int, Callable[[Any], Any]] = None, None, 0, bool
 
     def run(frame: Frame) -> None:
-        nonlocal known
+        nonlocal cached
         value, source = expression.value(frame)
-        row, values, (known_row, known_source, position, convert) = frame.types[slot], frame.values[slot], known
-        if row is not known_row or source is not known_source or values is None:
+        row, values, (cached_row, cached_source, position, convert) = frame.types[slot], frame.values[slot], cached
+        if row is not cached_row or source is not cached_source or values is None:
             frame.assign(target, value, source)
             composite, position = frame.field(target.variable, name)
-            known = row, source, position, field_converter(source, composite.types[position])
+            cached = row, source, position, field_converter(source, composite.types[position])
             return
         values = list(values)
         values[position] = None if value is None else convert(value)
@@ -751,11 +753,11 @@ class _Dynamic:
 
 def _dynamic(text: pl.Node, node: pl.AnyExecute, names: Namespace) -> _Rows:
     dynamic = _Dynamic(text, node, names)
-    known: Bounded[str, list[EmbeddedStatement]] = Bounded(DYNAMIC_TEXTS)
+    cached: Bounded[str, list[EmbeddedStatement]] = Bounded(DYNAMIC_TEXTS)
 
     def run(frame: Frame) -> tuple[Result, Type]:
         (written, inner), outcome = dynamic.evaluated(frame), (Result(), TEXT)
-        for statement in known.get(written) or known.put(
+        for statement in cached.get(written) or cached.put(
             written, [embedded(item.text, dynamic.namespace) for item in split(written)]
         ):
             outcome = statement.run(inner)
@@ -767,14 +769,14 @@ def _dynamic(text: pl.Node, node: pl.AnyExecute, names: Namespace) -> _Rows:
 def _dynamic_cursor(node: pl.StmtOpen, names: Namespace) -> Callable[[Frame], cursors.Opened]:
     """OPEN ... FOR EXECUTE"""
     dynamic = _Dynamic(node["dynquery"], node, names)
-    known: Bounded[str, cursors.Query] = Bounded(DYNAMIC_TEXTS)
+    cached: Bounded[str, cursors.Query] = Bounded(DYNAMIC_TEXTS)
 
     def run(frame: Frame) -> cursors.Opened:
         written, inner = dynamic.evaluated(frame)
-        if (query := known.get(written)) is None:
+        if (query := cached.get(written)) is None:
             if len(statements := split(written)) != 1:
                 raise InvalidCursorDefinition("a cursor needs exactly one query")
-            query = known.put(written, cursors.Query(statements[0].text, dynamic.namespace))
+            query = cached.put(written, cursors.Query(statements[0].text, dynamic.namespace))
         return query.run(inner)
 
     return run

@@ -23,7 +23,7 @@ from phantomdb.core.values import TEXT
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of, only
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import names_of
 
@@ -35,15 +35,15 @@ _SUPPRESSING = "suppress_redundant_updates_trigger"
 _BUILT_IN = (_SUPPRESSING, "tsvector_update_trigger", "tsvector_update_trigger_column")
 
 
-def bind_create_trigger(work: Work, node: pg.CreateTrigStmt) -> None:
+def bind_create_trigger(ddl: DdlContext, node: pg.CreateTrigStmt) -> None:
     """CreateTrigStmt."""
     if "constrrel" in node:
         raise FeatureNotSupported("FROM of a constraint trigger is not supported")
     clauses = "row timing events whenClause columns args transitionRels isconstraint deferrable initdeferred".split()
-    only(work, node, "replace", "trigname", "relation", "funcname", *clauses)
-    name, events, timing = QualifiedName.of(work.names, node["relation"]), node.get("events", 0), node.get("timing", 0)
-    relation = work.names.relation(name.name, name.schema, name.position)
-    work.require_owner(relation)
+    only(ddl, node, "replace", "trigname", "relation", "funcname", *clauses)
+    name, events, timing = QualifiedName.of(ddl.names, node["relation"]), node.get("events", 0), node.get("timing", 0)
+    relation = ddl.names.relation(name.name, name.schema, name.position)
+    ddl.require_owner(relation)
     table = table_for(relation) if isinstance(relation, View) else relation
     if table.is_flexible:
         raise FeatureNotSupported("triggers on collections are not supported", position=name.position)
@@ -68,11 +68,11 @@ def bind_create_trigger(work: Work, node: pg.CreateTrigStmt) -> None:
     _require_kind(relation, trigger, node)
     trigger = _with_transition_tables(relation, trigger, node)
     if "whenClause" in node:
-        trigger = replace(trigger, condition=_condition(work, table, node["whenClause"], trigger.for_statement))
-    trigger = _with_function(work, trigger, names_of(node["funcname"]))
+        trigger = replace(trigger, condition=_condition(ddl, table, node["whenClause"], trigger.for_statement))
+    trigger = _with_function(ddl, trigger, names_of(node["funcname"]))
     trigger = replace(trigger, columns=tuple([column_of(table, column).id for column in columns]))
     _require_rows(trigger)
-    work.add(lambda catalog: create_trigger(catalog, table.id, trigger, "replace" in node))
+    ddl.add(lambda catalog: create_trigger(catalog, table.id, trigger, "replace" in node))
 
 
 def _require_kind(relation: Table | View, trigger: Trigger, node: pg.CreateTrigStmt) -> None:
@@ -119,8 +119,8 @@ def _with_transition_tables(relation: Table | View, trigger: Trigger, node: pg.C
     return trigger
 
 
-def _with_function(work: Work, trigger: Trigger, path: list[str]) -> Trigger:
-    function = next((item for item in functions_named(work.names, path) if not item.parameters), None)
+def _with_function(ddl: DdlContext, trigger: Trigger, path: list[str]) -> Trigger:
+    function = next((item for item in functions_named(ddl.names, path) if not item.parameters), None)
     if function is None and path[-1] in _BUILT_IN and path[:-1] in ([], ["pg_catalog"]):
         return _with_built_in(trigger, path[-1])
     if function is None:
@@ -143,7 +143,7 @@ def _with_built_in(trigger: Trigger, name: str) -> Trigger:
     return replace(trigger, built_in=name)
 
 
-def _condition(work: Work, table: Table, node: pg.Node, for_statement: bool) -> StoredExpression:
+def _condition(ddl: DdlContext, table: Table, node: pg.Node, for_statement: bool) -> StoredExpression:
     """WHEN, over the new and the old row."""
     new, old = (
         [(column.name, plan.Column(column.type, first + column.id, column.name)) for column in table.columns]
@@ -157,7 +157,7 @@ def _condition(work: Work, table: Table, node: pg.Node, for_statement: bool) -> 
             Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))]),
         ]
     )
-    condition = x.condition(work.queries, Written.enclosed(work.statement, node), columns, x.WHEN)
+    condition = x.condition(ddl.queries, Written.enclosed(ddl.statement, node), columns, x.WHEN)
     if for_statement and columns_of(condition) - {OPERATION}:
         raise InvalidObjectDefinition("statement trigger's WHEN condition cannot reference column values")
     return condition
@@ -177,17 +177,17 @@ def _require_rows(trigger: Trigger) -> None:
                 raise InvalidObjectDefinition("DELETE trigger's WHEN condition cannot reference NEW values")
 
 
-def drop_triggers(work: Work, paths: list[list[str]], if_exists: bool) -> None:
+def drop_triggers(ddl: DdlContext, paths: list[list[str]], if_exists: bool) -> None:
     """Each path ends with the table and the trigger."""
     for *schema, table, name in paths:
         relation = (
-            work.names.find(table, work.names.schema_in([*schema, table]))
-            if work.names.has_schema([*schema, table])
+            ddl.names.find(table, ddl.names.schema_in([*schema, table]))
+            if ddl.names.has_schema([*schema, table])
             else None
         )
         has_trigger = isinstance(relation, Table | View) and any(trigger.name == name for trigger in relation.triggers)
         if if_exists and not has_trigger:
-            work.notice(f'trigger "{name}" for relation "{table}" does not exist, skipping')
+            ddl.notice(f'trigger "{name}" for relation "{table}" does not exist, skipping')
             continue
-        number = work.names.relation(table, work.names.schema_in([*schema, table])).id
-        work.add(partial(drop_trigger, table=number, name=name))
+        number = ddl.names.relation(table, ddl.names.schema_in([*schema, table])).id
+        ddl.add(partial(drop_trigger, table=number, name=name))

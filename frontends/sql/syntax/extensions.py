@@ -7,7 +7,7 @@
 - fields of documents as columns of an index, of FOREIGN KEY and of REFERENCES: (address.zip)
 - a parameter as the file of COPY: a text of MARK and its number
 - ISOLATION LEVEL SNAPSHOT for REPEATABLE READ
-- PARTITION BY HASH and REMOVE PARTITIONING in ALTER TABLE: a constraint with the name SPREAD
+- PARTITION BY HASH and REMOVE PARTITIONING in ALTER TABLE: a constraint with the name SHARD_KEY
 - CREATE DATABASE IF NOT EXISTS: an option of CREATE DATABASE
 - a comment between the lines of one text, which PostgreSQL allows and libpg_query does not
 
@@ -28,7 +28,7 @@ from phantomdb.core.errors.statements import SyntaxFailure, UndefinedParameter
 MAX_PARAMETERS = 65_535
 # Marks placeholders in names and texts for the parser; statements that have such may not contain it.
 MARK = "\x01"
-SPREAD = MARK + "spread"
+SHARD_KEY = MARK + "spread"
 
 # What may need editing; most statements have nothing of it and go to the parser as they are.
 # It is matched against the text in upper case, and each branch begins with a literal: both make the search quick.
@@ -251,22 +251,22 @@ class _Editor:
         while name > 1 and self.words[name - 1] == b".":
             name -= 2
         start = self.tokens[name][1]
-        last = self._end_of_moment(index + 4)
+        last = self._end_of_timestamp(index + 4)
         inner = _Editor(self.data, self.tokens)  # it shares the numbers of parameters
         inner.numbers = self.numbers
         inner._copied = self.tokens[index + 4][1] if last >= index + 4 else len(self.data)
         for position in range(index + 4, last + 1):
             inner._edited(position, False)
-        moment_stop = self.tokens[last][2]
-        inner._copy(max(inner._copied, moment_stop))
-        self._replace(self.tokens[index][1], moment_stop, b"")
+        timestamp_stop = self.tokens[last][2]
+        inner._copy(max(inner._copied, timestamp_stop))
+        self._replace(self.tokens[index][1], timestamp_stop, b"")
         location = self._location(start)
         if location in self.parsed.as_of or self.tokens[name][0] not in (sql_text.WORD, sql_text.NAME):
             raise SyntaxFailure("AS OF SYSTEM TIME must follow the name of a table", position=self.tokens[index][1])
         self.parsed.as_of[location] = self._size, b"".join(inner._out)
         return last
 
-    def _end_of_moment(self, index: int) -> int:
+    def _end_of_timestamp(self, index: int) -> int:
         """The last token of a value: [sign] constant, parameter, call or (...), with casts, and + or - another one."""
         count = len(self.tokens)
         while index < count:
@@ -312,11 +312,13 @@ class _Editor:
             return len(self.tokens)
         if self.words[0] == b"ALTER" and self.words[index : index + 3] == [b"PARTITION", b"BY", b"HASH"]:
             self._replace(
-                self.tokens[index][1], self.tokens[index + 2][2], b'ADD CONSTRAINT "%s" UNIQUE' % SPREAD.encode()
+                self.tokens[index][1], self.tokens[index + 2][2], b'ADD CONSTRAINT "%s" UNIQUE' % SHARD_KEY.encode()
             )
             return index + 2
         if self.words[0] == b"ALTER" and self.words[index : index + 2] == [b"REMOVE", b"PARTITIONING"]:
-            self._replace(self.tokens[index][1], self.tokens[index + 1][2], b'DROP CONSTRAINT "%s"' % SPREAD.encode())
+            self._replace(
+                self.tokens[index][1], self.tokens[index + 1][2], b'DROP CONSTRAINT "%s"' % SHARD_KEY.encode()
+            )
             return index + 1
         if word == b"ENFORCED":
             is_not = self.words[index - 1] == b"NOT"
@@ -398,6 +400,6 @@ class _Editor:
         self._replace(start, stop, b'"' + text.replace(b'"', b'""') + b'"')
 
 
-def end_of_moment(data: bytes, tokens: list[tuple[int, int, int]], first: int) -> int:
-    """The index of the last token of the moment that begins at `first`, behind AS OF SYSTEM TIME."""
-    return _Editor(data, tokens)._end_of_moment(first)
+def end_of_timestamp(data: bytes, tokens: list[tuple[int, int, int]], first: int) -> int:
+    """The index of the last token of the timestamp that begins at `first`, behind AS OF SYSTEM TIME."""
+    return _Editor(data, tokens)._end_of_timestamp(first)

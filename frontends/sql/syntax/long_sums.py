@@ -31,7 +31,7 @@ def grouped(text: str) -> tuple[str, list[int]] | None:
     if text.count("+") <= MOST_TERMS:
         return None
     data, tokens = text.encode(), sql_text.tokens(text)
-    if sum([data[at] == _PLUS for _, at, _ in tokens]) <= MOST_TERMS:  # the others are in texts, such as moments
+    if sum([data[at] == _PLUS for _, at, _ in tokens]) <= MOST_TERMS:  # the others are in texts, such as timestamps
         return None
     inserted: list[tuple[int, bytes]] = []
     runs: list[list[tuple[int, int]]] = [[]]  # the terms of the sum at each depth, outermost first

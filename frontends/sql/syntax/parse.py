@@ -282,7 +282,7 @@ class Statement(Struct, dict=True):
 
     @cached_property
     def as_of(self) -> dict[int, pg.Node]:
-        """The moments of AS OF SYSTEM TIME, by the locations of the tables' names. May raise SyntaxFailure."""
+        """The timestamps of AS OF SYSTEM TIME, by the locations of the tables' names. May raise SyntaxFailure."""
         return {location: self._expression(start, text) for location, (start, text) in self._parsed.as_of.items()}
 
     def _expression(self, start: int, text: bytes) -> pg.Node:

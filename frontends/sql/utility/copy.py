@@ -67,7 +67,7 @@ _KINDS = {
     "binary": "binary",
 }
 _OPTIONS = {"format", "delimiter", "null", "header", "quote", "escape", "encoding", "freeze"}
-_FOUND_OUT = {"format", "delimiter", "null", "header", "quote", "encoding", "decimal", "dates", "skip", "sheet"}
+_DIALECT_OPTIONS = {"format", "delimiter", "null", "header", "quote", "encoding", "decimal", "dates", "skip", "sheet"}
 _FORCING = ("force_quote", "force_null", "force_not_null")  # these name columns
 _UNSUPPORTED = {"on_error", "default", "log_verbosity", "reject_limit"}
 
@@ -97,23 +97,23 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
         file = open_file(file, "is_from" in node) or file
     if isinstance(file, str):
         sql.session.identity.require(Role.ADMIN, "use files of the server")
-    form, (table, columns) = _stated(sql, node), _target(sql, node)
+    file_format, (table, columns) = _stated(sql, node), _target(sql, node)
     if table is not None and "is_from" in node:
         with (
             nullcontext(file)
             if isinstance(file, str)
             else spooled(file, sql.session.engine.store.options.temporary_folder) as path
         ):
-            return _load(sql, statement, table, columns, path, form)
-    if table is not None and table.is_flexible and form.kind == "jsonl" and not columns:
+            return _load(sql, statement, table, columns, path, file_format)
+    if table is not None and table.is_flexible and file_format.kind == "jsonl" and not columns:
         from phantomdb.core.files.documents import export_documents
 
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
-    form = replace(form, styles=sql.session.scope.styles)
+    file_format = replace(file_format, styles=sql.session.scope.styles)
     count = sql.stream(
-        _source(statement, table, columns, form),
-        lambda rows: export(rows, file, form) if isinstance(file, str) else write(rows, file, form),
+        _source(statement, table, columns, file_format),
+        lambda rows: export(rows, file, file_format) if isinstance(file, str) else write(rows, file, file_format),
         parameters,
     )
     return Result(tag="COPY", row_count=count)
@@ -126,14 +126,14 @@ def stream_of(sql: BaseSqlSession, statement: Statement) -> tuple[bool, bool, in
     if "filename" in node:
         return None
     try:
-        form, (table, columns) = _stated(sql, node), _target(sql, node)
-        is_binary = form.kind not in ("text", "csv", "jsonl")
+        file_format, (table, columns) = _stated(sql, node), _target(sql, node)
+        is_binary = file_format.kind not in ("text", "csv", "jsonl")
         if table is not None and "is_from" in node:
             _load_nothing(sql, statement, table, columns)
             return True, is_binary, len(columns or _stored_names(table))
         from phantomdb.frontends.sql.descriptions import describe
 
-        described = describe(sql, _source(statement, table, columns, form), ()).columns
+        described = describe(sql, _source(statement, table, columns, file_format), ()).columns
     except QueryError as error:
         raise statement.placed(error) from None
     if described is None:
@@ -152,12 +152,14 @@ def _stated(sql: BaseSqlSession, node: pg.CopyStmt) -> FileFormat:
     """The format that the options state. A client's own data is in its encoding."""
     options, is_read = node.get("options", []), "is_from" in node
     encoding = "UTF8" if "filename" in node else sql.session.settings.values.get("client_encoding", "UTF8")
-    form = (
-        _format(options, is_read, CODECS[encoding]) if _form_of(options) is None or not is_read else FileFormat("auto")
+    file_format = (
+        _format(options, is_read, CODECS[encoding])
+        if _dialect_of(options) is None or not is_read
+        else FileFormat("auto")
     )
-    if form.kind == "auto" and not is_read:
+    if file_format.kind == "auto" and not is_read:
         raise InvalidParameterValue("FORMAT auto goes with COPY FROM")
-    return form
+    return file_format
 
 
 def _target(sql: BaseSqlSession, node: pg.CopyStmt) -> tuple[Table | None, list[str]]:
@@ -180,12 +182,14 @@ def _stored_names(table: Table) -> list[str]:
     return [column.name for column in table.columns if column.generated is None]
 
 
-def _source(statement: Statement, table: Table | None, columns: list[str], form: FileFormat) -> Statement:
+def _source(statement: Statement, table: Table | None, columns: list[str], file_format: FileFormat) -> Statement:
     """The query of COPY TO. PostgreSQL's formats go by position and have no generated columns, as in COPY FROM."""
     node = statement.node["CopyStmt"]
     if table is None:
         return statement.inner(node["query"])
-    names = _stored_names(table) if form.kind in ("text", "csv", "binary") else [one.name for one in table.columns]
+    names = (
+        _stored_names(table) if file_format.kind in ("text", "csv", "binary") else [one.name for one in table.columns]
+    )
     fields: list[pg.Node] = (
         [{"A_Star": {}}]
         if table.is_flexible and not columns
@@ -224,7 +228,7 @@ def check_file(file: Any) -> None:
         )
 
 
-def _form_of(nodes: list[pg.Node]) -> Dialect | None:
+def _dialect_of(nodes: list[pg.Node]) -> Dialect | None:
     """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
     from phantomdb.core.files.detection.source import Dialect
 
@@ -238,7 +242,7 @@ def _form_of(nodes: list[pg.Node]) -> Dialect | None:
     ).lower()
     if kind not in ("auto", "excel"):
         return None
-    options = options_of(nodes, _FOUND_OUT, f"COPY with FORMAT {kind}")
+    options = options_of(nodes, _DIALECT_OPTIONS, f"COPY with FORMAT {kind}")
     header, skip = options.get("header"), options.get("skip")
     if skip is not None and not skip.isdecimal():
         raise InvalidParameterValue("COPY SKIP is a number of lines", position=location_of(nodes))
@@ -257,12 +261,12 @@ def _form_of(nodes: list[pg.Node]) -> Dialect | None:
 
 
 def _load(
-    sql: BaseSqlSession, statement: Statement, table: Table, columns: list[str], path: str, form: FileFormat
+    sql: BaseSqlSession, statement: Statement, table: Table, columns: list[str], path: str, file_format: FileFormat
 ) -> Result:
     node = statement.node["CopyStmt"]
-    detected = _form_of(node.get("options", []))
+    detected = _dialect_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
-    if table.is_flexible and form.kind == "jsonl":
+    if table.is_flexible and file_format.kind == "jsonl":
         from phantomdb.core.files.detection.source import Dialect
 
         detected = Dialect("jsonl")
@@ -281,19 +285,19 @@ def _load(
         sql.notices += done.notes
         return Result(tag="COPY", row_count=done.rows)
     wanted = tuple(columns or _stored_names(table))
-    if not wanted and form.kind == "csv":
+    if not wanted and file_format.kind == "csv":
         raise FeatureNotSupported("CSV for a table without columns is not supported; use the text or binary format")
-    if unknown := {*form.force_null, *form.force_not_null} - {"*", *wanted}:
+    if unknown := {*file_format.force_null, *file_format.force_not_null} - {"*", *wanted}:
         kind = UndefinedColumn if table.column(min(unknown)) is None else InvalidColumnReference
         raise kind(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
     with nesting_checked():
-        if form.kind == "binary":
+        if file_format.kind == "binary":
             from phantomdb.core.files.formats.binary import batches as binary_batches
 
             names: Sequence[str] = wanted
-            batches = binary_batches(path, names, _types(table, names), form.encoding)
+            batches = binary_batches(path, names, _types(table, names), file_format.encoding)
         else:
-            names, batches = batches_of(path, form, wanted, bool(columns))
+            names, batches = batches_of(path, file_format, wanted, bool(columns))
         batches = _filtered(sql, statement, table, names, batches)
         if isinstance(named, View) and named.partition is not None:
             from phantomdb.frontends.sql.partitions.rows import checked
@@ -346,34 +350,34 @@ def _format(nodes: list[pg.Node], is_read: bool, encoding: str) -> FileFormat:
             raise FeatureNotSupported(f"COPY {name.upper()} with another format than csv")
         if is_read == (name == "force_quote"):
             raise FeatureNotSupported(f"COPY {'FROM' if is_read else 'TO'} with {name.upper()}")
-    form = FileFormat(
+    file_format = FileFormat(
         kind,
         options.get("delimiter", "," if is_csv else "\t"),
         options.get("null", "" if is_csv else "\\N"),
         options.get("quote", '"'),
     )
-    escape = options.get("escape", form.quote)
-    for what, text in (("delimiter", form.delimiter), ("quote", form.quote), ("escape", escape)):
+    escape = options.get("escape", file_format.quote)
+    for what, text in (("delimiter", file_format.delimiter), ("quote", file_format.quote), ("escape", escape)):
         if len(text) != 1 or text in "\r\n" or ord(text) > 127:
             raise InvalidParameterValue(f"COPY {what} must be a single one-byte character")
-    if form.delimiter == form.quote and is_csv:
+    if file_format.delimiter == file_format.quote and is_csv:
         raise InvalidParameterValue("COPY delimiter and quote must be different")
-    if not is_csv and form.delimiter in "\\.abcdefghijklmnopqrstuvwxyz0123456789":
-        raise InvalidParameterValue(f'COPY delimiter cannot be "{form.delimiter}"')
-    if form.delimiter in form.null or "\n" in form.null or "\r" in form.null:
+    if not is_csv and file_format.delimiter in "\\.abcdefghijklmnopqrstuvwxyz0123456789":
+        raise InvalidParameterValue(f'COPY delimiter cannot be "{file_format.delimiter}"')
+    if file_format.delimiter in file_format.null or "\n" in file_format.null or "\r" in file_format.null:
         raise InvalidParameterValue("COPY null representation cannot hold the delimiter or a line break")
     header = options.get("header", "off")
     matches = header.lower() == "match"
     encoding = encoding_named(options["encoding"]) if "encoding" in options else encoding
     return FileFormat(
         kind,
-        form.delimiter,
-        form.null,
-        form.quote,
+        file_format.delimiter,
+        file_format.null,
+        file_format.quote,
         matches or is_true(header, "HEADER"),
         matches,
         encoding,
-        escape != form.quote,
+        escape != file_format.quote,
         escape,
         force_quote=forced.get("force_quote", ()),
         force_null=forced.get("force_null", ()),

@@ -103,7 +103,7 @@ class FastCalls:
         """Register a statement that has run, so that next time it may take the fast path."""
         if type(parameters) is not list:
             return
-        fast: FastStatement | None = self._calls.sql.known(text, parameters)
+        fast: FastStatement | None = self._calls.sql.cached(text, parameters)
         classes = None if fast is None or fast.is_exact else tuple(map(type, parameters))
         if type(fast) is FastRead:
             if isinstance(read := fast.read, RangeQuery):

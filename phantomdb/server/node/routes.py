@@ -18,7 +18,7 @@ def of_statement(sql: SqlSession, text: str, parameters: list[object]) -> Route 
     sequence is certain to leave nothing in its session."""
     from phantomdb.frontends.sql.syntax.parse import split
 
-    fast = sql.known(text, parameters)
+    fast = sql.cached(text, parameters)
     if not (type(fast) is FastRead or (type(fast) is FastChange and not fast.takes_numbers)):
         return None
     return route_of(sql.bind(split(text)[0], parameters).statement, sql.session.catalog)

@@ -182,7 +182,7 @@ def test_a_server_s_loop_may_run_a_narrow_search_but_no_wide_one(db: phantomdb.D
     sql, query = SqlSession(db.session()), "SELECT id FROM t WHERE tags @> ?"
     for _ in range(2):
         assert sql.execute(query, [["7"]]).fetchall() == [(7,)]
-    fast = sql.known(query, [["7"]])
+    fast = sql.cached(query, [["7"]])
     assert isinstance(fast, FastSearch)
     assert fast.brief().run(sql.session, [["8", "all"]]).fetchall() == [(8,)]
     assert fast.brief().run(sql.session, [["all"]]) is None, "too many rows"

@@ -111,7 +111,7 @@ def test_parameters_are_checked_beyond_their_class(sql: SqlSession, type_: str, 
         ("INSERT INTO t (id, a) VALUES (?, ?)", (99, values[0])),
         ("UPDATE t SET b = ? WHERE id = ?", (values[0], 0)),
     ):
-        fast = sql.known(text, parameters)
+        fast = sql.cached(text, parameters)
         assert fast is not None and fast.run(sql.session, parameters) is not None
     for wrong in ({"a": object()}, [object()], *[[1 << 40]] * (type_ == "integer[]")):
         with pytest.raises(QueryError):

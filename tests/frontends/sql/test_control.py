@@ -39,4 +39,4 @@ def test_fast_control_statements_give_the_same_tags_notices_and_errors() -> None
             with pytest.raises(ForeignKeyViolation):
                 answers("begin;", "INSERT INTO t VALUES (8, 9)", "commit")
             assert sql.execute("SELECT count(*) FROM t").scalar() == number + 1 and not sql.session.in_transaction
-        assert isinstance(sql.known("commit", ()), Control)
+        assert isinstance(sql.cached("commit", ()), Control)

@@ -25,7 +25,7 @@ def sql() -> Iterator[SqlSession]:
 
 def prepared(sql: SqlSession, text: str, parameters: tuple[int, ...]) -> PreparedQuery:
     sql.execute(text, parameters)
-    fast = sql.known(text, parameters)
+    fast = sql.cached(text, parameters)
     assert isinstance(fast, FastQuery)
     return fast.prepared
 

@@ -27,7 +27,7 @@ from phantomdb.core.values import RECORD, TEXT, VOID, Enumeration, Kind, Type, a
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import same_shape, without_parameters
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text
-from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
 from phantomdb.frontends.sql.routines.aggregates.support import Bound, support_named
 from phantomdb.frontends.sql.routines.definitions import (
@@ -50,24 +50,24 @@ _VOLATILITIES = ("immutable", "stable", "volatile")
 Options: TypeAlias = "Mapping[str, pg.DefElem]"
 
 
-def bind_create_aggregate(work: Work, node: pg.DefineStmt) -> None:
+def bind_create_aggregate(ddl: DdlContext, node: pg.DefineStmt) -> None:
     """DefineStmt of an aggregate."""
-    only(work, node, "kind", "defnames", "args", "definition", "oldstyle", "replace")
-    name, options = QualifiedName.joined(work.names, names_of(node["defnames"])), _options(work, node)
+    only(ddl, node, "kind", "defnames", "args", "definition", "oldstyle", "replace")
+    name, options = QualifiedName.joined(ddl.names, names_of(node["defnames"])), _options(ddl, node)
     for required in ("stype", "sfunc"):
         if required not in options:
             raise InvalidFunctionDefinition(f"aggregate {required} must be specified")
-    is_temporary = is_in_temporary_schema(work, name)
-    schema = temporary_schema(work) if is_temporary else work.names.creation_schema(name.schema).id
+    is_temporary = is_in_temporary_schema(ddl, name)
+    schema = temporary_schema(ddl) if is_temporary else ddl.names.creation_schema(name.schema).id
     function = Function(0, schema, checked_name(name.name), (), VOID, "aggregate_dummy", language="internal")
-    function = with_parameters(work, function, _parameters(node, options))
+    function = with_parameters(ddl, function, _parameters(node, options))
     declared = [parameter.type for parameter in function.parameters]
-    plain, result = _transition(work, options, "", declared)
+    plain, result = _transition(ddl, options, "", declared)
     moving = None
     if not options.keys().isdisjoint(_OF_MOVING):
         if not options.keys() >= {"mstype", "msfunc", "minvfunc"}:
             raise InvalidFunctionDefinition("a moving aggregate needs all of mstype, msfunc and minvfunc")
-        moving, moving_result = _transition(work, options, "m", declared)
+        moving, moving_result = _transition(ddl, options, "m", declared)
         if not same_shape(result, moving_result):
             raise InvalidFunctionDefinition(
                 f"moving-aggregate implementation returns type {moving_result}, but plain implementation returns "
@@ -75,23 +75,23 @@ def bind_create_aggregate(work: Work, node: pg.DefineStmt) -> None:
             )
     combine = None
     if "combinefunc" in options:
-        combine = _step(work, options["combinefunc"], [plain.state, plain.state]).support
+        combine = _step(ddl, options["combinefunc"], [plain.state, plain.state]).support
     aggregate = Aggregate(plain, moving, combine)
-    used = [work.names.catalog.get(support.function) for support in aggregate.supports]
+    used = [ddl.names.catalog.get(support.function) for support in aggregate.supports]
     volatilities = [item.volatility for item in used if isinstance(item, Function)]
     volatility = max(volatilities, key=_VOLATILITIES.index, default="immutable")
     function = with_generic_types(replace(function, result=result, aggregate=aggregate, volatility=volatility))
-    work.add(partial(create_function, work=work, function=function, may_replace="replace" in node))
+    ddl.add(partial(create_function, ddl=ddl, function=function, may_replace="replace" in node))
 
 
-def _options(work: Work, node: pg.DefineStmt) -> Options:
+def _options(ddl: DdlContext, node: pg.DefineStmt) -> Options:
     options = {}
     for option in (item["DefElem"] for item in node["definition"]):
         name = _OLD_NAMES.get(option["defname"], option["defname"])
         if name in (*_OF_TRANSITION, *_OF_MOVING, *_OTHERS):
             options[name] = option
         else:
-            work.notice(f'aggregate attribute "{name}" not recognized')
+            ddl.notice(f'aggregate attribute "{name}" not recognized')
     if "hypothetical" in options or (node.get("args") and node["args"][1]["Integer"].get("ival", 0) >= 0):
         raise FeatureNotSupported("ordered-set aggregates cannot be defined: their state would need the type internal")
     if "parallel" in options and option_text(options["parallel"]) not in ("safe", "restricted", "unsafe"):
@@ -99,7 +99,7 @@ def _options(work: Work, node: pg.DefineStmt) -> Options:
     if "serialfunc" in options or "deserialfunc" in options:
         raise FeatureNotSupported("SERIALFUNC and DESERIALFUNC are not supported: they are for states of type internal")
     if "sortop" in options:
-        work.notice("SORTOP has no effect here")
+        ddl.notice("SORTOP has no effect here")
     return options
 
 
@@ -128,29 +128,29 @@ def _path(option: pg.DefElem) -> list[str]:
     return names_of(_type_name(option)["names"])
 
 
-def _transition(work: Work, options: Options, prefix: str, declared: Sequence[Type]) -> tuple[Transition, Type]:
+def _transition(ddl: DdlContext, options: Options, prefix: str, declared: Sequence[Type]) -> tuple[Transition, Type]:
     """The options that begin with `prefix`, and the type of the result."""
     own = {name: options[prefix + name] for name in (*_OF_TRANSITION, "invfunc") if prefix + name in options}
-    state, domain = declared_type(work.names, _type_name(own["stype"]))
+    state, domain = declared_type(ddl.names, _type_name(own["stype"]))
     state = without_parameters(state)
     if state == RECORD or not can_deduce(state, declared):
         raise InvalidFunctionDefinition(f"cannot determine transition data type {state}")
     initial = option_text(own["initcond"]) if "initcond" in own else None
     if initial is not None and not is_polymorphic(state):
         caster(TEXT, state)(initial)
-    step = _step(work, own["sfunc"], [state, *declared])
+    step = _step(ddl, own["sfunc"], [state, *declared])
     if step.is_strict and initial is None and not (declared and same_shape(_probe(declared[0]), _probe(state))):
         raise InvalidFunctionDefinition(
             "must not omit initial value when transition function is strict and transition type is not compatible "
             "with input type"
         )
-    inverse = _step(work, own["invfunc"], [state, *declared]) if "invfunc" in own else None
+    inverse = _step(ddl, own["invfunc"], [state, *declared]) if "invfunc" in own else None
     if inverse is not None and inverse.is_strict is not step.is_strict:
         raise InvalidFunctionDefinition("strictness of aggregate's forward and inverse transition functions must match")
     takes_arguments = "finalfunc_extra" in own and option_flag(own["finalfunc_extra"])
     final = None
     if "finalfunc" in own:
-        final = _call(work, own["finalfunc"], [state, *declared] if takes_arguments else [state])
+        final = _call(ddl, own["finalfunc"], [state, *declared] if takes_arguments else [state])
         if takes_arguments and final.is_strict:
             raise InvalidFunctionDefinition("final function with extra arguments must not be declared STRICT")
     modifies = _MODIFIES.get(option_text(own["finalfunc_modify"])) if "finalfunc_modify" in own else "r"
@@ -173,13 +173,13 @@ def _transition(work: Work, options: Options, prefix: str, declared: Sequence[Ty
     return transition, state if final is None else _declared(without_parameters(final.value.type))
 
 
-def _call(work: Work, option: pg.DefElem, types: Sequence[Type]) -> Bound:
-    return support_named(work.queries, _path(option), [work.queries.builder.column(_probe(type_)) for type_ in types])
+def _call(ddl: DdlContext, option: pg.DefElem, types: Sequence[Type]) -> Bound:
+    return support_named(ddl.queries, _path(option), [ddl.queries.builder.column(_probe(type_)) for type_ in types])
 
 
-def _step(work: Work, option: pg.DefElem, types: Sequence[Type]) -> Bound:
+def _step(ddl: DdlContext, option: pg.DefElem, types: Sequence[Type]) -> Bound:
     """A function that takes the state first, and returns the next state."""
-    bound = _call(work, option, types)
+    bound = _call(ddl, option, types)
     if not same_shape(bound.value.type, _probe(types[0])):
         raise DatatypeMismatch(f"return type of {option['defname']} {'.'.join(_path(option))} is not {types[0]}")
     return bound

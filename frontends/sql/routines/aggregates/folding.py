@@ -122,8 +122,8 @@ def _fold_of(sql: BaseSqlSession, function: Function, is_moving: bool) -> _Fold:
     assert aggregate is not None and session.transaction_state.rows is not None
     folds, catalog = session.engine.shared(_Folds), session.transaction_state.rows.catalog
     key = id(function), is_moving, catalog.version, session.scope
-    if (known := folds.get(key)) is not None:
-        return known
+    if (cached := folds.get(key)) is not None:
+        return cached
     moving = aggregate.moving
     transition = moving if is_moving and moving is not None and moving.final_modifies == "r" else aggregate.plain
     queries = sql.binder(Statement("SELECT"), [], catalog=catalog)

@@ -148,10 +148,10 @@ def test_a_fault_of_a_fast_statement_is_raised(db: phantomdb.Database, text: str
     if is_inside:
         sql.execute("BEGIN")
     for fault in FAULTS:
-        setattr(sql.known(text, [1]), field, Prepared(fault) if field == "prepared" else failing(fault))
+        setattr(sql.cached(text, [1]), field, Prepared(fault) if field == "prepared" else failing(fault))
         with pytest.raises(fault, match="planted"):
             sql.execute(text, [1])
-    setattr(sql.known(text, [1]), field, Prepared(PhantomError) if field == "prepared" else failing(PhantomError))
+    setattr(sql.cached(text, [1]), field, Prepared(PhantomError) if field == "prepared" else failing(PhantomError))
     assert sql.execute(text, [1]).row_count == 1
 
 
