@@ -7,8 +7,12 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
+from phantomdb.core._ext.storage.transactions.write_set import WriteSetProbe
+from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.query.result import Result
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.syntax.parse import Statement
 from tests.support.sql.database import sql_database
 
 
@@ -96,3 +100,24 @@ def test_a_text_may_exceed_the_memory_of_a_transaction() -> None:
         sql.execute(f"CREATE TABLE t (a integer, b text); {rows.format(1, 3000)}; {rows.format(3001, 6000)}")
         assert sql.notices == []  # it is one transaction all the same
         assert sql.execute("SELECT count(*) FROM t").fetchall() == [(6000,)]
+
+
+def test_only_a_full_write_set_lets_a_text_commit_its_statements_one_by_one(
+    sql: SqlSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Only a replicated database cannot spill its writes, so a small write set of the engine raises the error here."""
+    run_part = sql.run_part
+
+    def overflowing(statement: Statement) -> Result:
+        if "(2)" in statement.text and sql.session.in_transaction:
+            WriteSetProbe(limit_bytes=1).put(b"key", b"value")
+        if "(4)" in statement.text:
+            raise LimitExceeded("a key is too long")
+        return run_part(statement)
+
+    monkeypatch.setattr(sql, "run_part", overflowing)
+    sql.execute("INSERT INTO t VALUES (1); INSERT INTO t VALUES (2)")
+    assert "committed one by one" in sql.notices[-1]
+    with pytest.raises(LimitExceeded):
+        sql.execute("INSERT INTO t VALUES (3); INSERT INTO t VALUES (4)")
+    assert kept(sql) == [1, 2]
