@@ -109,7 +109,8 @@ class Backend:
         self._reports.settings()
 
     def handle(self, letter: int, body: bytes, *, is_last: bool) -> None:
-        """`is_last`: it is an Execute, and Sync comes next. Raises what must end the connection."""
+        """Handles one message. `is_last`: it is an Execute, and Sync comes next. Raises only errors that must end the
+        connection."""
         try:
             if self._incoming is not None:
                 self._copy_message(self._incoming, letter, body)
@@ -124,7 +125,8 @@ class Backend:
                 self._is_skipping = True
 
     def handle_cached(self, data: bytes) -> bool:
-        """Answers bytes that are a whole request for a cached statement. False: they are not, and nothing was done."""
+        """Answers bytes that are a whole request for a cached statement. Returns False, having done nothing, for any
+        other bytes."""
         request = self.fast.request(data)
         if request is None:
             return False
@@ -140,7 +142,7 @@ class Backend:
         return True
 
     def handle_steps(self, received: bytearray) -> None:
-        """Answers the cached statements of a batch with which `received` begins, and takes them out of it. They pass the
+        """Answers the cached statements of a batch with which `received` begins, and removes them. They pass the
         admission together."""
         first = self._step(received)
         if first is None or (received[first.size] == _SYNC and not self._session.in_transaction):
@@ -297,8 +299,9 @@ class Backend:
         self._output.put(PARSE_COMPLETE)
 
     def _prepared(self, key: bytes | None, text: str, declared: Sequence[int]) -> Prepared:
-        """`key`: under which an unnamed statement is kept, since many drivers send it again for each run. A new one
-        shares the plan of those that differ from it only in constants; one that comes again gets its own."""
+        """Returns the statement of a Parse. An unnamed one is cached under `key`, since many drivers send it again for
+        each run. A new statement shares the plan of those that differ from it only in constants; one that comes again
+        gets its own."""
         parsed = self.fast.parsed
         kept = None if key is None else parsed.get(key)
         if kept is not None and not kept.constants and kept.is_as_new(self._sql):
@@ -371,19 +374,19 @@ class Backend:
         self._portals[portal_name] = portal
 
     def _portal(self, name: str) -> Portal | None:
-        """None also if SQL has closed its cursor."""
+        """Returns the portal of that name, or None if there is none or SQL has closed its cursor."""
         portal = self._portals.get(name)
         return portal if portal is None or portal.cursor is None or portal.cursor is self._sql.cursor(name) else None
 
     def _declared(self, name: str) -> RowFormat:
-        """The format of a cursor that DECLARE has made. May raise UndefinedCursor."""
+        """Returns the format of a cursor that DECLARE has made. May raise UndefinedCursor."""
         if (cursor := self._sql.cursor(name)) is None:
             raise UndefinedCursor(f'portal "{name}" does not exist')
         formats = BINARY_FORMAT if cursor.is_binary else TEXT_FORMAT
         return RowFormat(cursor.columns, formats, self._output.encoding, styles=self._sql.session.scope.styles)
 
     def _target(self, body: bytes) -> tuple[bool, str]:
-        """(whether it is a portal, its name) of Describe and Close."""
+        """Returns (whether it is a portal, its name) of Describe and Close."""
         fields = Fields(body, self._output.encoding)
         kind, name = fields.take(1), fields.text()
         fields.end()
@@ -540,7 +543,7 @@ class Backend:
     # ---------------------------------------------------------------- COPY
 
     def _begin_copy(self, statement: Statement) -> bool:
-        """False: it is not a COPY with the client."""
+        """Begins COPY FROM STDIN, or runs COPY TO STDOUT. Returns False for any other statement."""
         stream = self._sql.copy_stream(statement)
         if stream is None:
             return False

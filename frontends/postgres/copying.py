@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def response(stream: CopyStream) -> bytes:
-    """CopyInResponse or CopyOutResponse."""
+    """Returns CopyInResponse or CopyOutResponse."""
     return message(
         b"G" if stream.is_read else b"H",
         bytes((stream.is_binary,)) + UINT16.pack(stream.width) + INT16.pack(stream.is_binary) * stream.width,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.statement_runs import RunCounter
 from phantomdb.core._ext.text import sql_text
@@ -26,10 +26,10 @@ if TYPE_CHECKING:
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
 _NO_ROWS = Result()
-_Run = Callable[["Session", Sequence[Any]], Result | None]
+_Run = Callable[["Session", Sequence[object]], Result | None]
 
 
-def _nothing(_session: Session, _values: Sequence[Any]) -> Result:
+def _nothing(_session: Session, _values: Sequence[object]) -> Result:
     return _NO_ROWS
 
 
@@ -123,7 +123,8 @@ class FastCalls(FastQueries):
         )
 
     def _control(self, statement: Statement, tag: str) -> Shortcut | None:
-        """That of a statement about the transaction. The host counts the transactions of the loop."""
+        """Returns the shortcut of a statement that controls the transaction. It goes through the host, which counts the
+        transactions of the server's loop."""
         shortcut = self._sql.control_shortcut(statement, tag)
         if shortcut is None or tag in ("SAVEPOINT", "RELEASE"):
             return shortcut
@@ -132,7 +133,7 @@ class FastCalls(FastQueries):
         )
         counter = RunCounter("sql", statement.text, is_sampled=False)
 
-        def counted(session: Session, values: Sequence[Any]) -> Result | None:
+        def counted(session: Session, values: Sequence[object]) -> Result | None:
             began_s = counter.start_clock()
             if (result := run(session, values)) is not None:
                 counter.note(session, began_s, 0)
@@ -140,14 +141,14 @@ class FastCalls(FastQueries):
 
         return shortcut._replace(run_at_once=counted)
 
-    def _begin(self, start: Callable[[], None] | None, session: Session, _values: Sequence[Any]) -> Result | None:
+    def _begin(self, start: Callable[[], None] | None, session: Session, _values: Sequence[object]) -> Result | None:
         if session.in_transaction:
             return None
         self._host.begin(start)
         return _NO_ROWS
 
-    def _commit(self, _session: Session, _values: Sequence[Any]) -> Result | None:
+    def _commit(self, _session: Session, _values: Sequence[object]) -> Result | None:
         return _NO_ROWS if self._host.commit(self._answered) else None
 
-    def _rollback(self, _session: Session, _values: Sequence[Any]) -> Result | None:
+    def _rollback(self, _session: Session, _values: Sequence[object]) -> Result | None:
         return _NO_ROWS if self._host.rollback() else None

@@ -53,11 +53,12 @@ _NUMERIC = 1700
 _MOST_DIMENSIONS = 6
 _BY_SETTINGS = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ARRAY, Kind.ANY)
 
-Converter = tuple[int, int, Callable[[Any], Any]]  # code, bytes of an integer, function
+Converter = tuple[int, int, Callable[[Any], object]]  # code, bytes of an integer, function
 
 
 def binary_flags(formats: bytes, count: int, what: str) -> list[bool]:
-    """Whether each of `count` values is binary. `formats`: the codes of Bind; none, one for all, or one for each."""
+    """Returns whether each of `count` values is binary. `formats`: the codes of Bind; none, one for all, or one for
+    each."""
     codes = [code for (code,) in UINT16.iter_unpack(formats)]
     if len(codes) > 1 and len(codes) != count:
         raise ProtocolViolation(f"bind message has {len(codes)} {what} formats but there are {count}")
@@ -67,7 +68,7 @@ def binary_flags(formats: bytes, count: int, what: str) -> list[bool]:
 
 
 def depends_on_settings(types: Sequence[Type]) -> bool:
-    """Whether the text form of one may depend on the time zone, the present moment or the catalog."""
+    """Returns whether the text of one of the types may depend on the time zone, the current time or the catalog."""
     return any(type_.kind in _BY_SETTINGS or not type_.is_primitive for type_ in types)
 
 
@@ -132,7 +133,8 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str, styles: Style
 
 
 def oid_of_constant(value: object) -> int:
-    """The id of the type that a number has in a text; 0 for a quoted constant, whose type the statement tells."""
+    """Returns the id of the type that a number has in a text; 0 for a quoted constant, whose type the statement
+    tells."""
     return 0 if isinstance(value, str) else shown_oid(type_of_value(value))
 
 
@@ -179,8 +181,8 @@ def _input(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
     return INTEGER if size else CALL, size, lambda data: read(decoded(data, encoding))
 
 
-def _array(text: str, type_: Type) -> Any:
-    """An array with as many dimensions as its text has."""
+def _array(text: str, type_: Type) -> object:
+    """Parses an array with as many dimensions as its text has."""
     opening = text[: len(text) - len(text.lstrip("{ \t\n"))]
     return caster(
         TEXT, with_dimensions(type_, min(opening.count("{"), _MOST_DIMENSIONS)) if text.strip("{} \t\n") else type_
@@ -188,7 +190,7 @@ def _array(text: str, type_: Type) -> Any:
 
 
 def with_dimensions(type_: Type, count: int) -> Type:
-    """The type of arrays with the same elements. To PostgreSQL's clients all of them are one type."""
+    """Returns the type of arrays with the same elements. To PostgreSQL's clients all of them are one type."""
     while type_.element is not None:
         type_ = type_.element
     for _ in range(max(count, 1)):
@@ -197,7 +199,7 @@ def with_dimensions(type_: Type, count: int) -> Type:
 
 
 def type_for(value: object, type_: Type) -> Type:
-    """The type of a parameter with the dimensions of its value."""
+    """Returns the type of a parameter with the dimensions of its value."""
     if type_.kind is not Kind.ARRAY or not value or with_dimensions(type_, 1) == array(JSON):
         return type_
     count = 0

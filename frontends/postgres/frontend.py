@@ -23,7 +23,8 @@ class PostgresFrontend:
         return session.frontend("sql")
 
     def recognizes(self, first: bytes) -> bool:
-        """A short length, then a version or a request."""
+        """Returns whether a connection begins as this protocol does: with a short length, then a version or a
+        request."""
         version = first[4:6]
         return not any(first[:2]) and (
             len(version) < 2 or version == _REQUESTS or _OLDEST <= int.from_bytes(version, "big") <= _NEWEST

@@ -65,7 +65,8 @@ class IdleTimer:
             raise IdleInTransaction if self._sql.session.in_transaction else IdleSession
 
     def _watch(self, stop: threading.Event, shortest_s: float) -> None:
-        """A transaction may begin or end at any time, so it never sleeps for longer than the shortest limit."""
+        """Wakes the connection when its time is up. A transaction may begin or end at any time, so it never sleeps for
+        longer than the shortest limit."""
         while not stop.wait(max(min(self._left_s(), shortest_s), SHORTEST_PAUSE_S)):
             if self.is_up:
                 self._wake()

@@ -135,7 +135,7 @@ class Login:
 
 
 def settings_in(options: str) -> dict[str, str]:
-    """The settings in a client's `options`: -c name=value, or --name=value. A backslash keeps a blank."""
+    """Returns the settings in a client's `options`: -c name=value, or --name=value. A backslash keeps a blank."""
     words = iter([re.sub(r"\\(.)", r"\1", word) for word in re.findall(r"(?:\\.|[^\s\\])+", options)])
     settings = {}
     for word in words:

@@ -62,7 +62,7 @@ class Fields:
 
 
 def error_response(error: Exception, severity: str, encoding: str, schema: str | None = None) -> bytes:
-    """The field for PostgreSQL's routine has our own code of the error."""
+    """Returns an ErrorResponse. Its field for PostgreSQL's routine has our own code of the error."""
     if isinstance(error, PhantomError):
         state, text, code = _STATES.get(error.code) or sqlstate_of(error), str(error), error.code
     else:

@@ -24,7 +24,7 @@ class Output:
         self.data += data
 
     def texts(self, letter: bytes, *texts: str, head: bytes = b"") -> None:
-        """A message that consists of texts."""
+        """Appends a message that consists of texts."""
         self.data += message(letter, head + "\0".join([*texts, ""]).encode(self.encoding))
 
     def error(self, error: Exception, severity: str = "ERROR", schema: str | None = None) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.system.types import TYPES
 from phantomdb.core.errors.statements import QueryError
@@ -59,11 +59,11 @@ class Prepared(PreparedStatement):
         self._constant_reader: ValueReader | None = None
         self._formats: dict[tuple[bytes, str], RowFormat] = {}
         self.known: dict[bytes, Known] = {}  # by the formats of Bind (fast_calls.py)
-        self.constants: list[Any] = []  # the values of the last parameters, which the client has not got
+        self.constants: list[object] = []  # the values of the last parameters, which the client has not got
 
-    def with_constants(self, sql: Statements, constants: Sequence[Any]) -> Prepared:
-        """The statement of a client who has written the last parameters as constants. Raises the errors of converting
-        them."""
+    def with_constants(self, sql: Statements, constants: Sequence[object]) -> Prepared:
+        """Returns the statement of a client who has written the last parameters as constants. Raises the errors of
+        converting them."""
         count, written = len(self.types) - len(constants), copy.copy(self)
         if self._constant_reader is None:
             self._constant_reader = value_reader(
@@ -75,7 +75,8 @@ class Prepared(PreparedStatement):
         return written
 
     def described(self, sql: Statements) -> Description:
-        """The statement as it would run now. ResultTypeChanged: the client has been told other columns."""
+        """Returns the statement as it would run now. Raises ResultTypeChanged if the client has been told other
+        columns."""
         before = self._description
         if self.is_empty:
             return before
@@ -100,14 +101,14 @@ class Prepared(PreparedStatement):
         self.types, self._types_version, self._readers = tuple(types), version, {}
 
     def is_as_new(self, sql: Statements) -> bool:
-        """Whether parsing its text again would give the same."""
+        """Returns whether parsing its text again would give the same."""
         try:
             return self._made_in == (sql.session.catalog.version, sql.scope) and bool(self.described(sql))
         except ResultTypeChanged:  # a collection has other fields now
             return False
 
-    def for_values(self, sql: Statements, values: Sequence[Any]) -> Description | None:
-        """Another description, if an array among the values has other dimensions than its type."""
+    def for_values(self, sql: Statements, values: Sequence[object]) -> Description | None:
+        """Returns another description, if an array among the values has other dimensions than its type."""
         if not self._has_arrays:
             return None
         types = tuple(map(type_for, values, self.types))
@@ -125,11 +126,11 @@ class Prepared(PreparedStatement):
         return reader
 
     def flat_reader(self, formats: bytes) -> ValueReader:
-        """One for UTF-8 that refuses arrays for which for_values() has another description."""
+        """Returns a reader for UTF-8 that refuses arrays for which for_values() has another description."""
         return value_reader(self.types, self.oids, formats, "utf-8", keeps_types=True)
 
     def row_format(self, sql: Statements, formats: bytes, encoding: str) -> RowFormat:
-        """Of the last result of described()."""
+        """Returns the format of the rows, as described() has last described them."""
         styles = sql.session.scope.styles
         if (row_format := self._formats.get((formats, encoding))) is None or row_format.styles != styles:
             if len(self._formats) == FORMATS_MAX:
@@ -142,7 +143,7 @@ class Prepared(PreparedStatement):
 
 
 def adopted(sql: Statements, prepared: PreparedStatement) -> Prepared:
-    """A statement that PREPARE has made."""
+    """Returns a statement that PREPARE has made as one of the protocol."""
     return Prepared(sql, prepared.statement, [shown_oid(type_) for type_ in prepared.types])
 
 
@@ -151,7 +152,7 @@ def _shown(columns: Columns | None) -> tuple[tuple[str, ...], list[int]] | None:
 
 
 def require_types(row_format: RowFormat, types: Sequence[Type]) -> None:
-    """ResultTypeChanged: the client has been told other types than the rows have."""
+    """Raises ResultTypeChanged if the client has been told other types than the rows have."""
     if (
         row_format.columns is not None
         and row_format.columns[1] != types
@@ -167,7 +168,7 @@ class Portal:
         self,
         prepared: Prepared,
         description: Description,
-        values: list[Any],
+        values: list[object],
         row_format: RowFormat,
         formats: tuple[bytes, bytes],
     ) -> None:

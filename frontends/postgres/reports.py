@@ -77,7 +77,8 @@ class Reports:
         return (listener := self._listener) is not None and listener.has_any
 
     def notifications(self, *, waits: bool) -> None:
-        """`waits`: for those that are committed by now, such as the session's own. Raises FeedLost."""
+        """Sends the notifications that have arrived. `waits`: first wait for all that are committed by now, such as the
+        session's own. Raises FeedLost."""
         if (listener := self._listener) is None:
             return
         if listener.channels != self._session.settings.channels:

@@ -7,8 +7,8 @@ dispatches to their modules.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
@@ -37,6 +37,7 @@ from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.parameters import (
+    FastKey,
     Parameters,
     PassedTypes,
     TypedValues,
@@ -72,7 +73,7 @@ class BaseSqlSession(ABC):
         self.notices: list[str] = session.notices  # of the last execute()
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
         self.sent = ""  # the text whose constants have just been lifted
-        self._scope: Any = None  # of the session when _fast was chosen
+        self._scope: object = None  # of the session when _fast was chosen
         self._fast: FastStatements = Bounded(0)
         self._orders = self._plans.orders
 
@@ -84,9 +85,7 @@ class BaseSqlSession(ABC):
         in the text."""
 
     @abstractmethod
-    def run(
-        self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
-    ) -> Result:
+    def run(self, statement: parse.Statement, parameters: Parameters = (), key: FastKey | None = None) -> Result:
         """Runs one statement; `key`: its fast_key, if it is the whole text."""
 
     @abstractmethod
@@ -98,7 +97,7 @@ class BaseSqlSession(ABC):
         """Runs CREATE TABLE AS with the variables of a routine."""
 
     @abstractmethod
-    def call_procedure(self, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:
+    def call_procedure(self, procedure: Function, arguments: Sequence[object]) -> Sequence[object]:
         """Runs a procedure; returns the values of its outputs."""
 
     def stream(
@@ -109,8 +108,8 @@ class BaseSqlSession(ABC):
         rewrite: Callable[[plan.Query], plan.Query] | None = None,
     ) -> T:
         """Runs one statement and calls `use` with its rows, which may be more than memory holds. `rewrite` may change
-        the plan of a query. FeatureNotSupported: it gives no rows. Raises the errors of the statement, and those of
-        `use`."""
+        the plan of a query. Raises FeatureNotSupported if it gives no rows. Raises the errors of the statement, and
+        those of `use`."""
         if isinstance(statement, str):
             statements = self._plans.statements(statement, parameters)
             if len(statements) != 1:
@@ -139,7 +138,7 @@ class BaseSqlSession(ABC):
             )
         return use(_with_rows(self.run(statement, parameters)))
 
-    def _learn(self, key: tuple[Any, ...] | None, bound: BoundStatement, parameters: Parameters) -> None:
+    def _learn(self, key: FastKey | None, bound: BoundStatement, parameters: Parameters) -> None:
         """Called on the general path: counts why it is taken, and keeps the fast statement for the next run."""
         fast, missed = bound.fast, self.session.engine.shortcuts.missed
         if (obstacle := fast_paths.obstacle_to_run(self.session, bound, key, parameters)) is not None:
@@ -151,14 +150,16 @@ class BaseSqlSession(ABC):
         is_new = self._keep(fast, key, bound, parameters)
         missed("sql_first_run" if is_new else fast_paths.why_given_up(self.session, fast))
 
-    def _keep(self, fast: FastStatement, key: tuple[Any, ...], bound: BoundStatement, parameters: Parameters) -> bool:
-        """Lets the next call with that fast_key find the statement. False: it would have found it already."""
+    def _keep(self, fast: FastStatement, key: FastKey, bound: BoundStatement, parameters: Parameters) -> bool:
+        """Lets the next call with that fast_key find the statement. Returns False if the statement was cached
+        already."""
+        full: tuple[Hashable, ...] = key
         if bound.keys != tuple(range(len(bound.keys))):
-            key = self._plans.order(key[0], bound.keys), *map(type, given_values(bound.keys, parameters))
-        other = self._fast.get(key[0])
+            full = self._plans.order(key[0], bound.keys), *map(type, given_values(bound.keys, parameters))
+        other = self._fast.get(full[0])
         # the first one of a text is found by the text alone, further ones by the classes of the parameters, too
         is_first = other is None or other is fast or not other.is_for(fast.catalog)
-        cache_key = key[0] if fast.is_exact and is_first else key
+        cache_key = full[0] if fast.is_exact and is_first else full
         if is_new := self._fast.get(cache_key) is not fast:
             self._fast.put(cache_key, fast)
         return is_new
@@ -169,8 +170,8 @@ class BaseSqlSession(ABC):
         """Names as they stand for the next statement."""
         return Names(self.session.catalog, self.session.name, self.session.search_path)
 
-    def bindings(self, statement: parse.Statement, parameters: Parameters) -> tuple[list[Any], list[Type]]:
-        """(values, types) of $1, $2, ..."""
+    def bindings(self, statement: parse.Statement, parameters: Parameters) -> tuple[list[object], list[Type]]:
+        """Returns (values, types) of $1, $2, ..."""
         return (
             parameter_values(statement.parameters, parameters),
             parameter_types(statement.parameters, *passed_types(parameters)),
@@ -205,8 +206,8 @@ class BaseSqlSession(ABC):
         parameters: Parameters = (),
         mismatches: Mapping[tuple[str, ...], int] | None = None,
     ) -> BoundStatement:
-        """The plan of a query or change, from the cache if it is there. `mismatches`: how often a run has met a field
-        of a collection with another type than the known one."""
+        """Returns the plan of a query or change, from the cache if it is there. `mismatches`: how often a run has met a
+        field of a collection with another type than the known one."""
         try:
             return self._bind(statement, parameters, passed_types(parameters), mismatches)
         except QueryError as error:
@@ -221,7 +222,7 @@ class BaseSqlSession(ABC):
         mismatches: Mapping[tuple[str, ...], int] | None,
     ) -> BoundStatement:
         catalog, (types, names) = self.session.catalog, passed
-        key: tuple[Any, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
+        key: tuple[object, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
         if is_typed := isinstance(parameters, TypedValues):
             key = (*key, TypedValues, *[type_.full_name for type_ in types])
         same: dict[int, int] = {}
@@ -261,7 +262,7 @@ class BaseSqlSession(ABC):
         return entry
 
     def has_known_fields(self, bound: BoundStatement) -> bool:
-        """Whether the collections of a plan still have the fields that it was bound with."""
+        """Returns whether the collections of a plan still have the fields that it was bound with."""
         session = self.session
         return all(
             session.known_fields(session.catalog.table(table)).version == version
@@ -275,7 +276,7 @@ class BaseSqlSession(ABC):
         mismatches: Mapping[tuple[str, ...], int] | None = None,
         catalog: Catalog | None = None,
     ) -> QueryBinder:
-        """The binder of a statement whose plan will be kept. `types`: of its parameters."""
+        """Returns the binder of a statement whose plan will be kept. `types`: of its parameters."""
         session, builder = self.session, Builder(types)
         builder.mismatches, builder.is_kept = dict(mismatches or {}), True
         builder.styles = session.scope.styles
@@ -292,7 +293,8 @@ class BaseSqlSession(ABC):
         return queries
 
     def binding(self, names: Names) -> context.use:
-        """The context while a statement is bound: for constants that are timestamps without a zone, or relations."""
+        """Returns the context while a statement is bound: for constants that are timestamps without a zone, or
+        relations."""
         return context.use(
             context.StatementContext(
                 timezone=self.session.scope.timezone,
@@ -350,7 +352,7 @@ class BaseSqlSession(ABC):
         )
 
     def query_with(self, names: tuple[str, ...]) -> plan.Query | None:
-        """The query whose result has this very tuple of names, if it was bound lately."""
+        """Returns the query whose result has this very tuple of names, if it was bound lately."""
         return self._plans.queries.get(id(names))
 
     def names_then(self, past: Mapping[int, Catalog], fields: CollectionFields) -> dict[int, Names]:
@@ -360,7 +362,7 @@ class BaseSqlSession(ABC):
         }
 
     def past_catalogs(self, statement: parse.Statement, parameters: Parameters) -> dict[int, Catalog]:
-        """The catalogs of the timestamps in AS OF; empty without the values of the parameters."""
+        """Returns the catalogs of the timestamps in AS OF; empty without the values of the parameters."""
         if not statement.as_of or len(parameters) < len(statement.parameters):
             return {}
         from phantomdb.frontends.sql.binding import past

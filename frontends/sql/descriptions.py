@@ -49,9 +49,9 @@ class Description(Struct, frozen=True):
 def parameters_of(
     sql: BaseSqlSession, statement: Statement, declared: Sequence[Type | None], *, takes_marks: bool = False
 ) -> tuple[Type, ...]:
-    """The types of $1, $2, ...; `declared` may have gaps, and be too short. IndeterminateDatatype: a number is neither
-    declared nor used. SyntaxFailure: the statement has ? or :name, and not `takes_marks`. Raises the errors of
-    binding."""
+    """Returns the types of $1, $2, ...; `declared` may have gaps, and be too short. Raises IndeterminateDatatype if a
+    number is neither declared nor used. Raises SyntaxFailure if the statement has ? or :name, and not `takes_marks`.
+    Raises the errors of binding."""
     keys = statement.parameters if statement.kind != "PrepareStmt" else ()
     if keys and not takes_marks:
         data = statement.text.encode()
@@ -76,7 +76,7 @@ def parameters_of(
 
 
 def _unlimited(type_: Type | None) -> Type:
-    """The type of a parameter: without a length or a precision, which the statement applies where it has to."""
+    """Returns the type of a parameter: without a length or a precision, which the statement applies where it has to."""
     if type_ is None or type_.kind in (Kind.NULL, Kind.ANY):
         return TEXT
     if type_.element is not None and type_.name == type_.family:
@@ -85,7 +85,7 @@ def _unlimited(type_: Type | None) -> Type:
 
 
 def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type]) -> dict[int, Type]:
-    """The types to which the binder converts parameters, by their places in `statement.parameters`."""
+    """Returns the types to which the binder converts parameters, by their places in `statement.parameters`."""
     kind, node = statement.kind, statement.node
     if (outer := node.get("ExplainStmt") or node.get("DeclareCursorStmt") or node.get("CreateTableAsStmt")) is not None:
         return _asked_types(sql, statement.inner(outer["query"]), types)
@@ -108,7 +108,7 @@ def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type
 
 
 def _plain(statement: Statement) -> Statement:
-    """A query or change without what its plan does not have: INTO, and WHERE CURRENT OF."""
+    """Returns a query or change without what its plan does not have: INTO, and WHERE CURRENT OF."""
     if statement.is_select_into:
         query = statement.node["SelectStmt"].copy()
         del query["intoClause"]
@@ -119,13 +119,13 @@ def _plain(statement: Statement) -> Statement:
 
 
 def typed(description: Description, values: Sequence[object]) -> TypedValues:
-    """The values of a run as the statement takes them; those that it does not use are left out."""
+    """Returns the values of a run as the statement takes them; those that it does not use are left out."""
     count = max([key + 1 for key in description.statement.parameters if isinstance(key, int)], default=0)
     return TypedValues(values[:count], description.parameters[:count])
 
 
 def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, ...]) -> Description:
-    """The statement as it would run now. Raises the errors of binding."""
+    """Returns the statement as it would run now. Raises the errors of binding."""
     kind = statement.kind
     bare = Description(statement, parameters, None)
     if statement.is_select_into or not (kind == "SelectStmt" or kind in CHANGES):
@@ -144,7 +144,7 @@ def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, 
 
 
 def origins(query: plan.Query) -> list[tuple[int, int]]:
-    """For each column of a query, the oid of its table and its number there; zeros if it is computed."""
+    """Returns, for each column of a query, the oid of its table and its number there; zeros if it is computed."""
     parts = list(walk(query.plan))
     stored = {
         item.column.id: (oid(scan.table), item.source)

@@ -32,7 +32,7 @@ _NAMES = (
 
 
 def encoding_name(text: str) -> str:
-    """PostgreSQL's own name of an encoding; only letters and digits count. May raise InvalidParameterValue."""
+    """Returns PostgreSQL's own name of an encoding; only letters and digits count. May raise InvalidParameterValue."""
     name = _NAMES.get("".join(filter(str.isalnum, text)).upper())
     if name is None:
         raise InvalidParameterValue(f'invalid value for parameter "client_encoding": "{text}"')

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.statement_runs import GuardedRun
 from phantomdb.core.plans import plan
@@ -10,7 +10,7 @@ from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, LOCKS, MODIFIES, ROUT
 from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.core.values.parameters import is_wide
-from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, fast_key, given_values
+from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, are_among, fast_key, given_values
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def obstacle_in(statement: plan.Statement) -> Reason:
-    """Why a plan has got no fast statement."""
+    """Returns why a plan has got no fast statement."""
     traits = traits_of(statement)
     if traits & LOCKS:
         return "sql_row_locks"
@@ -35,9 +35,10 @@ def obstacle_in(statement: plan.Statement) -> Reason:
 
 
 def obstacle_to_run(
-    session: Session, bound: BoundStatement, key: tuple[Any, ...] | None, parameters: Parameters
+    session: Session, bound: BoundStatement, key: FastKey | None, parameters: Parameters
 ) -> Reason | None:
-    """Why the next such call cannot take a fast path; None: it can. `key`: its fast_key, if it is the whole text."""
+    """Returns why the next such call cannot take a fast path, or None if it can. `key`: its fast_key, if it is the
+    whole text."""
     if bound.fast is None:
         return bound.obstacle
     if session.settings.only_executor is not None:
@@ -56,7 +57,7 @@ def _unguarded(fast: FastStatement) -> FastStatement:
 
 
 def why_given_up(session: Session, fast: FastStatement) -> Reason:
-    """Of a fast statement that was tried."""
+    """Returns why a fast statement that was tried has given up."""
     fast = _unguarded(fast)
     if isinstance(fast, FastQuery):
         if session.settings.statement_timeout_s is not None:
@@ -67,7 +68,7 @@ def why_given_up(session: Session, fast: FastStatement) -> Reason:
 
 
 def described(session: Session, bound: BoundStatement, parameters: Parameters, is_for_rows: bool) -> str:
-    """The way that the statement takes when it is repeated. `is_for_rows`: the row executor runs its query."""
+    """Returns the way that the statement takes when it is repeated. `is_for_rows`: the row executor runs its query."""
     fast, obstacle = bound.fast, obstacle_to_run(session, bound, fast_key("", parameters), parameters)
     if obstacle is not None:
         return f"none ({obstacle})"

@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core._ext.rows.statement_runs import KnownTexts
 from phantomdb.core._ext.text import sql_text
@@ -36,6 +36,7 @@ from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import (
     PLAIN,
+    FastKey,
     Parameters,
     fast_key,
     parameter_types,
@@ -47,6 +48,7 @@ from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.lifting import (
     LONG_LIST,
+    Constant,
     Liftable,
     LongLists,
     Template,
@@ -81,13 +83,13 @@ class SqlFrontend:
 
 
 def interpreter_of(session: Session) -> SqlSession:
-    """The service "interpreter"."""
+    """Returns the service "interpreter"."""
     sql: SqlSession = session.frontend("sql")
     return sql
 
 
 def settings_of(session: Session) -> Configuration:
-    """The service "settings"."""
+    """Returns the service "settings"."""
     configuration: Configuration = interpreter_of(session).configuration
     return configuration
 
@@ -96,17 +98,19 @@ class SqlSession(KnownTexts, BaseSqlSession):
     """SQL over one core session."""
 
     def execute(self, text: str, parameters: Parameters = ()) -> Result:
-        """execute_stored(), but json comes as documents, which released plug-ins expect."""
+        """Runs execute_stored(), but gives json as documents, which released plug-ins expect."""
         return self.execute_stored(text, parameters).with_documents()
 
-    def cached(self, text: str, parameters: Sequence[Any]) -> FastStatement | None:
-        """The fast statement of a text that has just run in this session, or in one like it, if there is one."""
+    def cached(self, text: str, parameters: Sequence[object]) -> FastStatement | None:
+        """Returns the fast statement of a text that has just run in this session, or in one like it, if there is
+        one."""
         if self.session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(self.session), self.session.scope
         return self._fast.get(text) or self._fast.get((text, *map(type, parameters)))
 
     def cached_by_shape(self, text: str) -> tuple[FastStatement, tuple[int, ...]] | None:
-        """cached() for a text without parameters, and which of its constants are the values of the fast statement."""
+        """Returns cached() for a text without parameters, and which of its constants are the values of the fast
+        statement."""
         shape, constants, rows = _lifted(text) or ("", [], None)
         template = self._plans.templates.get(shape) if constants and rows is None else None
         if template is not None and template.free:
@@ -117,7 +121,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
     def _execute_lifted(self, text: str) -> Result | None:
         """Runs a statement with constants in its text by the plan of the statements that differ only in their
-        constants. None: there is no such plan yet, or there can be none."""
+        constants. Returns None if there is no such plan yet, or there can be none."""
         lifted = _lifted(text)
         if lifted is None or not self.session.engine.shortcuts.are_on:
             return None
@@ -149,7 +153,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return self.run(statement) if result is None else result
 
     def _insert_each(self, text: str, rows: Sequence[Parameters]) -> Result | None:
-        """Runs the INSERT of one row for each. None: a default or a trigger could tell that from one statement."""
+        """Runs the INSERT of one row for each of `rows`. Returns None if a default or a trigger could tell that from
+        one statement."""
         if self.session.catalog.has_functions:
             from phantomdb.core.query.changes.stable_calls import stable_defaults
 
@@ -165,7 +170,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return Result(tag="INSERT", row_count=self.execute_many(text, rows))
 
     def _fires_for_each(self, statement: plan.Insert, rows: Sequence[Parameters]) -> bool:
-        """Whether the table has triggers, and execute_many() would make a statement of each row."""
+        """Returns whether the table has triggers, and execute_many() would make a statement of each row."""
         catalog, executor = self.session.catalog, self.session.executor
         if not getattr(catalog.get(statement.table), "triggers", None):
             return False
@@ -176,8 +181,11 @@ class SqlSession(KnownTexts, BaseSqlSession):
             and executor.program(statement, catalog).takes_many
         )
 
-    def _generally(self, text: str, shape: str, constants: list[Any], run: Callable[[str, list[Any]], T]) -> T | None:
-        """Calls `run` with the text in which parameters replace the constants. None: as above."""
+    def _generally(
+        self, text: str, shape: str, constants: Sequence[Constant], run: Callable[[str, Parameters], T]
+    ) -> T | None:
+        """Calls `run` with the text in which parameters replace the constants. Returns None if no plan is shared in
+        that way."""
         template = self._template(text, shape, constants)
         if not template.free or template.parameter_count:
             return None
@@ -205,13 +213,15 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return statements
 
     def _listed(self, text: str) -> LongLists | None:
-        """None: it has no long lists, or is of a kind that takes no parameters."""
+        """Returns the text with parameters for its long lists, or None if it has no such lists or is of a kind that
+        takes no parameters."""
         long = long_lists(text)
         return long if long is not None and self._plans.statements(long.text)[0].word in _WITH_PARAMETERS else None
 
-    def generalized(self, text: str) -> tuple[str, int, list[Any]] | None:
-        """For a text that may have parameters: the one in which further parameters replace its constants, the number
-        of its own, and the values of the others. None: no other text has differed from it only in such constants."""
+    def generalized(self, text: str) -> tuple[str, int, list[Constant]] | None:
+        """Returns, for a text that may have parameters, the text in which further parameters replace its constants, the
+        number of its own, and the values of the others. Returns None if no other text has differed from it only in such
+        constants."""
         shape, constants, rows = _lifted(text) or ("", [], None)
         if not constants or rows is not None or not self.session.engine.shortcuts.are_on:
             return None
@@ -219,8 +229,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
         values = [constants[index] for index in template.free]
         return (template.text(text, constants), template.parameter_count, values) if values else None
 
-    def _template(self, text: str, shape: str, constants: list[Any]) -> Template:
-        """That of the shape, once it has seen this text."""
+    def _template(self, text: str, shape: str, constants: Sequence[Constant]) -> Template:
+        """Returns the template of the shape, once that has seen this text."""
         templates = self._plans.templates
         if (template := templates.get(shape)) is None:
             return templates.put(shape, Template(list(map(hash, constants))))
@@ -247,7 +257,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Parses, binds and runs the text."""
         if not isinstance(text, str):
             raise TypeError(f"a statement is a str, not {type(text).__name__}")
-        values: Iterable[Any] = parameters
+        values: Iterable[object] = parameters
         if type(parameters) not in (tuple, list):
             _require_parameters(parameters)
             values = parameters.values() if isinstance(parameters, Mapping) else parameters
@@ -268,7 +278,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return texts.run(self, statements)
 
     def _with_frames(self, text: str, parameters: Parameters) -> Result | None:
-        """Runs a text that has data frames among its parameters; None: it has none."""
+        """Runs a text that has data frames among its parameters. Returns None if it has none."""
         from phantomdb.frontends.sql.given_files import client_files, with_frames
 
         if (given := with_frames(text, parameters)) is None:
@@ -306,7 +316,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
         return self.session.backend.run(self.session, "sql", text, counted)
 
-    def _execute_many(self, statement: parse.Statement, rows: Sequence[Parameters], key: tuple[Any, ...] | None) -> int:
+    def _execute_many(self, statement: parse.Statement, rows: Sequence[Parameters], key: FastKey | None) -> int:
         if (typical := representative(rows)) is None:
             rows = [own_values(row) for row in rows]
             typical = representative(rows)
@@ -328,7 +338,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return self.session.run_routine(lambda: [self.execute_stored(statement.text, row) for row in rows])
 
     def execute_each(self, text: str, rows: Sequence[Parameters]) -> Result:
-        """execute_many() with a result, which has the rows of RETURNING."""
+        """Runs execute_many() with a result, which has the rows of RETURNING."""
         for row in rows:
             if type(row) is not tuple:
                 _require_parameters(row)
@@ -354,11 +364,11 @@ class SqlSession(KnownTexts, BaseSqlSession):
     def call(
         self,
         function: Function,
-        arguments: Sequence[Any],
+        arguments: Sequence[object],
         columns: Sequence[Type] | None,
         attempt: Attempt | None = None,
-    ) -> Any:
-        """The value or the rows of a user's function, for the core."""
+    ) -> object:
+        """Returns the value or the rows of a user's function, for the core."""
         return _routines().call(self, function, arguments, columns, attempt)
 
     def fire(
@@ -369,12 +379,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
         new: Row | None,
         old: Row | None,
         attempt: Attempt | None = None,
-    ) -> Any:
-        """The row that a trigger's function returns, for the core."""
-        return _routines().fire(self, table, trigger, operation, new, old, attempt)
+    ) -> Row | None:
+        """Returns the row that a trigger's function returns, for the core."""
+        row: Row | None = _routines().fire(self, table, trigger, operation, new, old, attempt)
+        return row
 
-    def call_procedure(self, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:
-        outputs: Sequence[Any] = _routines().call_procedure(self, procedure, arguments)
+    def call_procedure(self, procedure: Function, arguments: Sequence[object]) -> Sequence[object]:
+        outputs: Sequence[object] = _routines().call_procedure(self, procedure, arguments)
         return outputs
 
     def define(self, statement: parse.Statement, variables: Callable[[Builder], Variables]) -> Result:
@@ -382,15 +393,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
         return definitions.run(self, statement, (), variables)
 
-    def run(
-        self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
-    ) -> Result:
+    def run(self, statement: parse.Statement, parameters: Parameters = (), key: FastKey | None = None) -> Result:
         session = self.session
         if session.backend.statement is not None:
             return self._run(statement, parameters, key)
         return session.backend.run(session, "sql", self.sent or statement.text, self._run, statement, parameters, key)
 
-    def _run(self, statement: parse.Statement, parameters: Parameters, key: tuple[Any, ...] | None) -> Result:
+    def _run(self, statement: parse.Statement, parameters: Parameters, key: FastKey | None) -> Result:
         try:
             kind = statement.kind
             if statement.word in DEFINITIONS or statement.is_select_into:
@@ -427,7 +436,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             raise CharacterNotInRepertoire(f"half a surrogate pair is not a character: {error.reason}") from None
 
     def run_with(self, text: str, parameters: Parameters, use: Callable[[RowStream], T]) -> T:
-        """execute(), with the result passed to `use`: the rows of a single query are computed as `use` asks for
+        """Runs execute(), with the result passed to `use`: the rows of a single query are computed as `use` asks for
         them."""
         self.notices.clear()
         if not parameters and len(text) > LONG_LIST and (long := self._listed(text)) is not None:
@@ -456,8 +465,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return use(self.execute_stored(text, parameters))
 
     def live(self, text: str, parameters: Parameters = ()) -> LiveQuery:
-        """A query whose result is kept up to date, in a session of its own. FeatureNotSupported: it is not a query, or
-        locks rows."""
+        """Returns a query whose result is kept up to date, in a session of its own. Raises FeatureNotSupported if it is
+        not a query, or locks rows."""
         statements = self._plans.statements(text, parameters)
         if len(statements) != 1 or statements[0].kind != "SelectStmt":
             raise FeatureNotSupported("one query is expected here: only a SELECT can be kept up to date")
@@ -486,14 +495,14 @@ def _require_parameters(parameters: object) -> None:
 
 @cache
 def _routines() -> ModuleType:
-    """Loaded by the first call, and not looked for again by each row."""
+    """Returns the module that runs routines. The first call loads it, so that no row has to look for it again."""
     from phantomdb.frontends.sql.routines import run
 
     return run
 
 
-def _lifted(text: str) -> tuple[str, list[Any], list[Any] | None] | None:
-    """sql_text.lift(), with None for anything that is not a text."""
+def _lifted(text: str) -> tuple[str, Sequence[Constant], Sequence[tuple[Constant, ...]] | None] | None:
+    """Returns sql_text.lift(), with None for anything that is not a text."""
     try:
         return sql_text.lift(text)
     except (TypeError, UnicodeEncodeError):

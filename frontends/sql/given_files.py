@@ -27,9 +27,9 @@ FRAME_PATH = "<frame> "
 client_files: ContextVar[Callable[[str, bool], Any] | None] = ContextVar("client_files", default=None)
 
 
-def with_frames(text: str, parameters: Parameters) -> tuple[str, Parameters, dict[str, Any]] | None:
-    """(text, parameters, frames by their paths), if a parameter in the place of a table is a frame. None otherwise: in
-    the place of a value, an Arrow table is JSON."""
+def with_frames(text: str, parameters: Parameters) -> tuple[str, Parameters, dict[str, object]] | None:
+    """Returns (text, parameters, frames by their paths), if a parameter in the place of a table is a frame. None
+    otherwise: in the place of a value, an Arrow table is JSON."""
     items = parameters.items() if isinstance(parameters, Mapping) else enumerate(parameters)
     frames = {key: value for key, value in items if is_frame(value)}
     if not frames or _is_valid(text):
@@ -62,13 +62,13 @@ def _is_valid(text: str) -> bool:
 
 
 def read_paths(text: str, parameters: Parameters) -> list[str]:
-    """The paths that read_file() and its like get as constants or parameters: for a client, those of its own files.
-    May raise SyntaxFailure or FeatureNotSupported."""
+    """Returns the paths that read_file() and its like get as constants or parameters: for a client, those of its own
+    files. May raise SyntaxFailure or FeatureNotSupported."""
     return list(dict.fromkeys(path for statement in split(text) for path in paths_read_by(statement, parameters)))
 
 
 def paths_read_by(statement: Statement, parameters: Parameters) -> list[str]:
-    """The same for one statement."""
+    """Returns what read_paths() does, for one statement."""
     values: Mapping[Any, Any] = parameters if isinstance(parameters, Mapping) else dict(enumerate(parameters))
     paths = []
     for argument in _first_arguments(statement.node):
@@ -82,7 +82,8 @@ def paths_read_by(statement: Statement, parameters: Parameters) -> list[str]:
 
 
 def not_sent(way: str, instead: str) -> FeatureNotSupported:
-    """The error where a client cannot send its files along. The server would read its own files of these names."""
+    """Returns the error where a client cannot send its files along. The server would read its own files of these
+    names."""
     return FeatureNotSupported(f"over a connection, {way} cannot read the program's files or frames; {instead}")
 
 

@@ -11,20 +11,21 @@ from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, uuid_class
 from phantomdb.core.values.parameters import bound_value, is_wide
 
-Parameters = Sequence[Any] | Mapping[str, Any]
+Parameters = Sequence[object] | Mapping[str, object]
+FastKey = tuple[str, *tuple[type, ...]]  # a text, and the class of each of its parameters
 PassedTypes = tuple[tuple[Type, ...], tuple[str, ...]]
 
 
-class TypedValues(list[Any]):
+class TypedValues(list[object]):
     """Parameters whose types are declared, not told by their classes. Each value has its type, or is None."""
 
-    def __init__(self, values: Sequence[Any], types: tuple[Type, ...]) -> None:
+    def __init__(self, values: Sequence[object], types: tuple[Type, ...]) -> None:
         super().__init__(values)
         self.types = types
 
 
 def passed_types(parameters: Parameters) -> PassedTypes:
-    """(types, names); without names the parameters are positional."""
+    """Returns (types, names); without names the parameters are positional."""
     if isinstance(parameters, TypedValues):
         return parameters.types, ()
     if not isinstance(parameters, (tuple, list)) and isinstance(parameters, Mapping):  # the first test is quicker
@@ -33,7 +34,7 @@ def passed_types(parameters: Parameters) -> PassedTypes:
 
 
 def parameter_types(keys: Sequence[int | str], types: Sequence[Type], names: Sequence[str]) -> list[Type]:
-    """The type of $1, $2, ..."""
+    """Returns the type of $1, $2, ..."""
     if not names and keys == tuple(range(len(types))):
         return list(types)
     result = []
@@ -68,13 +69,13 @@ def equal_parameters(keys: Sequence[int | str], parameters: Parameters) -> dict[
 
 
 def _row_hint(types: Sequence[Type]) -> str:
-    """A hint, if each value looks like a row."""
+    """Returns a hint, if each value looks like a row."""
     is_meant = len(types) > 1 and all(type_.kind in (Kind.ARRAY, Kind.JSON) for type_ in types)
     return "; for many rows there is executemany()" if is_meant else ""
 
 
 def representative(rows: Sequence[Parameters]) -> Parameters | None:
-    """One row of values whose types are those of all rows; None: the types differ."""
+    """Returns one row of values whose types are those of all rows, or None if the types differ."""
     first = rows[0]
     if isinstance(first, Mapping):
         if any(not isinstance(row, Mapping) or row.keys() != first.keys() for row in rows):
@@ -91,8 +92,8 @@ def representative(rows: Sequence[Parameters]) -> Parameters | None:
 _MIXED = object()
 
 
-def _typical(values: Sequence[Any]) -> Any:
-    """One of the values, whose type fits all; _MIXED: no type does."""
+def _typical(values: Sequence[Any]) -> object:
+    """Returns one of the values whose type fits all, or _MIXED if no type does."""
     classes = {value.__class__ for value in values} - {None.__class__}
     if not classes:
         return None
@@ -133,19 +134,19 @@ def are_among(known: set[type], classes: Collection[type]) -> bool:
     return known.issuperset(classes)
 
 
-def fast_key(text: str, parameters: Parameters) -> tuple[Any, ...] | None:
-    """The text and the classes of the parameters; None: no fast statement takes them."""
+def fast_key(text: str, parameters: Parameters) -> FastKey | None:
+    """Returns the text and the classes of the parameters, or None if no fast statement takes them."""
     if parameters.__class__ is tuple or parameters.__class__ is list:
         return text, *map(type, parameters)
     return (text,) if parameters.__class__ is dict else None
 
 
-def given_values(keys: Sequence[int | str], parameters: Parameters) -> list[Any]:
-    """The values of $1, $2, ... as the user has given them."""
+def given_values(keys: Sequence[int | str], parameters: Parameters) -> list[object]:
+    """Returns the values of $1, $2, ... as the user has given them."""
     untyped: Any = parameters
     return [untyped[key] for key in keys]
 
 
-def parameter_values(keys: Sequence[int | str], parameters: Parameters) -> list[Any]:
+def parameter_values(keys: Sequence[int | str], parameters: Parameters) -> list[object]:
     untyped: Any = parameters
     return list(map(bound_value, map(untyped.__getitem__, keys)))

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -28,7 +28,7 @@ CACHED_CHARACTERS = 100_000  # of a text; longer ones are not kept, since their 
 
 # The key is the text, or (text, class of each parameter) if the statement fits only those classes. If the parameters
 # have names or another order, their ParameterOrder stands for the text.
-FastStatements = Bounded[Any, FastStatement]
+FastStatements = Bounded[Hashable, FastStatement]
 
 
 class BoundStatement(Struct, frozen=True):
@@ -53,18 +53,18 @@ class PlanCache:
     def __init__(self, has_shortcuts: bool) -> None:
         self._room = CACHED_TEXTS if has_shortcuts else 0
         self._texts: Bounded[str, list[parse.Statement]] = Bounded(CACHED_TEXTS)
-        self._fast: Bounded[Any, FastStatements] = Bounded(CACHED_PATHS)
+        self._fast: Bounded[Hashable, FastStatements] = Bounded(CACHED_PATHS)
         # None: the statement has a plan for each way in which its parameters are equal
-        self.bound: Bounded[Any, BoundStatement | None] = Bounded(CACHED_TEXTS)
+        self.bound: Bounded[Hashable, BoundStatement | None] = Bounded(CACHED_TEXTS)
         # By the identity of their `names`, which their results have, too, whichever way they have run.
         self.queries: Bounded[int, plan.Query] = Bounded(2 * CACHED_TEXTS)
         self.templates: Bounded[str, Template] = Bounded(self._room)  # by shape
         # Those that a protocol's Parse has found, by the text, the declared types, the catalog and the scope.
-        self.parameter_types: Bounded[Any, tuple[Type, ...]] = Bounded(self._room)
+        self.parameter_types: Bounded[Hashable, tuple[Type, ...]] = Bounded(self._room)
         self.orders: Bounded[str, ParameterOrder] = Bounded(self._room)  # by text
 
     def order(self, text: str, keys: tuple[int | str, ...]) -> ParameterOrder:
-        """The same object for all runs of a text whose parameters are `keys`."""
+        """Returns the same object for all runs of a text whose parameters are `keys`."""
         if (order := self.orders.get(text)) is not None and order.keys == keys:
             return order
         indexes = [key for key in keys if isinstance(key, int)]
@@ -73,8 +73,8 @@ class PlanCache:
         return self.orders.put(text, ParameterOrder(keys, count))
 
     def fast(self, session: Session) -> FastStatements:
-        """The fast statements that this session shares with those that look up names in the same schemas. A session
-        with temporary tables has its own."""
+        """Returns the fast statements that this session shares with those that look up names in the same schemas. A
+        session with temporary tables has its own."""
         if TEMPORARY_SCHEMA in session.search_path:
             return Bounded(self._room)
         key = session.name, session.scope

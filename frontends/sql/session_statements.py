@@ -44,26 +44,27 @@ class SessionStatement(FastStatement):
         super().__init__(catalog, bound.tag, True)
         self._statement, self._bound, self._types = statement, bound, None if types is None else list(types)
 
-    def run(self, session: Any, parameters: Sequence[Any]) -> Result | None:
+    def run(self, session: Any, parameters: Sequence[object]) -> Result | None:
         if session.transaction_state.is_failed or (values := self._fitting(parameters)) is None:
             return None
         text = session.frontend("sql").sent or self._statement.text
         result: Result | None = session.backend.run(session, "sql", text, self._execute, session, values)
         return result
 
-    def _fitting(self, parameters: Sequence[Any]) -> Sequence[Any] | None:
-        """The parameters as Python's own types. None: they need another plan, or the general path words their error."""
+    def _fitting(self, parameters: Sequence[object]) -> Sequence[object] | None:
+        """Returns the parameters as Python's own types. Returns None if they need another plan, or the general path
+        words their error."""
         if self._types is None:
             return parameters
         if not are_among(_CLASSES, set(map(type, parameters))):
             return None
         try:
-            values = cast("Sequence[Any]", own_values(parameters))
+            values = cast("Sequence[object]", own_values(parameters))
             return values if list(map(type_of_value, values)) == self._types else None
         except PhantomError:
             return None
 
-    def _execute(self, session: Session, values: Sequence[Any]) -> Result | None:
+    def _execute(self, session: Session, values: Sequence[object]) -> Result | None:
         bound = self._bound
         session.engine.shortcuts.missed(
             (bound.fast and fast_paths.why_given_up(session, bound.fast)) or bound.obstacle or "sql_gave_up"

@@ -16,7 +16,7 @@ import datetime
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
-from typing import IO, TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, cast
+from typing import IO, TYPE_CHECKING, Literal, NamedTuple, TypeVar, cast
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_reads import RangeQuery
@@ -55,10 +55,12 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.values.styles import Styles
     from phantomdb.frontends.sql.frontend import SqlSession
+    from phantomdb.frontends.sql.syntax.lifting import Constant
 
 __all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements"]
 
 T = TypeVar("T")
+R = TypeVar("R")
 _Control = Literal["", "begin", "end", "savepoint", "rollback to", "alone"]
 _CONTROLS: dict[str, _Control] = {
     "TRANS_STMT_BEGIN": "begin",
@@ -85,8 +87,8 @@ class Shortcut(NamedTuple):
     `run_at_once` neither waits nor takes long; outside of a transaction a change needs Host.commit_after() for that.
     `places`: which of the statement's parameters, or of the constants that lift() finds, are the values."""
 
-    run: Callable[[Any, Sequence[Any]], Result | None]
-    run_at_once: Callable[[Any, Sequence[Any]], Result | None] | None
+    run: Callable[[Session, Sequence[object]], Result | None]
+    run_at_once: Callable[[Session, Sequence[object]], Result | None] | None
     is_change: bool
     places: tuple[int, ...]
 
@@ -138,7 +140,8 @@ class Statements:
         self._sql.configuration.defaults[name.lower()] = settings.value_of(self.session, name.lower())
 
     def _stored_settings(self) -> dict[str, str]:
-        """The role's for this database win over its own for all, and these over the database's."""
+        """Returns the settings of ALTER ROLE and ALTER DATABASE. The role's for this database win over its own for all,
+        and these over the database's."""
         catalog = self.session.catalog
         if (database := catalog.database(self.session.name)) is None:
             return {}
@@ -151,7 +154,7 @@ class Statements:
         return settings.value_of(self.session, name.lower())
 
     def seconds(self, name: str) -> float:
-        """A setting that is a time, and 0 by default."""
+        """Returns a setting that is a time, and 0 by default."""
         text = self.session.settings.values.get(name)
         return milliseconds(text) / 1000 if text else 0.0
 
@@ -168,7 +171,7 @@ class Statements:
         """Values are converted to text and back inside it: their forms depend on the time zone and the catalog."""
         return context.use(cast("context.StatementContext", _Conversion(self.session)))
 
-    def converter(self) -> Callable[..., Any]:
+    def converter(self) -> Callable[..., object]:
         """Returns a quicker way to call `function(*arguments)` inside context(). Such calls cannot be nested."""
         variables = contextvars.Context()
         variables.run(self.context().__enter__)
@@ -181,21 +184,22 @@ class Statements:
         return statement.kind == "SelectStmt" and not statement.is_select_into
 
     def split(self, text: str, *, is_kept: bool = False) -> list[Statement]:
-        """The statements of a text. If there are several, their syntax is checked. `is_kept`: other sessions are likely
-        to send the same text, which is then parsed once. So are several statements, such as the reset of a pool."""
+        """Returns the statements of a text. If there are several, their syntax is checked. `is_kept`: other sessions
+        are likely to send the same text, which is then parsed once. So are several statements, such as the reset of a
+        pool."""
         statements = list(self._plans.statements(text)) if is_kept or ";" in text.rstrip("; \n") else split(text)
         if len(statements) > 1:
             for statement in statements:
                 statement.require_syntax()
         return statements
 
-    def generalized(self, text: str) -> tuple[str, int, list[Any]] | None:
-        """The text with further parameters for the constants in which it differs from earlier ones, the number of its
-        own parameters, and those constants. None: it has no such constants."""
+    def generalized(self, text: str) -> tuple[str, int, list[Constant]] | None:
+        """Returns the text with further parameters for the constants in which it differs from earlier ones, the number
+        of its own parameters, and those constants. Returns None if it has no such constants."""
         return self._sql.generalized(text)
 
     def type_of(self, oid: int) -> Type | None:
-        """The type that a client names by its id; None for 0 and `unknown`. May raise UndefinedObject or
+        """Returns the type that a client names by its id; None for 0 and `unknown`. May raise UndefinedObject or
         FeatureNotSupported."""
         if oid in (0, _UNKNOWN):
             return None
@@ -223,7 +227,7 @@ class Statements:
         raise UndefinedObject(f"type with OID {oid} does not exist")
 
     def prepare(self, statement: Statement, declared: Sequence[Type | None] = ()) -> tuple[Statement, tuple[Type, ...]]:
-        """The statement to describe, and the types of $1, $2, ...: as declared, or as it asks for them."""
+        """Returns the statement to describe, and the types of $1, $2, ...: as declared, or as it asks for them."""
         self._require_usable(statement)
         statement, declared = without_voids(statement, declared)
         catalog, session = self.session.catalog, self.session
@@ -235,24 +239,26 @@ class Statements:
         return statement, types
 
     def _has_lasting_types(self, statement: Statement, types: tuple[Type, ...]) -> bool:
-        """Whether only the catalog has told the types of its parameters, and neither a collection nor a file."""
+        """Returns whether only the catalog has told the types of its parameters, and neither a collection nor a
+        file."""
         if not types or not (statement.kind == "SelectStmt" or statement.kind in CHANGES):
             return False
         bound = descriptions.describe(self._sql, statement, types).bound
         return bound is not None and not (bound.fields or bound.frames)
 
     def describe(self, statement: Statement, parameters: tuple[Type, ...]) -> Description:
-        """The statement as it would run now. A repeated call costs little."""
+        """Returns the statement as it would run now. A repeated call costs little."""
         self._require_usable(statement)
         return descriptions.describe(self._sql, statement, parameters)
 
     def origins(self, names: tuple[str, ...]) -> list[tuple[int, int]] | None:
-        """The oid of the table and the number of each column, by the `names` of a query's result or description."""
+        """Returns the oid of the table and the number of each column, by the `names` of a query's result or
+        description."""
         query = self._sql.query_with(names)
         return None if query is None else descriptions.origins(query)
 
     def schema_of(self, table: str) -> str | None:
-        """The schema of the table that an error names; None if several have such a table."""
+        """Returns the schema of the table that an error names; None if several have such a table."""
         catalog = self.session.catalog
         database = catalog.database(self.session.name)
         found = (
@@ -270,8 +276,9 @@ class Statements:
 
     # ---------------------------------------------------------------- running
 
-    def run_cached(self, text: str, run: Callable[[Any], T], request: Any) -> T:
-        """run(request), for a shortcut of that text. Others see the text while it runs, and current_query() has it."""
+    def run_cached(self, text: str, run: Callable[[R], T], request: R) -> T:
+        """Calls run(request), for a shortcut of that text. Others see the text while it runs, and current_query() has
+        it."""
         sql = self._sql
         sql.sent = sql.configuration.text = text
         try:
@@ -298,8 +305,8 @@ class Statements:
         if statement.parameters:
             raise SyntaxFailure("syntax error: parameters are written $1, $2, ... here, not ? or :name")
 
-    def run(self, description: Description, values: Sequence[Any], *, is_last: bool = True) -> Result:
-        """`values` must have exactly the described types, or be None."""
+    def run(self, description: Description, values: Sequence[object], *, is_last: bool = True) -> Result:
+        """Runs a described statement. `values` must have exactly the described types, or be None."""
         statement, bound, session = description.statement, description.bound, self.session
         self._sql.configuration.text = statement.text
 
@@ -347,7 +354,7 @@ class Statements:
                 self.session.commit()
 
     def fail(self) -> None:
-        """After any error: rolls back an implicit transaction, and leaves another one failed."""
+        """Handles any error: rolls back an implicit transaction, and leaves another one failed."""
         if self.is_implicit:
             self.is_implicit = False
             self.session.rollback()
@@ -356,8 +363,8 @@ class Statements:
 
     # ---------------------------------------------------------------- cursors and COPY
 
-    def open_cursor(self, name: str, description: Description, values: Sequence[Any]) -> Cursor:
-        """A cursor of a query for the rest of the transaction, as DECLARE makes it."""
+    def open_cursor(self, name: str, description: Description, values: Sequence[object]) -> Cursor:
+        """Opens a cursor of a query for the rest of the transaction, as DECLARE makes it."""
         statement = description.statement
         self.begin()
         query = statement.inner(statement.node)
@@ -369,12 +376,13 @@ class Statements:
         return cursor if isinstance(cursor, Cursor) else None
 
     def fetches_binary(self, statement: Statement) -> bool:
-        """Whether a FETCH reads a BINARY cursor."""
+        """Returns whether a FETCH reads a BINARY cursor."""
         cursor = self.cursor(statement.node.get("FetchStmt", {}).get("portalname", ""))
         return cursor is not None and cursor.is_binary
 
     def copy_stream(self, statement: Statement) -> CopyStream | None:
-        """None: it is not COPY FROM STDIN or TO STDOUT. Raises what is wrong with its table, columns and options."""
+        """Returns what COPY FROM STDIN reads or COPY TO STDOUT writes, or None for another statement. Raises what is
+        wrong with its table, columns and options."""
         if statement.word != "COPY":
             return None
         from phantomdb.frontends.sql.utility.copy import stream_of
@@ -390,7 +398,7 @@ class Statements:
     # ---------------------------------------------------------------- shortcuts
 
     def shortcut(self, description: Description) -> Shortcut | None:
-        """It holds while `scope` is the same."""
+        """Returns the shortcut of a statement, if it has one. It holds while `scope` is the same."""
         bound = description.bound
         shortcut = None if bound is None else self._shortcut(bound.fast or bound.in_session, bound.keys)
         if bound is None or shortcut is None:
@@ -402,19 +410,19 @@ class Statements:
         return shortcut._replace(run=lambda _, values: self.run(description, [values[place] for place in order]))
 
     def text_shortcut(self, text: str) -> Shortcut | None:
-        """The same for a text that has just run, and for all that have its shape (lift()) and differ from it only in
-        the values of the constants at `places`, not in their classes."""
+        """Returns the shortcut of a text that has just run. It also serves all texts that have its shape (lift()) and
+        differ from it only in the values of the constants at `places`, not in their classes."""
         found = self._sql.cached_by_shape(text)
         return None if found is None or isinstance(found[0], Control) else self._shortcut(*found)
 
     def beginning(self, statement: Statement) -> Callable[[], None] | None:
-        """Begins a transaction with the modes of this BEGIN. None: it has none."""
+        """Returns a function that begins a transaction with the modes of this BEGIN, or None if it has no modes."""
         modes = statement.node["TransactionStmt"].get("options")
         return None if modes is None else partial(settings.begin, self.session, modes)
 
     def control_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
-        """That of BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE, however it is spelled, which has run with this tag. A
-        BEGIN with modes always gives up: it needs beginning()."""
+        """Returns the shortcut of BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE, however it is spelled, which has run
+        with this tag. A BEGIN with modes always gives up: it needs beginning()."""
         if tag in ("SAVEPOINT", "RELEASE"):
             return self._savepoint_shortcut(statement, tag)
         if tag not in _PLAIN_CONTROLS.values():
@@ -431,7 +439,7 @@ class Statements:
         name, result = statement.node["TransactionStmt"]["savepoint_name"], Result(tag=tag)
         counter = RunCounter("sql", statement.text, is_sampled=False)
 
-        def run(session: Session, _values: Sequence[Any]) -> Result | None:
+        def run(session: Session, _values: Sequence[object]) -> Result | None:
             if not session.in_transaction or session.transaction_state.is_failed:
                 return None
             began_s = counter.start_clock()
@@ -505,15 +513,15 @@ class _Conversion:
 
 
 def _again(
-    fast: FastStatement | None, in_session: FastStatement | None, session: Session, values: Sequence[Any]
+    fast: FastStatement | None, in_session: FastStatement | None, session: Session, values: Sequence[object]
 ) -> Result | None:
-    """Repeats a bound statement in the first way that takes it. None: it must be bound again."""
+    """Repeats a bound statement in the first way that takes it. Returns None if it must be bound again."""
     result = None if fast is None else fast.counted(session, values)
     return in_session.counted(session, values) if result is None and in_session is not None else result
 
 
 def _control(statement: Statement) -> _Control:
-    """What a statement does to its transaction. "alone": it cannot run in one."""
+    """Returns what a statement does to its transaction. "alone": it cannot run in one."""
     if statement.word == "INSERT":  # its rows may never need parsing
         return ""
     node = statement.node

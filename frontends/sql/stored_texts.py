@@ -63,7 +63,7 @@ _AFTER_TARGETS = {
 
 
 def _is_built_in(function: str) -> bool:
-    """Whether the name means a built-in function even where a user's function has it."""
+    """Returns whether the name means a built-in function even where a user's function has it."""
     owners = extensions_with_function(function)
     return not ALWAYS_THERE.isdisjoint(owners) if owners else bool(overloads(function))
 
@@ -90,7 +90,7 @@ class _Text:
         )
 
     def span(self, location: int, count: int) -> tuple[int, int]:
-        """Of a name with `count` parts."""
+        """Returns (start, stop) of a name with `count` parts."""
         return location, self.statement.tokens[bisect_left(self.starts, location) + 2 * count - 2][2]
 
     def _schemas(self, path: Sequence[str]) -> list[int]:
@@ -108,7 +108,7 @@ class _Text:
                 yield node, self.span(node["location"], len(path)), item
 
     def others(self) -> Iterator[tuple[tuple[int, int], SchemaObject]]:
-        """Types, collations and functions."""
+        """Yields the types, collations and functions that the text names, each with its span."""
         catalog = self.catalog
         for type_name in self.types:
             path = names_of(type_name["names"])
@@ -180,7 +180,8 @@ def _relation_edits(
 
 
 def resolved(owner: CatalogObject, expression: str | None = None) -> str:
-    """The query of a view, or an expression of another object, for the catalog and search path of the statement."""
+    """Returns the query of a view, or an expression of another object, for the catalog and search path of the
+    statement."""
     assert isinstance(owner, SchemaObject)
     if expression is not None or not isinstance(owner, View):
         return _resolved(current_catalog(), owner, f"SELECT {expression}").removeprefix("SELECT ")
@@ -257,7 +258,7 @@ def _with_old_columns(text: _Text, node: pg.RangeVar, span: tuple[int, int], ite
 
 
 def _with_output_names(written: str, names: Sequence[str]) -> str:
-    """The columns of a view may have other names than those of its query."""
+    """Returns the query of a view with the names of the view's columns, which may be others than its own."""
     statement = Statement(written)
     select = statement.node["SelectStmt"]
     while "larg" in select:
@@ -293,7 +294,7 @@ def _output_names(written: str) -> tuple[str, ...]:
 
 
 def _place_of_name(statement: Statement, target: pg.ResTarget) -> tuple[int, int]:
-    """Where the name of an item of a SELECT list stands, or would stand."""
+    """Returns where the name of an item of a SELECT list stands, or would stand."""
     tokens, depth = statement.tokens, 0
     last = bisect_left([start for _, start, _ in tokens], location_of(target) or 0)
     for last in range(last, len(tokens) + 1):  # noqa: B020
@@ -313,7 +314,8 @@ def _place_of_name(statement: Statement, target: pg.ResTarget) -> tuple[int, int
 
 
 def with_new_names(before: Catalog, after: Catalog) -> Catalog:
-    """After RENAME or SET SCHEMA: the texts of views and policies name the objects as they are called now."""
+    """Returns the catalog after RENAME or SET SCHEMA, in which the texts of views and policies have the new names of
+    the objects."""
 
     def whole_name(catalog: Catalog, item: SchemaObject) -> str:
         now = catalog.get(item.id)

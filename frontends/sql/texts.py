@@ -23,8 +23,8 @@ from phantomdb.frontends.sql.syntax.parse import Statement
 
 _BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
 _ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")
-_TOO_MUCH = "write_set_bytes"  # in the message of a transaction that writes more than one may
-
+# The engine reports all its limits by one status, so only this word in the message tells a write set that is full.
+_WRITE_SET_FULL = "write_set_bytes"
 _ONE_BY_ONE = "the text writes more than a transaction may: its statements are committed one by one"
 
 
@@ -118,7 +118,7 @@ def _run_until_done(
             sql.notices[:] = notices
         except LimitExceeded as error:
             session.rollback()
-            if _TOO_MUCH not in str(error) or is_kept or is_undone or len(statements) == 1:
+            if _WRITE_SET_FULL not in str(error) or is_kept or is_undone or len(statements) == 1:
                 raise
             drop_attempt()
             sql.notices[:] = [*notices, _ONE_BY_ONE]

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def without_voids(statement: Statement, declared: Sequence[Type | None]) -> tuple[Statement, list[Type | None]]:
-    """The statement without such arguments, and `declared` with those that a cast to void declares."""
+    """Returns the statement without such arguments, and `declared` with those that a cast to void declares."""
     types = list(declared)
     if VOID not in types and "void" not in statement.text.lower():
         return statement, types

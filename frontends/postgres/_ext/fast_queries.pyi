@@ -1,13 +1,13 @@
 """Cached statements, from the client's bytes to those of the answer."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.frontends.postgres._ext.fields import RowWriter, ValueReader
 
-_Run: TypeAlias = Callable[[Any, Sequence[Any]], Result | None]
+_Run: TypeAlias = Callable[[Session, Sequence[object]], Result | None]
 
 class Known:
     """A Shortcut (its first four arguments) with what its answer needs. `writer` None: it gives no rows. An empty
@@ -56,18 +56,18 @@ class FastQueries:
 
     is_ready: bool
     """Whether the session waits for a new request, and has not failed."""
-    unnamed: Any
+    unnamed: object
     parsed: dict[bytes, Any]
     texts: dict[str, Known]
     shapes: dict[str, Known]
     def __init__(
         self,
         session: Session,
-        named: dict[str, Any],
+        named: Mapping[str, object],
         portals: dict[str, Any],
         prepared_class: type,
         lift: Callable[[str], object],
-        convert: Callable[..., Any],
+        convert: Callable[..., object],
         commit_after: Callable[[Callable[[], Result | None]], Result | None],
         send_part: Callable[[bytearray], None],
         refusals: tuple[type[Exception], ...],

@@ -5,7 +5,7 @@ from datetime import tzinfo
 from typing import Any, TypeAlias
 
 # The code, the bytes of an integer, and the function for all that the code does not convert.
-_Converter: TypeAlias = tuple[int, int, Callable[[Any], Any]]
+_Converter: TypeAlias = tuple[int, int, Callable[[Any], object]]
 
 CALL: int
 INTEGER: int
@@ -28,14 +28,14 @@ class RowWriter(_Converters):
     """Has a converter for each column. `zone_now` gives the session's time zone."""
 
     def __init__(self, converters: list[_Converter], zone_now: Callable[[], tzinfo]) -> None: ...
-    def write(self, out: bytearray, rows: list[tuple[Any, ...]]) -> None:
+    def write(self, out: bytearray, rows: list[tuple[object, ...]]) -> None:
         """Appends a DataRow for each row. After an error `out` has the rows before the one that failed."""
 
 class ValueReader(_Converters):
     """Has a converter for each parameter. `decoded` raises the error for bytes that are no text in UTF-8."""
 
     def __init__(self, converters: list[_Converter], decoded: Callable[[bytes], str]) -> None: ...
-    def read(self, raw: list[bytes | None]) -> list[Any]:
+    def read(self, raw: list[bytes | None]) -> list[object]:
         """The values of the parameters. Raises the errors of the functions."""
 
 def read_bind(body: bytes) -> tuple[bytes, bytes, bytes, list[bytes | None], bytes] | None:

@@ -53,7 +53,7 @@ _KNOWN = {privilege for privileges in PRIVILEGES.values() for privilege in privi
 
 
 def bind_grant(ddl: DdlContext, node: pg.GrantStmt) -> None:
-    """GrantStmt."""
+    """Binds GRANT and REVOKE of privileges."""
     is_grant = "is_grant" in node
     ddl.definition.tag = "GRANT" if is_grant else "REVOKE"
     require_grantor(ddl, node)
@@ -79,7 +79,8 @@ def bind_grant(ddl: DdlContext, node: pg.GrantStmt) -> None:
 
 
 def _may_grant(ddl: DdlContext, item: Securable, is_grant: bool) -> bool:
-    """Only an owner grants. As in PostgreSQL, a role with some privilege gets a warning, and any other an error."""
+    """Returns whether the session may change the grants on the object. Only an owner grants. As in PostgreSQL, a role
+    with some privilege gets a warning, and any other an error."""
     rights = ddl.rights
     if rights is None or rights.owns(item):
         return True
@@ -92,7 +93,7 @@ def _may_grant(ddl: DdlContext, item: Securable, is_grant: bool) -> bool:
 
 
 def _creators(ddl: DdlContext, chosen: dict[str, pg.DefElem]) -> list[str]:
-    """FOR ROLE; the admin is an empty name."""
+    """Returns the roles behind FOR ROLE, or else the current one. The admin is an empty name."""
     written = specifications_in(chosen["roles"]["arg"]["List"]["items"]) if "roles" in chosen else []
     named = list(map(name_of, written)) or [current_role()]
     owners = [owner_named(ddl, name, "FOR ROLE") or OWNER for name in named]
@@ -102,7 +103,7 @@ def _creators(ddl: DdlContext, chosen: dict[str, pg.DefElem]) -> list[str]:
 
 
 def bind_default_privileges(ddl: DdlContext, node: pg.AlterDefaultPrivilegesStmt) -> None:
-    """AlterDefaultPrivilegesStmt."""
+    """Binds ALTER DEFAULT PRIVILEGES."""
     ddl.definition.tag = "ALTER DEFAULT PRIVILEGES"
     action, chosen = node["action"], options(node.get("options", ()))
     roles = _roles(ddl, action)
@@ -134,7 +135,7 @@ def bind_default_privileges(ddl: DdlContext, node: pg.AlterDefaultPrivilegesStmt
 
 
 def _roles(ddl: DdlContext, node: pg.GrantStmt) -> list[str]:
-    """The roles whose grants change."""
+    """Returns the roles whose grants change."""
     kind, roles = node["objtype"], grantees(ddl, node["grantees"])
     if kind in _FOR_DEFINITIONS:
         ddl.notice(f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: every role may use it")
@@ -179,7 +180,7 @@ def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Securable]:
 
 
 def _system_name(ddl: DdlContext, node: pg.GrantStmt, item: pg.Node) -> str | None:
-    """The name of the system's schema or table that is meant; None: it is something else."""
+    """Returns the name of the system's schema or table that is meant, or None if it is something else."""
     if node["targtype"] == "ACL_TARGET_ALL_IN_SCHEMA" or node["objtype"] == "OBJECT_SCHEMA":
         return text_of(item) if text_of(item) in SYSTEM_SCHEMAS else None
     if node["objtype"] != "OBJECT_TABLE":
@@ -190,7 +191,8 @@ def _system_name(ddl: DdlContext, node: pg.GrantStmt, item: pg.Node) -> str | No
 
 
 def _require_open(ddl: DdlContext, node: pg.GrantStmt, name: str) -> None:
-    """Every role reads the system's tables, so a grant of that is done already, and nothing else is possible."""
+    """Raises FeatureNotSupported unless the statement only grants reading a system table or schema. Every role reads
+    the system's tables, so a grant of that is done already, and nothing else is possible."""
     named = {entry["AccessPriv"].get("priv_name") for entry in node.get("privileges", ())}
     if "is_grant" not in node or not named or not named <= {"select", "usage"}:
         raise FeatureNotSupported(f'the privileges on "{name}" cannot be changed: every role reads it, none changes it')
@@ -198,7 +200,7 @@ def _require_open(ddl: DdlContext, node: pg.GrantStmt, name: str) -> None:
 
 
 def _privileges(ddl: DdlContext, node: pg.GrantStmt, kind: str, item: Securable | None) -> Iterator[tuple[str, int]]:
-    """(privilege, column or 0) of each that the statement names."""
+    """Yields (privilege, column or 0) of each that the statement names."""
     for named in [entry["AccessPriv"] for entry in node.get("privileges", ())] or [{}]:
         privilege = named.get("priv_name", "")
         privilege = "temporary" if privilege == "temp" else privilege

@@ -46,7 +46,8 @@ def bind_owner_to(ddl: DdlContext, item: Owned, role: pg.RoleSpec) -> None:
 
 
 def _given(ddl: DdlContext, catalog: Catalog, ids: Sequence[int], owner: str) -> Change:
-    """What the admin has defined is bound again, since the views and functions of a role are inlined by other rules."""
+    """Gives objects to a new owner. What the admin has defined is bound again, since the views and functions of a role
+    are inlined by other rules."""
     admins = [item.id for item in map(catalog.get, ids) if isinstance(item, Owned) and not item.owned_by]
     for number in ids:
         catalog = with_owner(catalog, number, owner)
@@ -77,7 +78,7 @@ def _with_views_bound(ddl: DdlContext, catalog: Catalog, relation: Table | View)
 
 
 def _roles(ddl: DdlContext, node: pg.ReassignOwnedStmt | pg.DropOwnedStmt, verb: str) -> list[str]:
-    """The roles after BY."""
+    """Returns the roles after BY."""
     names = [role_in(ddl, role) for role in specifications_in(node["roles"])]
     for name in names:
         require_role(ddl.names.catalog, name)
@@ -86,7 +87,7 @@ def _roles(ddl: DdlContext, node: pg.ReassignOwnedStmt | pg.DropOwnedStmt, verb:
 
 
 def bind_reassign_owned(ddl: DdlContext, node: pg.ReassignOwnedStmt) -> None:
-    """ReassignOwnedStmt."""
+    """Binds REASSIGN OWNED."""
     roles, new = _roles(ddl, node, "reassign"), role_in(ddl, node["newrole"])
     require_role(ddl.names.catalog, new)
     ddl.require_member(new, "permission denied to reassign objects")
@@ -98,8 +99,8 @@ def bind_reassign_owned(ddl: DdlContext, node: pg.ReassignOwnedStmt) -> None:
 
 
 def bind_drop_owned(ddl: DdlContext, node: pg.DropOwnedStmt) -> None:
-    """DropOwnedStmt. As in PostgreSQL, it drops no database. Only the admin takes a role out of the grants and policies
-    of others."""
+    """Binds DROP OWNED. As in PostgreSQL, it drops no database. Only the admin takes a role out of the grants and
+    policies of others."""
     roles, catalog, cascade = _roles(ddl, node, "drop"), ddl.names.catalog, node["behavior"] == "DROP_CASCADE"
     items = [item for item in owned_by(catalog, roles, ddl.names.database.id) if not isinstance(item, Database)]
     for name in roles if ddl.rights is None else ():

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -102,7 +102,7 @@ def _replace(ddl: DdlContext, table: Table, old: Policy, new: Policy) -> None:
 def _with_clauses(
     ddl: DdlContext, table: Table, policy: Policy, node: pg.CreatePolicyStmt | pg.AlterPolicyStmt
 ) -> Policy:
-    """TO, USING and WITH CHECK."""
+    """Returns the policy with the statement's TO, USING and WITH CHECK."""
     if "with_check" in node and policy.command in ("select", "delete"):
         raise SyntaxFailure("WITH CHECK cannot be applied to SELECT or DELETE")
     if "qual" in node and policy.command == "insert":
@@ -130,7 +130,8 @@ def _with_clauses(
 
 
 def _condition(ddl: DdlContext, table: Table, node: pg.Node, word: str) -> StoredExpression:
-    """The fields of collections have no known types here: a policy holds for documents of any shape."""
+    """Binds the condition behind USING or CHECK. The fields of collections have no known types here: a policy holds for
+    documents of any shape."""
     names = Names(ddl.names.catalog, ddl.names.database.name, ddl.names.search_path)
     names.keeps_views, names.used = True, ddl.names.used
     queries = QueryBinder(Builder(), names)
@@ -138,9 +139,10 @@ def _condition(ddl: DdlContext, table: Table, node: pg.Node, word: str) -> Store
     assert isinstance(own.plan, plan.Scan)
     stored = {item.column.id: item.stored for item in own.plan.columns}
 
-    def numbered(part: Any) -> Any:
-        is_column = isinstance(part, plan.Column)
-        return replace(part, id=stored.get(part.id, part.id + _OF_SUBQUERIES)) if is_column else part
+    def numbered(part: object) -> object:
+        if not isinstance(part, plan.Column):
+            return part
+        return replace(part, id=stored.get(part.id, part.id + _OF_SUBQUERIES))
 
     bound = transform(ExpressionBinder(queries, own.scope, _POLICY).condition(node, "POLICY"), numbered)
     text = Written.in_parentheses_after(ddl.statement, node, word).text

@@ -49,7 +49,7 @@ def add(ddl: DdlContext, change: Callable[[Catalog], Catalog]) -> None:
 
 
 def current_role() -> str:
-    """The role that owns what the session creates; the admin is OWNER."""
+    """Returns the role that owns what the session creates; the admin is OWNER."""
     role = context.current().role
     return role if isinstance(role, str) else OWNER
 
@@ -63,22 +63,23 @@ def name_of(specification: pg.RoleSpec) -> str:
     if specification["roletype"] == "ROLESPEC_SESSION_USER":
         now = context.current()
         if now.session_user != now.user:
-            catalog: Any = now.catalog
-            return str(now.session_user) if catalog.role(now.session_user) is not None else OWNER
+            assert isinstance(now.catalog, Catalog)
+            name = str(now.session_user)
+            return name if now.session_user is not None and now.catalog.role(name) is not None else OWNER
     names: dict[str, str] = {"ROLESPEC_CSTRING": specification.get("rolename", ""), "ROLESPEC_PUBLIC": PUBLIC}
     return names.get(specification["roletype"]) or current_role()
 
 
 def role_in(ddl: DdlContext, specification: pg.RoleSpec) -> str:
-    """The same, where "postgres" is the admin unless a role has that name."""
+    """Returns name_of() a role, except that "postgres" is the admin unless a role has that name."""
     name = name_of(specification)
     return OWNER if name == "postgres" and ddl.names.catalog.role(name) is None else name
 
 
 def owner_named(ddl: DdlContext, name: str, clause: str) -> str | None:
-    """The role that is to own something; the admin is OWNER. A dump's "postgres" is the admin, unless it is a role that
-    logs in. Earlier releases passed over such a clause, so for the admin a role that cannot own gives None and a
-    warning. Raises UndefinedObject for others."""
+    """Returns the role that is to own something; the admin is OWNER. A dump's "postgres" is the admin, unless it is a
+    role that logs in. Earlier releases passed over such a clause, so for the admin a role that cannot own gives None
+    and a warning. Raises UndefinedObject for others."""
     catalog = ddl.names.catalog
     if name == "pg_database_owner":
         return ddl.names.database.owned_by or OWNER
@@ -95,7 +96,7 @@ def owner_named(ddl: DdlContext, name: str, clause: str) -> str | None:
 
 
 def grantees(ddl: DdlContext, roles: list[pg.Node]) -> list[str]:
-    """Roles that exist, or PUBLIC. UndefinedObject."""
+    """Returns the names of the roles, which may be PUBLIC. Raises UndefinedObject if one does not exist."""
     names = list(dict.fromkeys(map(partial(role_in, ddl), specifications_in(roles))))
     for name in names:
         if name != PUBLIC:
@@ -104,7 +105,7 @@ def grantees(ddl: DdlContext, roles: list[pg.Node]) -> list[str]:
 
 
 def require_grantor(ddl: DdlContext, node: pg.GrantStmt | pg.GrantRoleStmt) -> None:
-    """GRANTED BY: every grant is the owner's."""
+    """Checks that the role of GRANTED BY exists. The clause has no other effect, since every grant is the owner's."""
     if "grantor" in node:
         require_role(ddl.names.catalog, role_in(ddl, node["grantor"]))
         ddl.notice("GRANTED BY has no effect here: every grant is the owner's")

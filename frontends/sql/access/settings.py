@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 def bind_role_setting(ddl: DdlContext, node: pg.AlterRoleSetStmt) -> None:
-    """AlterRoleSetStmt."""
+    """Binds ALTER ROLE ... SET and RESET."""
     ddl.definition.tag = "ALTER ROLE"
     if "role" not in node:
         if "database" not in node:
@@ -47,7 +47,7 @@ def bind_role_setting(ddl: DdlContext, node: pg.AlterRoleSetStmt) -> None:
 
 
 def bind_database_setting(ddl: DdlContext, node: pg.AlterDatabaseSetStmt) -> None:
-    """AlterDatabaseSetStmt."""
+    """Binds ALTER DATABASE ... SET and RESET."""
     database, body = database_named(ddl, node["dbname"]), node["setstmt"]
     ddl.require_owner(database)
     name, value = stored_setting(body, ddl.queries.configuration)

@@ -63,16 +63,16 @@ class BaseQueryBinder(ABC):
 
     @abstractmethod
     def bind(self, node: pg.Node, outer: Scope | None = None) -> plan.Query:
-        """A SelectStmt: SELECT, VALUES, UNION, TABLE."""
+        """Binds SELECT, VALUES, TABLE, or a set operation such as UNION."""
 
     @abstractmethod
     def change(self, node: pg.Node) -> plan.Change:
-        """An INSERT, UPDATE, DELETE or MERGE inside a query."""
+        """Binds an INSERT, UPDATE, DELETE or MERGE inside a query."""
 
     @abstractmethod
     def common_tables(self, clause: pg.WithClause | None, outer: Scope | None) -> tuple[list[plan.CommonTable], int]:
-        """(queries of WITH, number of queries around it). Their names are known until the caller cuts `common` back to
-        that number."""
+        """Returns (queries of WITH, number of queries around it). Their names are known until the caller cuts `common`
+        back to that number."""
 
     def common_table(self, name: str) -> CommonTable | None:
         for tables in reversed(self.common):
@@ -85,11 +85,11 @@ class BaseQueryBinder(ABC):
         return self._last_table
 
     def statement(self, node: pg.Node) -> plan.Query | plan.Change:
-        """A whole query, or a change of rows."""
+        """Binds a whole query, or a change of rows."""
         return self.resolve_types(self.bind(node)) if "SelectStmt" in node else self.change(node)
 
     def subquery(self, node: pg.Node, binder: BaseExpressionBinder) -> plan.Query:
-        """A query inside an expression; it may name columns of the scope that the expression stands in."""
+        """Binds a query inside an expression; it may name columns of the scope that the expression stands in."""
         scope = binder.scope
         before, scope.clause = scope.clause, binder.clause
         try:
@@ -98,14 +98,14 @@ class BaseQueryBinder(ABC):
             scope.clause = before
 
     def require_as_of_used(self) -> None:
-        """At the end of a statement: each AS OF has found its table."""
+        """Raises FeatureNotSupported if, at the end of a statement, an AS OF has not found its table."""
         for location in self.as_of:
             raise FeatureNotSupported(
                 "AS OF SYSTEM TIME here; it stands behind the name of a table that is read", position=location
             )
 
     def converted(self, query: plan.Query, types: Sequence[Type]) -> tuple[plan.Node, tuple[plan.Column, ...]]:
-        """The query's plan with its columns as `types`."""
+        """Returns the query's plan with its columns as `types`."""
         items, columns = list[plan.Item](), list[plan.Column]()
         changed = False
         for column, type_ in zip(query.columns, types, strict=True):
@@ -121,7 +121,7 @@ class BaseQueryBinder(ABC):
         return (plan.Project(query.plan, tuple(items)) if changed else query.plan), tuple(columns)
 
     def resolve_types(self, query: plan.Query) -> plan.Query:
-        """Quoted literals among the outputs become text."""
+        """Returns the query in which the outputs that are quoted literals have become text."""
         if not any(column.id in self.untyped for column in query.columns):
             return query
         types = [self.builder.resolve_type(self.untyped.get(column.id, column)).type for column in query.columns]
@@ -141,7 +141,7 @@ class BaseExpressionBinder(ABC):
 
     @abstractmethod
     def bind(self, node: pg.Node) -> plan.Expression:
-        """The expression; its literal may still be untyped."""
+        """Binds an expression. A literal may still be untyped."""
 
     def within(self, clause: Clause) -> Self:
         return self.__class__(self.queries, self.scope, clause, self.windows)
@@ -150,7 +150,7 @@ class BaseExpressionBinder(ABC):
         return self.builder.resolve_type(self.bind(node))
 
     def condition(self, node: pg.Node, where: str = "") -> plan.Expression:
-        """`where`: the word that takes it, if not the clause."""
+        """Binds a boolean expression. `where`: the keyword that errors name, if it is not that of the clause."""
         value = self.bind(node)
         if value.type is BOOL:  # a location takes a walk over the whole node
             return value
@@ -160,7 +160,7 @@ class BaseExpressionBinder(ABC):
         return [self.bind(node) for node in nodes]
 
     def sort_key(self, node: pg.Node, expression: plan.Expression | None = None) -> plan.SortKey:
-        """An item of ORDER BY; `expression`: its value, if that is bound already."""
+        """Binds an item of ORDER BY; `expression`: its value, if that is bound already."""
         body = node["SortBy"]
         if expression is None:
             expression = self.bind_typed(body["node"])

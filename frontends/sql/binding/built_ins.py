@@ -16,7 +16,7 @@ _ALSO_IN_PGCRYPTO = ("gen_random_uuid",)
 
 
 def is_reached(names: Names, path: Sequence[str]) -> bool:
-    """Whether the name may mean a built-in function. It is not checked that pg_catalog has one."""
+    """Returns whether the name may mean a built-in function. It is not checked that pg_catalog has one."""
     schema, name = names.schema_in(path), path[-1]
     if " " in name:  # an internal function, or an operator that SQL spells in words
         return False
@@ -37,7 +37,7 @@ def require_function(names: Names, path: Sequence[str], position: int | None) ->
 
 
 def require_type(names: Names, name: str, position: int | None) -> None:
-    """For a cast that is written like a call: raises UndefinedFunction if the type is of an extension out of reach."""
+    """Raises UndefinedFunction if a cast that is written like a call names the type of an extension out of reach."""
     extension = EXTENSION_OF_TYPE.get(name)
     if extension is not None and not names.finds_in_extension(extension):
         raise UndefinedFunction(

@@ -14,7 +14,7 @@ OF_AGGREGATES = ("agg_star", "agg_distinct", "agg_order", "agg_filter", "agg_wit
 
 
 def require_plain(call: pg.FuncCall) -> None:
-    """WrongObjectType: it has a clause of aggregates or window functions."""
+    """Raises WrongObjectType if the call has a clause of aggregates or window functions."""
     name, position = names_of(call["funcname"])[-1], call.get("location")
     if "over" in call:
         raise WrongObjectType(f"{name} is not a window function nor an aggregate function", position=position)

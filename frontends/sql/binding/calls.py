@@ -66,7 +66,7 @@ _JSON_KINDS = {
 
 
 def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expression:
-    """A FuncCall."""
+    """Binds a call of any kind of function in an expression."""
     path = names_of(body["funcname"])
     name = path[-1]
     arguments = body.get("args", [])
@@ -145,14 +145,14 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
 
 
 def _distinct_as_json(binder: BaseExpressionBinder, name: str, items: plan.Expression) -> plan.Expression:
-    """json_agg(DISTINCT x) of array_agg(DISTINCT x), which has sorted the values."""
+    """Returns json_agg(DISTINCT x) of array_agg(DISTINCT x), which has sorted the values."""
     return binder.builder.call(
         "json_agg of array" if json_calls.meant(binder.builder, name) == "json_agg" else "to_jsonb", [items]
     )
 
 
 def _python(binder: BaseExpressionBinder, function: PythonFunction, body: pg.FuncCall) -> plan.Expression:
-    """A call of a function that the program has registered."""
+    """Binds a call of a function that the program has registered."""
     from phantomdb.frontends.sql.routines import python_calls
 
     declaration, position = function.declaration, body.get("location")
@@ -167,7 +167,7 @@ def _python(binder: BaseExpressionBinder, function: PythonFunction, body: pg.Fun
 
 
 def _of_user(binder: BaseExpressionBinder, invocation: Invocation, body: pg.FuncCall) -> plan.Expression:
-    """A call of an aggregate of CREATE AGGREGATE."""
+    """Binds a call of an aggregate of CREATE AGGREGATE."""
     values = arguments_of(invocation)
     if "over" in body:
         return _over(binder, "call aggregate", values, body)
@@ -177,7 +177,7 @@ def _of_user(binder: BaseExpressionBinder, invocation: Invocation, body: pg.Func
 def _spelled(
     binder: BaseExpressionBinder, name: str, arguments: list[pg.Node], position: int | None
 ) -> plan.Expression:
-    """Syntax with keywords, which the parser turns into a call whose arguments may have another order."""
+    """Binds syntax with keywords, which the parser turns into a call whose arguments may have another order."""
     builder = binder.builder
     if name == "extract":
         field = arguments[0]["A_Const"]["sval"]["sval"]
@@ -191,7 +191,7 @@ def _spelled(
 
 
 def _written_items(node: pg.Node) -> list[pg.Node]:
-    """The items of ARRAY[a, b] of one dimension; none for any other expression."""
+    """Returns the items of ARRAY[a, b] of one dimension; none for any other expression."""
     items = node.get("A_ArrayExpr", {}).get("elements", [])
     return [] if any("A_ArrayExpr" in item for item in items) else items
 
@@ -199,7 +199,7 @@ def _written_items(node: pg.Node) -> list[pg.Node]:
 def _with_variadic(
     binder: BaseExpressionBinder, name: str, arguments: list[pg.Node], position: int | None
 ) -> plan.Expression:
-    """concat_ws(',', VARIADIC tags): the elements of the last argument are arguments."""
+    """Binds concat_ws(',', VARIADIC tags): the elements of the last argument are arguments."""
     builder = binder.builder
     *first, items = binder.bind_all(arguments)
     items = builder.cast(items, array(TEXT)) if is_untyped(items) else items
@@ -221,7 +221,7 @@ def _with_variadic(
 
 
 def _filled(binder: BaseExpressionBinder, item: pg.Node, sizes: list[pg.Node], position: int | None) -> plan.Expression:
-    """array_fill(0, ARRAY[2, 3]), whose type has as many dimensions as there are sizes."""
+    """Binds array_fill(0, ARRAY[2, 3]), whose type has as many dimensions as there are sizes."""
     builder = binder.builder
     value = binder.bind(item)
     for size in reversed(binder.bind_all(sizes)):
@@ -235,7 +235,7 @@ def _filled(binder: BaseExpressionBinder, item: pg.Node, sizes: list[pg.Node], p
 def _aggregate(
     binder: BaseExpressionBinder, name: str, arguments: Sequence[_Argument], body: pg.FuncCall, clause: c.Clause
 ) -> plan.AggregateCall:
-    """count(*), sum(DISTINCT x), array_agg(x ORDER BY y), percentile_cont(p) WITHIN GROUP (ORDER BY x)."""
+    """Binds count(*), sum(DISTINCT x), array_agg(x ORDER BY y), percentile_cont(p) WITHIN GROUP (ORDER BY x)."""
     inner = binder.within(clause)
     keys = [inner.sort_key(item) for item in body.get("agg_order", ())]
     name = json_calls.meant(binder.builder, name)
@@ -273,15 +273,16 @@ def _aggregate(
 
 
 def _where(condition: plan.Expression, value: plan.Expression) -> plan.Expression:
-    """A value that is computed only for the rows of FILTER, since it may raise for others: sum(t::int) FILTER (WHERE
-    t ~ '^[0-9]+$')."""
+    """Returns a value that is computed only for the rows of FILTER, since it may raise for others: sum(t::int) FILTER
+    (WHERE t ~ '^[0-9]+$')."""
     if isinstance(value, plan.Literal | plan.Column | plan.Parameter | plan.Field) or value.type.kind is Kind.ROW:
         return value
     return plan.Case(value.type, ((condition, value),), plan.Literal(value.type, None))
 
 
 def _of_its_level(binder: BaseExpressionBinder, call: OfGroups, position: int | None) -> OfGroups:
-    """An aggregate that uses only columns of an outer query belongs to that query, and must be allowed there."""
+    """Returns the call, or raises GroupingError if its clause allows no aggregate. An aggregate that uses only columns
+    of an outer query belongs to that query, and must be allowed there."""
     scope, clause = binder.scope, binder.clause
     used = facts(call).columns
     if used and not used & scope.numbers():
@@ -321,7 +322,7 @@ def bind_greatest(binder: BaseExpressionBinder, body: pg.MinMaxExpr) -> plan.Exp
 
 
 def bind_value_function(binder: BaseExpressionBinder, body: pg.SQLValueFunction) -> plan.Expression:
-    """current_date and the like, which need no parentheses; current_time(3) has seconds with three digits."""
+    """Binds current_date and the like, which need no parentheses; current_time(3) has seconds with three digits."""
     name = body["op"].removeprefix("SVFOP_").lower()
     arguments = [binder.builder.literal(body.get("typmod", 0))] if name.endswith("_n") else []
     name = name.removesuffix("_n")

@@ -21,14 +21,14 @@ def counts_from_zero(type_: Type) -> bool:
 
 
 def position_in(builder: Builder, array: Type, written: plan.Expression) -> plan.Expression:
-    """A subscript as counted from 1."""
+    """Returns a subscript as counted from 1."""
     if not counts_from_zero(array):
         return written
     return builder.call("+", [builder.cast(written, INT), builder.literal(1)])
 
 
 def converted(builder: Builder, value: plan.Expression, target: Type, position: int | None) -> plan.Expression:
-    """value::target, which has the name of the target."""
+    """Returns value::target, which has the name of the target."""
     source = value.type
     if source.name in VECTORS and target.kind is Kind.TEXT:
         value = builder.call("array_to_string", [value, plan.Literal(TEXT, " ")])
@@ -50,14 +50,15 @@ def converted(builder: Builder, value: plan.Expression, target: Type, position: 
 
 
 def _named_like(type_: Type, target: Type) -> Type:
-    """The member of the family of `type_` that the target is. An array may have more dimensions than the target."""
+    """Returns the member of the family of `type_` that the target is. An array may have more dimensions than the
+    target."""
     if type_.element is None or type_ == target:
         return target if type_ == target else type_
     return replace(type_, element=_named_like(type_.element, target.element or target))
 
 
 def of_call(builder: Builder, name: str, arguments: list[plan.Expression], value: plan.Expression) -> plan.Expression:
-    """The value of a built-in function as clients see it."""
+    """Returns the value of a built-in function as clients see it."""
     if name in _POSITIONS and counts_from_zero(arguments[0].type):
         return builder.call("-", [value, builder.literal(1)])
     if name.removeprefix("to_") in OBJECT_NAMES and value.type.kind is Kind.INT:

@@ -103,8 +103,8 @@ class ChangeBinder:
         return self.queries.names.keeps_views or self._user is not None
 
     def _updatable(self, view: View, position: int | None) -> UpdatableView:
-        """The subqueries in the columns of a role's view become part of the statement, but read no more than that role
-        may."""
+        """Returns the view as one whose rows can be changed. The subqueries in the columns of a role's view become part
+        of the statement, but read no more than that role may."""
         names = self.queries.names
         found = updatable(names.catalog, view, position)
         if names.runs_as is None or not names.catalog.has_roles:
@@ -119,7 +119,7 @@ class ChangeBinder:
         return replace(found, columns=guard_for_views(names.catalog, self._user).part_of(view, found.columns))
 
     def _target(self, body: pg.RangeVar) -> tuple[Table, str]:
-        """The table that is changed, and its name in the statement."""
+        """Returns the table that is changed, and its name in the statement."""
         name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
         self.queries.names.require_schema_of(body)
         if schema in ("information_schema", "pg_catalog"):
@@ -148,13 +148,13 @@ class ChangeBinder:
         return () if self._view is None else self._view.checks()
 
     def _view_defaults(self) -> dict[int, tuple[View, StoredExpression]]:
-        """By the ids of the columns that the statement assigns to."""
+        """Returns the defaults of the view, by the ids of the columns that the statement assigns to."""
         if self._triggered is not None:
             return {position: (self._triggered, stored) for position, stored in self._triggered.defaults}
         return {} if self._view is None else self._view.defaults()
 
     def _default(self, column: Column) -> plan.Expression:
-        """What DEFAULT means for a column: the default of a view, or else that of the table."""
+        """Returns what DEFAULT means for a column: the default of a view, or else that of the table."""
         if (found := self._view_defaults().get(column.id)) is None:
             return plan.Default(column.type)
         (view, stored), names = found, self.queries.names
@@ -167,12 +167,12 @@ class ChangeBinder:
         return self.builder.assign(stored.bound, column.type, column.name)
 
     def _stored(self, table: Table, alias: str) -> FromItem:
-        """The table with its columns, or with those of the view that the statement names."""
+        """Returns the table with its columns, or with those of the view that the statement names."""
         item = FromBinder(self.queries, None).stored(table, alias)
         return item if self._view is None else self._view.shown(item)
 
     def _column(self, table: Table, target: pg.ResTarget | pg.IndexElem) -> Column:
-        """The column that a ResTarget names."""
+        """Returns the column that a ResTarget names."""
         name = target["name"]
         if self._view is not None:
             return self._view.column(name, target.get("location"))
@@ -190,7 +190,7 @@ class ChangeBinder:
         return column
 
     def _assigned(self, table: Table, column: Column, value: plan.Expression, position: int | None) -> plan.Expression:
-        """`value` converted for the column or field."""
+        """Returns `value` converted for the column or field."""
         if column.id < 0:
             return self.fields.value(table, column, value, position)
         return self.builder.assign(value, column.type, column.name, position)
@@ -266,7 +266,7 @@ class ChangeBinder:
     def _with_parts(
         self, table: Table, targets: Sequence[pg.Node], assignments: list[plan.Assignment], binder: ExpressionBinder
     ) -> list[plan.Assignment]:
-        """INSERT INTO t (tags[1], tags[2]): one assignment for each column, whose other parts are NULL."""
+        """Binds INSERT INTO t (tags[1], tags[2]): one assignment for each column, whose other parts are NULL."""
         left = list(assignments)
         values: dict[int, plan.Expression] = {}
         for target in (item["ResTarget"] for item in targets):
@@ -283,7 +283,7 @@ class ChangeBinder:
         return [plan.Assignment(number, value) for number, value in values.items()]
 
     def _is_default(self, column: Column, value: plan.Expression) -> bool:
-        """Whether a generated column gets DEFAULT; raises if it gets a value."""
+        """Returns whether a generated column gets DEFAULT; raises if it gets a value."""
         if column.identity and self._overriding == _USER:
             return True
         if column.generated is None and column.identity != "always":
@@ -300,7 +300,7 @@ class ChangeBinder:
     def _insert_source(
         self, body: pg.InsertStmt, table: Table, columns: list[Column], named: bool
     ) -> tuple[plan.Node, Sequence[plan.Expression]]:
-        """(plan, one expression for each column that gets a value)."""
+        """Returns (plan, one expression for each column that gets a value)."""
         if "selectStmt" not in body:  # DEFAULT VALUES
             return plan.Values((), ((),)), []
         query = body["selectStmt"]["SelectStmt"]
@@ -390,7 +390,8 @@ class ChangeBinder:
         return plan.OnConflict(index, assignments, existing.plan.columns, proposed.plan.columns, condition)
 
     def _arbiter(self, body: pg.InferClause, table: Table) -> int:
-        """Id of the unique index that ON CONFLICT names by its constraint, or by its columns and expressions."""
+        """Returns the id of the unique index that ON CONFLICT names by its constraint, or by its columns and
+        expressions."""
         position = body.get("location")
         if "conname" in body:
             name = body["conname"]
@@ -422,7 +423,7 @@ class ChangeBinder:
         )
 
     def _indexed(self, table: Table, body: pg.IndexElem) -> int | plan.Expression:
-        """A column, or an expression as indexes keep it. All operator classes have one equality."""
+        """Binds a column, or an expression as indexes keep it. All operator classes have one equality."""
         if "name" in body and "collation" not in body:
             return self._column(table, body).id
         node: pg.Node = body.get("expr") or {"ColumnRef": {"fields": [{"String": {"sval": body["name"]}}]}}
@@ -437,7 +438,7 @@ class ChangeBinder:
     def _source(
         self, table: Table, alias: str, others: Sequence[pg.Node], body: pg.UpdateStmt | pg.DeleteStmt
     ) -> tuple[FromItem, plan.Column]:
-        """The target with its ROW_KEY, beside the items of FROM or USING."""
+        """Returns the target with its ROW_KEY, beside the items of FROM or USING."""
         item = self._stored(table, alias)
         assert isinstance(item.plan, plan.Scan)
         key = self.builder.column(BYTES, "row key")
@@ -520,7 +521,7 @@ class ChangeBinder:
 
     @staticmethod
     def _row(reference: pg.MultiAssignRef, binder: ExpressionBinder) -> list[pg.Node | plan.Expression]:
-        """The value of each column in (a, b) = (1, 2) or (a, b) = (SELECT ...)."""
+        """Returns the value of each column in (a, b) = (1, 2) or (a, b) = (SELECT ...)."""
         source, count = reference["source"], reference["ncolumns"]
         values: list[pg.Node | plan.Expression]
         if (query := subquery_of(source)) is not None:
@@ -611,7 +612,7 @@ class ChangeBinder:
 
 
 def _uncollated_parts(index: Index) -> set[int | plan.Expression | None]:
-    """_parts(), with the column in place of `column COLLATE name`: a target without a collation matches any."""
+    """Returns _parts(), with the column in place of `column COLLATE name`: a target without a collation matches any."""
     parts: set[int | plan.Expression | None] = set()
     for indexed in _parts(index):
         match indexed:

@@ -40,14 +40,14 @@ class CollectionFields:
         self.are_decisive = False
 
     def type_of(self, table: Table, path: Path) -> Type:
-        """The type of a field as a column; the path of _id is ()."""
+        """Returns the type of a field as a column; the path of _id is ()."""
         field = None if self._is_kept else self._of(table).find(*(path or (FLEXIBLE_KEY,)))
         if field is not None and field.type == ANY and not path:
             self.are_decisive = True  # the first document may give _id another type
         return ANY if field is None else column_type(field.type)
 
     def names(self, table: Table) -> list[str]:
-        """The known top-level fields except _id."""
+        """Returns the known top-level fields except _id."""
         hidden = (FLEXIBLE_KEY, DOCUMENT_COLUMN, FLEXIBLE_FIELDS)
         return [field.name for field in self._of(table) if field.name not in hidden]
 
@@ -62,7 +62,7 @@ class CollectionFields:
 def columns(
     fields: CollectionFields, builder: Builder, table: Table, key: plan.Column, document: plan.Column
 ) -> list[tuple[str, plan.Expression]]:
-    """The columns that `*` stands for."""
+    """Returns the columns that `*` stands for."""
     return [
         (FLEXIBLE_KEY, field(fields, builder, table, key, ())),
         *((name, field(fields, builder, table, document, (name,))) for name in fields.names(table)),
@@ -73,7 +73,7 @@ def columns(
 def field(
     fields: CollectionFields, builder: Builder, table: Table, document: plan.Column, path: Path
 ) -> plan.Expression:
-    """One field. For _id the path is (), and `document` is its own column."""
+    """Returns one field. For _id the path is (), and `document` is its own column."""
     if path == (FLEXIBLE_FIELDS,):  # the column that stores the document
         return document
     type_ = builder.field_type(path, fields.type_of(table, path))
@@ -91,14 +91,14 @@ class FieldTargets:
         self._paths: dict[int, Path] = {}
 
     def column(self, path: Path) -> Column:
-        """The column of a path, always the same one."""
+        """Returns the column of a path, always the same one."""
         number = next((number for number, known in self._paths.items() if known == path), -2 - len(self._paths))
         self._paths[number] = path
         return Column(number, ".".join(path), ANY)
 
     def value(self, table: Table, column: Column, value: plan.Expression, position: int | None) -> plan.Expression:
-        """A value converted for the field: a quoted literal to the known type of the field, a number to a type of
-        documents."""
+        """Returns a value converted for the field: a quoted literal to the known type of the field, a number to a type
+        of documents."""
         builder, path = self._builder, self._paths[column.id]
         if isinstance(value, plan.Literal) and value.type == JSON_TEXT and value.value is not None:
             value = plan.Literal(JSON, JSON_TEXT.data_type.to_python(value.value))
@@ -128,8 +128,8 @@ class FieldTargets:
     def folded(
         self, table: Table, assignments: Iterable[plan.Assignment], document: plan.Expression | None
     ) -> tuple[plan.Assignment, ...]:
-        """Turns assignments to fields into one assignment to the column of the document. `document`: its current value;
-        None: a new document."""
+        """Turns assignments to fields into one assignment to the column of the document. `document`: its current value,
+        or None for a new document."""
         plain: list[plan.Assignment] = []
         base = document or plan.Literal(JSON, {})
         pairs: list[plan.Expression] = []
@@ -159,7 +159,7 @@ class FieldTargets:
 
 
 def _has_numerics(value: plan.Expression) -> bool:
-    """Whether a part of it is a real numeric, and not just a literal with a fraction."""
+    """Returns whether a part of the value is a real numeric, and not just a literal with a fraction."""
     return any(
         isinstance(part, (plan.Parameter, plan.Column, plan.Field, plan.Cast)) and part.type.kind is Kind.DECIMAL
         for part in walk(value)
@@ -167,6 +167,6 @@ def _has_numerics(value: plan.Expression) -> bool:
 
 
 def path_of(target: pg.ResTarget | pg.IndexElem, alias: str) -> Path:
-    """The path of a field that SET or INSERT names; the name of the collection may come first."""
+    """Returns the path of a field that SET or INSERT names; the name of the collection may come first."""
     names = (target["name"], *(text_of(step) for step in target.get("indirection", ())))
     return names[1:] if len(names) > 1 and names[0] == alias else names

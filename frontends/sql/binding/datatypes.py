@@ -54,12 +54,12 @@ _KNOWN_TO_POSTGRESQL = frozenset(
 
 
 def name_of_type(type_name: pg.TypeName) -> str:
-    """The name without pg_catalog, which may qualify PostgreSQL's own types."""
+    """Returns the name without pg_catalog, which may qualify PostgreSQL's own types."""
     return ".".join(names_of(type_name["names"])).removeprefix("pg_catalog.")
 
 
 def type_named(name: str) -> Type | None:
-    """The type to which the function of the same name converts: date(x)."""
+    """Returns the type to which the function of the same name converts: date(x)."""
     if name in _SPELLINGS:
         return None if name in _SERIALS else _SPELLINGS[name]
     definition = data_type_named(name)
@@ -80,8 +80,8 @@ def is_serial(type_name: pg.TypeName) -> bool:
 
 
 def type_of(type_name: pg.TypeName, names: Names | None = None, *, tests_elements: bool = False) -> Type:
-    """The type that a TypeName means; `names`: where enumerations are looked up. `tests_elements`: the caller sees to
-    element_domain_of(). UndefinedObject: no type has the name."""
+    """Returns the type that a TypeName means; `names`: where enumerations are looked up. `tests_elements`: the caller
+    sees to element_domain_of(). Raises UndefinedObject if no type has the name."""
     if type_name.get("setof"):
         raise FeatureNotSupported("SETOF", position=type_name.get("location"))
     type_ = _element(type_name, names)
@@ -96,7 +96,7 @@ def type_of(type_name: pg.TypeName, names: Names | None = None, *, tests_element
 
 
 def _names_array(type_name: pg.TypeName) -> bool:
-    """Whether it is the catalog's name of an array type, as drivers write it: pg_catalog._int4."""
+    """Returns whether it is the catalog's name of an array type, as drivers write it: pg_catalog._int4."""
     *schema, name = names_of(type_name["names"])
     return schema == ["pg_catalog"] and name[:1] == "_" and type_named(name[1:]) is not None
 
@@ -149,7 +149,8 @@ def _declared(definition: type[DataType], modifiers: list[int], position: int | 
 
 
 def stored_type(type_name: pg.TypeName, names: Names, *, tests_elements: bool = False) -> Type:
-    """type_of() for the columns of tables. FeatureNotSupported: a composite type that they cannot have."""
+    """Returns type_of() for a column of a table. Raises FeatureNotSupported for a composite type that columns cannot
+    have."""
     type_ = inner = type_of(type_name, names, tests_elements=tests_elements)
     while inner.element is not None:
         inner = inner.element
@@ -168,13 +169,13 @@ def stored_type(type_name: pg.TypeName, names: Names, *, tests_elements: bool = 
 
 
 def variable_type(type_name: pg.TypeName, names: Names) -> tuple[Type, int | None]:
-    """The type of a routine's parameter or variable, and its domain."""
+    """Returns the type of a routine's parameter or variable, and its domain."""
     domain = domain_of(type_name, names)
     return type_of(type_name, names), None if domain is None else domain.id
 
 
 def within_domains_of(type_name: pg.TypeName, names: Names, value: plan.Expression) -> plan.Expression:
-    """A value of the type, tested against the domains of its elements and fields."""
+    """Returns a value of the type, tested against the domains of its elements and fields."""
     domain = element_domain_of(type_name, names)
     if domain is None and value.type.innermost.composite is None:
         return value
@@ -184,7 +185,7 @@ def within_domains_of(type_name: pg.TypeName, names: Names, value: plan.Expressi
 
 
 def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
-    """table.column%TYPE, and its domain. May raise UndefinedTable or UndefinedColumn."""
+    """Returns the type of table.column%TYPE, and its domain. May raise UndefinedTable or UndefinedColumn."""
     *table, name = path
     row = names.composite(table) if table else None
     if row is None:
@@ -196,12 +197,12 @@ def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
 
 
 def domain_of(type_name: pg.TypeName, names: Names) -> Domain | None:
-    """The domain that a TypeName means; None: another type, or an array."""
+    """Returns the domain that a TypeName means, or None for another type or an array."""
     return None if "arrayBounds" in type_name else _domain_named(type_name, names)
 
 
 def element_domain_of(type_name: pg.TypeName, names: Names) -> Domain | None:
-    """The domain of which a TypeName means an array."""
+    """Returns the domain of which a TypeName means an array."""
     return _domain_named(type_name, names) if "arrayBounds" in type_name else None
 
 
@@ -212,7 +213,7 @@ def _domain_named(type_name: pg.TypeName, names: Names) -> Domain | None:
 
 
 def modifiers_of(type_name: pg.TypeName) -> list[int]:
-    """The numbers in parentheses after a type; for an interval, the sum of its fields comes first."""
+    """Returns the numbers in parentheses after a type; for an interval, the sum of its fields comes first."""
     return [_whole_number(item, type_name.get("location")) for item in type_name.get("typmods", ())]
 
 

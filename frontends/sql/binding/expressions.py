@@ -130,7 +130,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return operation
 
     def _operator(self, body: pg.A_Expr) -> plan.Expression:
-        """a + b + c + ... without a call for each: a sum may have hundreds of parts."""
+        """Binds a + b + c + ... without a call for each: a sum may have hundreds of parts."""
         chain = [body]
         while "lexpr" in body and kind_of(body["lexpr"]) == "A_Expr":
             body = body["lexpr"]["A_Expr"]
@@ -143,7 +143,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return value
 
     def _applied(self, body: pg.A_Expr, left: plan.Expression | None) -> plan.Expression:
-        """One operator; `left`: its first operand, if that is bound already."""
+        """Binds one operator; `left`: its first operand, if that is bound already."""
         operator, right, position = names_of(body["name"])[-1], body["rexpr"], body.get("location")
         if "lexpr" not in body:
             if operator == "+":
@@ -170,7 +170,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return json_calls.labelled(operator, operands, self.builder.call(operator, operands, position))
 
     def _any(self, body: pg.A_Expr) -> plan.Expression:
-        """a = ANY (array); with a subquery it is a SubLink."""
+        """Binds a = ANY (array); with a subquery it is a SubLink."""
         operator = names_of(body["name"])[-1]
         word = "any" if body["kind"] == "AEXPR_OP_ANY" else "all"
         value, items = self.bind(body["lexpr"]), self.bind(body["rexpr"])
@@ -193,7 +193,7 @@ class ExpressionBinder(BaseExpressionBinder):
     def _under_quantifier(
         self, operator: str, value: plan.Expression, items: plan.Expression, is_any: bool, position: int | None
     ) -> plan.Expression:
-        """ANY or ALL with any operator that gives a boolean. The operator decides the type of the elements."""
+        """Binds ANY or ALL with any operator that gives a boolean. The operator decides the type of the elements."""
         builder = self.builder
         is_free = is_untyped(items) or (isinstance(items, plan.Parameter) and items.type.element == TEXT)
         if not is_free and items.type.element is None:
@@ -207,7 +207,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return builder.call("under quantifier", arguments)
 
     def _logic(self, body: pg.BoolExpr) -> plan.Expression:
-        """a AND b AND c as one call: a condition of a thousand parts must not be a thousand levels deep."""
+        """Binds a AND b AND c as one call: a condition of a thousand parts must not be a thousand levels deep."""
         word = body["boolop"].removesuffix("_EXPR")
         parts = [self.condition(item, word) for item in body["args"]]
         return self.builder.negate(parts[0]) if word == "NOT" else plan.Call(BOOL, word.lower(), tuple(parts))
@@ -237,7 +237,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return self.builder.call("nullif", [self.bind(body["lexpr"]), self.bind(body["rexpr"])], body.get("location"))
 
     def _match(self, body: pg.A_Expr) -> plan.Expression:
-        """LIKE, ILIKE and SIMILAR TO; ESCAPE makes a call of the pattern."""
+        """Binds LIKE, ILIKE and SIMILAR TO; ESCAPE makes a call of the pattern."""
         pattern = body["rexpr"]
         patterns = [pattern]
         if "FuncCall" in pattern and names_of(pattern["FuncCall"]["funcname"])[-1] in (
@@ -304,15 +304,16 @@ class ExpressionBinder(BaseExpressionBinder):
         return self.builder.negate(inside) if names_of(body["name"])[-1] == "<>" else inside
 
     def _listed(self, value: plan.Expression, items: list[plan.Expression]) -> list[plan.Expression]:
-        """Several items without columns get a common type with the value, as in PostgreSQL: beside a real, 0.1 is a
-        real. A single one is compared as by `=`, in double precision."""
+        """Returns the items of an IN list as they are compared. Several items without columns get a common type with
+        the value, as in PostgreSQL: beside a real, 0.1 is a real. A single one is compared as by `=`, in double
+        precision."""
         fixed = [item for item in items if not facts(item).columns]
         if len(fixed) < 2 or common_type([each.type for each in (value, *fixed) if not is_untyped(each)]) != REAL:
             return items
         return [self.builder.cast(item, REAL, is_explicit=False) if item in fixed else item for item in items]
 
     def _in_list(self, value: plan.Expression, items: plan.Parameter, position: int | None) -> plan.Expression:
-        """x IN (?) with a list. Texts in it are read as values of x's type, like literals in a statement."""
+        """Binds x IN (?) with a list. Texts in it are read as values of x's type, like literals in a statement."""
         values: plan.Expression = items
         is_for_real = value.type == REAL and items.type.element is not None and items.type.element.kind in _EXACT
         if is_for_real or (items.type.element == TEXT and not is_untyped(value)):
@@ -353,12 +354,13 @@ class ExpressionBinder(BaseExpressionBinder):
         return value
 
     def _has_only_untyped_parameters(self, array_node: pg.Node) -> bool:
-        """Those of ARRAY[$1, $2]::vector[] take their type from the cast."""
+        """Returns whether all items are parameters without a type, as in ARRAY[$1, $2]::vector[], where the cast gives
+        them one."""
         nodes = array_node["A_ArrayExpr"].get("elements", ())
         return bool(nodes) and all("ParamRef" in node and self.bind(node).type.kind is Kind.NULL for node in nodes)
 
     def _as_domain(self, value: plan.Expression, domain: Domain) -> plan.Expression:
-        """`value`, which has the domain's base type, checked against the conditions of the domain."""
+        """Returns `value`, which has the domain's base type, checked against the conditions of the domain."""
 
         def substituted(part: object) -> object:
             return value if isinstance(part, plan.Column) and part.id == VALUE_ID else part
@@ -382,7 +384,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return self._items(body, has_type=False)
 
     def _items(self, body: pg.A_ArrayExpr, *, has_type: bool) -> plan.Expression:
-        """ARRAY[...]; an empty one needs a cast."""
+        """Binds ARRAY[...]; an empty one needs a cast."""
         nodes = body.get("elements", ())
         if not nodes and not has_type:
             raise IndeterminateDatatype("cannot determine type of empty array", position=body.get("location"))
@@ -419,7 +421,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return plan.Call(case.type, "choice", (place, *(value for _, value in case.branches), case.default))
 
     def _indirection(self, body: pg.A_Indirection) -> plan.Expression:
-        """a[1], a[1:2], (a).b"""
+        """Binds a[1], a[1:2], (a).b."""
         first = body["indirection"][0]
         relation = self.rows.whole(body["arg"]) if "String" in first else None
         if relation is not None and relation.document is not None:  # any field of a collection
@@ -450,7 +452,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return value
 
     def _slices(self, value: plan.Expression, steps: Sequence[pg.Node]) -> plan.Expression:
-        """Of several dimensions; a single number n stands for 1:n."""
+        """Binds slices of several dimensions. A single number n stands for 1:n."""
         bounds = []
         for step in steps:
             if "A_Indices" not in step:
@@ -507,8 +509,8 @@ class ExpressionBinder(BaseExpressionBinder):
 
 
 def _converts_each(array_node: pg.Node, element: Type) -> bool:
-    """Whether a cast of ARRAY[...] converts each item, since the items may have no common type: rows, and quoted
-    literals beside other constants, as in ARRAY[1, 'NaN']::float8[]."""
+    """Returns whether a cast of ARRAY[...] converts each item, since the items may have no common type: rows, and
+    quoted literals beside other constants, as in ARRAY[1, 'NaN']::float8[]."""
     constants = [node["A_Const"] for node in array_node["A_ArrayExpr"].get("elements", ()) if "A_Const" in node]
     are_quoted = {"sval" in constant for constant in constants if "isnull" not in constant}
     return element.composite is not None or len(are_quoted) == 2

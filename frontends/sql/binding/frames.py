@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, UndefinedFunction
@@ -36,8 +36,8 @@ def named_frame(queries: BaseQueryBinder, name: str, data: object, position: int
 
 
 def read_file(binder: BaseExpressionBinder, name: str, arguments: Sequence[pg.Node], position: int | None) -> Rows:
-    """read_file(path, option => value, ...), or another of READERS. InsufficientPrivilege: the path is one of the
-    server, and the role is not the admin. Raises the errors of an import."""
+    """Binds read_file(path, option => value, ...), or another of READERS. Raises InsufficientPrivilege if the path is
+    one of the server, and the role is not the admin. Raises the errors of an import."""
     running = _running(binder.queries, f"{name}()", position)
     labels = [argument.get("NamedArgExpr", {}).get("name", "") for argument in arguments]
     known = Dialect.__struct_fields__
@@ -64,8 +64,8 @@ def read_file(binder: BaseExpressionBinder, name: str, arguments: Sequence[pg.No
     return _scan(binder.queries, path, frame)
 
 
-def _uploaded(file: Any) -> object:
-    """A client's frame. InvalidParameterValue: it is not valid Arrow."""
+def _uploaded(file: IO[bytes]) -> object:
+    """Reads a client's frame. Raises InvalidParameterValue if it is not valid Arrow."""
     import pyarrow as pa
 
     try:
@@ -85,7 +85,7 @@ def _running(queries: BaseQueryBinder, what: str, position: int | None) -> Runni
     return queries.running
 
 
-def _constant(binder: BaseExpressionBinder, running: Running, node: pg.Node) -> Any:
+def _constant(binder: BaseExpressionBinder, running: Running, node: pg.Node) -> object:
     value = binder.bind_typed(node)
     has_parameters = any(isinstance(part, plan.Parameter) for part in walk(value))
     if facts(value).columns or facts(value).traits & (SUBQUERY | ROUTINE) or (has_parameters and not running.values):

@@ -65,13 +65,13 @@ class FromBinder:
         self.leaves: list[Leaf] = []
 
     def bind(self, nodes: Sequence[pg.Node]) -> FromItem:
-        """The items of FROM; without any, one row without columns."""
+        """Binds the items of FROM; without any, one row without columns."""
         if not nodes:
             return FromItem(plan.Values((), ((),)), Scope(outer=self.outer))
         return self.beside(self.item(nodes[0], Scope(outer=self.outer)), nodes[1:])
 
     def beside(self, left: FromItem, nodes: Sequence[pg.Node]) -> FromItem:
-        """Further items, after commas. A join inside an item does not see the items before it."""
+        """Joins further items, which stand after commas. A join inside an item does not see the items before it."""
         for node in nodes:
             left = self._join(left, self.item(node, left.scope), plan.JoinKind.CROSS, None, node)
         return left
@@ -112,7 +112,7 @@ class FromBinder:
         node: pg.Node,
         names: list[str] | None = None,
     ) -> FromItem:
-        """`node`: the item on the right."""
+        """Joins two items. `node`: the item on the right."""
         taken = {(relation.alias, relation.schema) for relation in left.scope.relations if relation.alias}
         for relation in right.scope.relations:
             if (relation.alias, relation.schema) in taken:
@@ -149,7 +149,7 @@ class FromBinder:
     def _using(
         self, left: FromItem, right: FromItem, kind: plan.JoinKind, names: list[str], node: pg.Node
     ) -> tuple[plan.Expression | None, NamedColumns]:
-        """The condition of USING (names), and the column of the join that each of them becomes."""
+        """Returns the condition of USING (names), and the column of the join that each of them becomes."""
         position = location_of(node)
         tests: list[plan.Expression] = []
         merged: NamedColumns = []
@@ -175,7 +175,7 @@ class FromBinder:
     # ---------------------------------------------------------------- items
 
     def item(self, node: pg.Node, before: Scope) -> FromItem:
-        """One item of FROM. `before`: the items before it, for LATERAL and functions."""
+        """Binds one item of FROM. `before`: the items before it, for LATERAL and functions."""
         if "JoinExpr" in node:
             return self._joined(node["JoinExpr"], before)
         item = self._leaf(node, before)
@@ -203,7 +203,7 @@ class FromBinder:
         raise FeatureNotSupported(f"{kind_of(node)} in FROM", position=location_of(node))
 
     def _table(self, body: pg.RangeVar) -> FromItem:
-        """A relation by its name; with AS OF SYSTEM TIME, as defined at that timestamp."""
+        """Binds a relation by its name; with AS OF SYSTEM TIME, as defined at that timestamp."""
         queries, now = self.queries, self.queries.names
         then = queries.names = queries.past.get(body.get("location", -1), now)
         then.keeps_views, then.runs_as, then.routine = now.keeps_views, now.runs_as, now.routine
@@ -251,21 +251,21 @@ class FromBinder:
         return self._rename(item, body.get("alias"))
 
     def _transition(self, name: str, are_new: bool, fields: Composite) -> FromItem:
-        """A transition table of the trigger whose statement this is."""
+        """Binds a transition table of the trigger whose statement this is."""
         columns = tuple(map(self.builder.column, fields.types, fields.names))
         arguments = plan.Literal(BOOL, are_new), plan.Literal(row(fields.types), None)
         relation = Relation(name, list(zip(fields.names, columns, strict=True)))
         return FromItem(plan.TableFunction("transition rows", arguments, columns), Scope([relation], self.outer))
 
     def _registered(self, name: str) -> object:
-        """The data frame of that name, which only the admin sees, and only if no relation has the name."""
+        """Returns the data frame of that name, which only the admin sees, and only if no relation has the name."""
         running = self.queries.running
         if running is None or not running.session.engine.frames or running.session.identity.role is not Role.ADMIN:
             return None
         return running.session.engine.frames.get(name) if self.queries.names.find(name) is None else None
 
     def _of_partitions(self, item: FromItem, relation: Table | View, *, is_only: bool) -> None:
-        """A partition has the column tableoid, and ONLY a partitioned table has no rows."""
+        """Gives a partition the column tableoid, and takes all rows from ONLY a partitioned table."""
         shown, divided = item.scope.relations[0], relation.partition if isinstance(relation, View) else relation
         if isinstance(relation, View) and divided is not None and self.queries.asks_system_columns:
             shown.system = [self._table_oid(relation, [column for _, column in shown.columns])]
@@ -273,7 +273,7 @@ class FromBinder:
             item.plan = plan.Filter(item.plan, plan.FALSE)
 
     def _common(self, table: CommonTable, alias: str) -> FromItem:
-        """A query of WITH by its name."""
+        """Binds a query of WITH by its name."""
         number, names, types = table
         if number in self.queries.without_returning:
             raise FeatureNotSupported(f'WITH query "{alias}" does not have a RETURNING clause')
@@ -282,7 +282,7 @@ class FromBinder:
         return FromItem(plan.CommonScan(number, tuple(columns)), Scope([relation], self.outer))
 
     def stored(self, table: Table, alias: str, as_of: plan.Expression | None = None) -> FromItem:
-        """All columns of a table; the optimizer drops unused ones."""
+        """Binds all columns of a table; the optimizer drops unused ones."""
         columns = [self.builder.column(column.type, column.name) for column in table.columns]
         scanned = tuple(
             plan.ScanColumn(column, stored.id) for column, stored in zip(columns, table.columns, strict=True)
@@ -313,7 +313,7 @@ class FromBinder:
         return "tableoid", table_oid(self.queries.names.catalog, relation.id, columns)
 
     def _schema(self, relation: Table | View, alias: str) -> str:
-        """The schema that may qualify the name; an alias takes none."""
+        """Returns the schema that may qualify the name; an alias takes none."""
         return self.queries.names.catalog.schema_by_id(relation.schema).name if alias == relation.name else ""
 
     def view(self, view: View) -> FromItem:
@@ -335,7 +335,8 @@ class FromBinder:
         return FromItem(query.plan, Scope([relation], self.outer))
 
     def _query_of(self, view: View) -> plan.Query:
-        """For a statement that does not pass the guard: a role's view still reads only what that role may."""
+        """Returns the query of a view for a statement that does not pass the guard: a role's view still reads only what
+        that role may."""
         names = self.queries.names
         if not names.catalog.has_roles or view.partition is not None:
             return view.query
@@ -348,7 +349,7 @@ class FromBinder:
         return view.query
 
     def _sequence(self, sequence: SequenceObject, alias: str) -> FromItem:
-        """The state of a sequence, as one row."""
+        """Returns the state of a sequence, as one row."""
         tree, named = table_function(self.builder, "sequence state", [plan.Literal(BIGINT, sequence.id)], alias, None)
         return FromItem(tree, Scope([Relation(alias, named)], self.outer))
 
@@ -376,7 +377,7 @@ class FromBinder:
         return FromItem(node, Scope([relation], self.outer))
 
     def _sample(self, body: pg.RangeTableSample, before: Scope) -> FromItem:
-        """TABLESAMPLE: each row has the same chance, whatever the method."""
+        """Binds TABLESAMPLE. Each row has the same chance, whatever the method."""
         if (method := names_of(body["method"])[-1]) not in ("system", "bernoulli") or len(body["args"]) != 1:
             raise FeatureNotSupported(f"TABLESAMPLE {method} with these arguments", position=body.get("location"))
         if "repeatable" in body:
@@ -393,7 +394,7 @@ class FromBinder:
 
     @staticmethod
     def _rename(item: FromItem, alias: pg.Alias | None) -> FromItem:
-        """AS alias (a, b, c)"""
+        """Applies AS alias (a, b, c)."""
         if alias is None:
             return item
         relation, names = item.scope.relations[0], [text_of(name) for name in alias.get("colnames", ())]
@@ -409,21 +410,21 @@ class FromBinder:
 
 
 def bind_as_of(queries: BaseQueryBinder, location: int | None) -> plan.Expression | None:
-    """AS OF SYSTEM TIME after the name of a table."""
+    """Binds AS OF SYSTEM TIME after the name of a table."""
     node = queries.as_of.pop(location, None) if location is not None else None
     return None if node is None else ExpressionBinder(queries, Scope(), c.AS_OF).bind(node)
 
 
 def _may_look_left(node: pg.Node) -> bool:
-    """Whether an item may use the ones before it: LATERAL, or a function, which needs no keyword; inside a join,
-    too."""
+    """Returns whether an item may use the ones before it: LATERAL, or a function, which needs no keyword; inside a
+    join, too."""
     if (join := node.get("JoinExpr")) is not None:
         return _may_look_left(join["larg"]) or _may_look_left(join["rarg"])
     return "RangeFunction" in node or "lateral" in node.get("RangeSubselect", ())
 
 
 def read_through(view: View, query: plan.Query) -> plan.Query:
-    """The query of a view as a part of another view's, in which its tables are still read as its own owner."""
+    """Returns the query of a view as a part of another view's, in which its tables are still read as its own owner."""
 
     def marked(part: object) -> object:
         is_own = isinstance(part, plan.Scan) and not (part.through or part.is_invokers)
@@ -433,7 +434,7 @@ def read_through(view: View, query: plan.Query) -> plan.Query:
 
 
 def read_as_of(tree: plan.Node, timestamp: plan.Expression) -> plan.Node:
-    """A view as of a timestamp reads all its tables as of that timestamp."""
+    """Returns the plan of a view in which all tables are read as of a timestamp."""
     return transform(
         tree,
         lambda part: (

@@ -40,7 +40,7 @@ Rows = plan.TableFunction | plan.Project  # a function's rows; columns computed 
 
 
 def bind_functions(binder: BaseExpressionBinder, body: pg.RangeFunction) -> tuple[plan.Node, Relation]:
-    """A RangeFunction, before its columns get their aliases."""
+    """Binds a function in FROM, or ROWS FROM, without the aliases of the columns."""
     calls = [function["List"]["items"] for function in body["functions"]]
     alias = body.get("alias", {}).get("aliasname", "") or _name(calls[0][0])
     if len(calls) > 1:
@@ -75,7 +75,7 @@ def bind_functions(binder: BaseExpressionBinder, body: pg.RangeFunction) -> tupl
 
 
 def _reads_file(binder: BaseExpressionBinder, call: pg.FuncCall) -> bool:
-    """Whether it is read_file() or its like, and no function of a user has that name."""
+    """Returns whether it is read_file() or its like, and no function of a user has that name."""
     path = names_of(call["funcname"])
     is_reader = len(path) == 1 and path[0] in _FILE_READERS
     return is_reader and not functions_named(binder.queries.names, path) and python_function(binder, call) is None
@@ -105,7 +105,7 @@ def _numbered(rows: Rows, number: plan.Column) -> Rows:
 def _rows(
     binder: BaseExpressionBinder, node: pg.Node, definitions: list[pg.Node], alias: str
 ) -> tuple[Rows, NamedColumns, bool]:
-    """(plan, columns, whether the alias means the one column as well) of one function."""
+    """Returns (plan, columns, whether the alias means the one column as well) of one function."""
     builder, name, position = binder.builder, _name(node), location_of(node)
     call = node.get("FuncCall")
     arguments = [] if call is None else call.get("args", [])
@@ -152,7 +152,7 @@ def _rows(
 def table_function(
     builder: Builder, name: str, arguments: list[plan.Expression], alias: str, position: int | None
 ) -> tuple[plan.TableFunction, NamedColumns]:
-    """A built-in function that yields rows."""
+    """Binds a built-in function that yields rows."""
     if name == "unnest" and len(arguments) > 1:
         if any(argument.type.kind is not Kind.ARRAY for argument in arguments):
             raise UndefinedFunction("unnest takes arrays", position=position)

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import product
-from typing import TYPE_CHECKING, Any, TypeGuard
+from typing import TYPE_CHECKING, TypeGuard, TypeVar
 
 from msgspec.structs import replace
 
@@ -29,13 +29,14 @@ from phantomdb.frontends.sql.binding.computed import ComputedColumns
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Scope
-from phantomdb.frontends.sql.binding.select_list import referenced_item
+from phantomdb.frontends.sql.binding.select_list import Outputs, referenced_item
 from phantomdb.frontends.sql.binding.set_returning import SetCalls
 from phantomdb.frontends.sql.syntax.parse import location_of, text_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
+T = TypeVar("T")
 MAX_GROUPING_SETS = 4096
 MAX_CUBE = 12
 
@@ -65,18 +66,19 @@ class Grouping:
             self._outer |= outer.numbers()
             outer = outer.outer
 
-    def apply(self, tree: plan.Node, parts: Any) -> tuple[plan.Node, Any]:
-        """(plan, parts) with the grouping in the plan; the same when there is nothing to group."""
+    def apply(self, tree: plan.Node, parts: Outputs) -> tuple[plan.Node, Outputs]:
+        """Returns (plan, parts) with the grouping in the plan; the same when there is nothing to group."""
         self._bind_clause()
-        if not self.clause and self.having is None and not self._has_aggregate(parts):
+        if not self.clause and self.having is None and not self._has_aggregate(tuple(parts)):
             return tree, parts
         self._add_dependent_columns(parts)
         self._add_oids()
         if self.sets is not None:
-            parts = tuple(type(part)(map(self._constant_key, part)) for part in parts)
-        parts = tuple(type(part)(substitute(tuple(part), self._replace)) for part in parts)
+            values, on = (tuple(map(self._constant_key, listed)) for listed in (parts.values, parts.distinct_on))
+            parts = Outputs(values, parts.order, on)
+        parts = parts.substituted(self._replace)
         having = substitute(self.having, self._replace) if self.having is not None else None
-        self._require_grouped((parts, having))
+        self._require_grouped((*parts, having))
         computed = ComputedColumns(self.builder)
         calls = [plan.Item(column, _with_one_value(call, computed)) for call, column in self.aggregates.items()]
         set_calls = SetCalls(self.builder)
@@ -91,8 +93,9 @@ class Grouping:
         )
         return (plan.Filter(tree, having) if having is not None else tree), parts
 
-    def _constant_key(self, value: Any) -> Any:
-        """A constant that is a key is NULL in the sets that leave the key out; elsewhere a constant is just itself."""
+    def _constant_key(self, value: plan.Expression) -> plan.Expression:
+        """Returns the column of the key that a constant is, or else the value. A constant that is a key is NULL in the
+        sets that leave the key out; elsewhere a constant is just itself."""
         if isinstance(value, plan.Literal):
             typed = self.builder.resolve_type(value)
             return next((item.column for item in self.keys if item.expression == typed), value)
@@ -101,7 +104,7 @@ class Grouping:
     # ---------------------------------------------------------------- the clause
 
     def _bind_clause(self) -> None:
-        """GROUP BY a, b, ROLLUP (c), GROUPING SETS (...): the product of all its parts."""
+        """Binds GROUP BY a, b, ROLLUP (c), GROUPING SETS (...): the product of all its parts."""
         plain: list[int] = []
         factors: list[list[tuple[int, ...]]] = []
         for node in self.clause:
@@ -122,7 +125,7 @@ class Grouping:
         self.sets = list({frozenset(keys): keys for keys in sets}.values()) if self.is_distinct else sets
 
     def _sets(self, body: pg.GroupingSet) -> list[tuple[int, ...]]:
-        """GROUPING SETS, ROLLUP, CUBE or () as sets of keys."""
+        """Returns GROUPING SETS, ROLLUP, CUBE or () as sets of keys."""
         kind = body["kind"]
         if kind == "GROUPING_SET_EMPTY":
             return [()]
@@ -142,19 +145,19 @@ class Grouping:
         ]
 
     def _members(self, node: pg.Node) -> tuple[int, ...]:
-        """(a, b) are two keys; ROW(a, b) would be one."""
+        """Returns the indexes of the keys that an item stands for: (a, b) are two keys, and ROW(a, b) would be one."""
         row = node.get("RowExpr")
         if row is not None and row["row_format"] == "COERCE_IMPLICIT_CAST":
             return tuple(self._key(item) for item in row["args"])
         return (self._key(node),)
 
     def _key(self, node: pg.Node) -> int:
-        """The index of a key, which is added if it is new."""
+        """Returns the index of a key, which is added if it is new."""
         expression = self.builder.resolve_type(self._meaning(node))
         for index, item in enumerate(self.keys):
             if _is_same(item.expression, expression):
                 return index
-        if self._has_aggregate([expression]):
+        if self._has_aggregate((expression,)):
             raise GroupingError("aggregate functions are not allowed in GROUP BY", position=location_of(node))
         if _has_window(expression):
             raise WindowingError("window functions are not allowed in GROUP BY", position=location_of(node))
@@ -162,14 +165,14 @@ class Grouping:
         return len(self.keys) - 1
 
     def _meaning(self, node: pg.Node) -> plan.Expression:
-        """An input column, or else the number or name of an output, or else an expression."""
+        """Returns an input column, or else the number or name of an output, or else an expression."""
         if (position := _named_item(node, self.source.scope, self.items)) is not None:
             return self.items[position][1]
         return ExpressionBinder(self.queries, self.source.scope, c.GROUP_BY).bind(node)
 
     # ---------------------------------------------------------------- the expressions over it
 
-    def _replace(self, part: Any, inside: bool) -> Any:
+    def _replace(self, part: plan.Expression, inside: bool) -> plan.Expression | None:
         for item in self.keys:
             if _is_same(item.expression, part) and not isinstance(part, plan.Literal):
                 return item.column
@@ -178,14 +181,14 @@ class Grouping:
                 return None if inside else part  # it belongs to an inner or an outer query
             if isinstance(part, plan.Call):
                 return self._grouping_call(part)
-            if self._has_aggregate([part.arguments, part.order_by, part.condition]):
+            if self._has_aggregate((part.arguments, part.order_by, part.condition)):
                 raise GroupingError("aggregate function calls cannot be nested")
             if part not in self.aggregates:
                 self.aggregates[part] = self.builder.column(part.type, part.name)
             return self.aggregates[part]
         if isinstance(part, plan.WindowCall):
             # sum(x) OVER (...) is not an aggregate of this level, but its arguments may contain some
-            def replaced(tree: Any) -> Any:
+            def replaced(tree: T) -> T:
                 return substitute(tree, lambda inner, is_deeper: self._replace(inner, inside or is_deeper))
 
             call = part.call
@@ -212,32 +215,33 @@ class Grouping:
         return self.grouping_calls[tuple(indexes)]
 
     def _is_own(self, call: plan.Expression, inside: bool) -> bool:
-        """Whether an aggregate or grouping() belongs to this level. The columns that it reads decide, apart from those
-        of its own subqueries: one in a subquery may, one here may not."""
+        """Returns whether an aggregate or grouping() belongs to this level. The columns that it reads decide, apart
+        from those of its own subqueries: one in a subquery may, one here may not."""
         used = facts(call).columns
         if inside:
             return bool(used & self._own) and used <= self._own | self._outer
         return not used or not used <= self._outer
 
-    def _has_aggregate(self, parts: Any, is_in_subquery: bool = False) -> bool:
-        """Whether an aggregate of this level is called; a call with OVER does not count."""
+    def _has_aggregate(self, parts: tuple[object, ...], is_in_subquery: bool = False) -> bool:
+        """Returns whether an aggregate of this level is called; a call with OVER does not count."""
         is_there = False
 
-        def look(part: Any, inside: bool) -> Any:
+        def look(part: plan.Expression, inside: bool) -> plan.Expression | None:
             nonlocal is_there
             inside = inside or is_in_subquery
             if isinstance(part, plan.WindowCall):
                 inner = (part.call.arguments, part.call.order_by, part.call.condition, part.partition_by, part.order_by)
-                is_there = is_there or self._has_aggregate([inner], inside)
+                is_there = is_there or self._has_aggregate(inner, inside)
                 return part
             is_there = is_there or (_is_of_groups(part) and self._is_own(part, inside))
             return None
 
-        substitute(_tuples(parts), look)
+        substitute(parts, look)
         return is_there
 
-    def _add_dependent_columns(self, parts: Any) -> None:
-        """With grouping sets, the primary key must be in all of them."""
+    def _add_dependent_columns(self, parts: Outputs) -> None:
+        """Adds as keys the used columns of tables that are grouped by their primary key. With grouping sets, the
+        primary key must be in all of them."""
         always = [item for at, item in enumerate(self.keys) if all(at in keys for keys in self.sets or ())]
         grouped = {part.id for item in always if isinstance(part := _key_itself(item.expression), plan.Column)}
         if not grouped:
@@ -250,7 +254,7 @@ class Grouping:
             if not table.has_hidden_key and all(by_source.get(key) in grouped for key in table.primary_key):
                 used = {
                     part.id: part
-                    for part in walk((tuple(tuple(part) for part in parts), self.having))
+                    for part in walk((*parts, self.having))
                     if isinstance(part, plan.Column) and part.id in relation.sources and part.id not in grouped
                 }
                 for column in used.values():
@@ -273,9 +277,9 @@ class Grouping:
                     self.sets = [(*keys, len(self.keys)) if at in keys else keys for keys in self.sets]
                 self.keys.append(plan.Item(self.builder.column(number.type), number))
 
-    def _require_grouped(self, parts: Any) -> None:
+    def _require_grouped(self, parts: tuple[object, ...]) -> None:
         own = self._own
-        for inner in walk(_tuples(parts)):
+        for inner in walk(parts):
             if isinstance(inner, plan.Field) and isinstance(inner.document, plan.Column) and inner.document.id in own:
                 name = ".".join(inner.path) or inner.document.name
                 raise GroupingError(
@@ -294,8 +298,8 @@ class Grouping:
 
 
 def told_apart(queries: BaseQueryBinder, scope: Scope, items: NamedColumns, clause: list[pg.Node]) -> NamedColumns:
-    """The SELECT list, in which equal items that grouping sets name separately are no longer equal, since each is a key
-    of its own: SELECT x AS a, x AS b ... GROUP BY a, ROLLUP (b)."""
+    """Returns the SELECT list, in which equal items that grouping sets name separately are no longer equal, since each
+    is a key of its own: SELECT x AS a, x AS b ... GROUP BY a, ROLLUP (b)."""
     if not scope.has_grouping_sets:
         return items
     values = [value for _, value in items]
@@ -326,7 +330,7 @@ def _key_nodes(nodes: list[pg.Node]) -> Iterator[pg.Node]:
 
 
 def _named_item(node: pg.Node, scope: Scope, items: NamedColumns) -> int | None:
-    """The position of the output that a key names, by its number or by a name that no input column has."""
+    """Returns the position of the output that a key names, by its number or by a name that no input column has."""
     if "ival" in node.get("A_Const", ()) and referenced_item(node, items, "GROUP BY") is not None:
         return node["A_Const"]["ival"]["ival"] - 1
     fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else []
@@ -348,7 +352,8 @@ def _has_window(expression: plan.Expression) -> bool:
 
 
 def _is_same(key: plan.Expression, other: plan.Expression) -> bool:
-    """Whether two expressions are equal, apart from the numbers that their subqueries give to their own columns."""
+    """Returns whether two expressions are equal, apart from the numbers that their subqueries give to their own
+    columns."""
     if key.__class__ is not other.__class__ or not facts(key).traits & SUBQUERY:
         return key == other
     return _numbered_alike(key) == _numbered_alike(other)
@@ -367,12 +372,13 @@ def _numbered_alike(expression: plan.Expression) -> plan.Expression:
 
 
 def _key_itself(expression: plan.Expression) -> plan.Expression:
-    """The stored column behind the _id of a collection, which expressions read as a field with a type."""
+    """Returns the stored column behind the _id of a collection, which expressions read as a field with a type."""
     return expression.document if isinstance(expression, plan.Field) and not expression.path else expression
 
 
 def _with_one_value(call: plan.AggregateCall, computed: ComputedColumns) -> plan.AggregateCall:
-    """DISTINCT sorts its values: computing them once makes the sorted and the aggregated ones the same."""
+    """Returns an aggregate with DISTINCT and ORDER BY over computed columns. DISTINCT sorts its values: computing them
+    once makes the sorted and the aggregated ones the same."""
     if not call.is_distinct or not call.order_by:
         return call
     return replace(
@@ -380,7 +386,3 @@ def _with_one_value(call: plan.AggregateCall, computed: ComputedColumns) -> plan
         arguments=tuple(map(computed.column, call.arguments)),
         order_by=tuple([replace(key, expression=computed.column(key.expression)) for key in call.order_by]),
     )
-
-
-def _tuples(parts: Any) -> Any:
-    return tuple(map(_tuples, parts)) if isinstance(parts, (list, tuple)) else parts

@@ -60,8 +60,9 @@ def bind_hypothetical(
 
 
 def over_collected_rows(binder: BaseExpressionBinder, body: pg.FuncCall) -> pg.Node | None:
-    """A call with WITHIN GROUP as a subquery over the arrays of a group's values, if its direct arguments read keys of
-    grouping sets; else None. Such a key is NULL in the sets that leave it out, so its value in the rows does not do."""
+    """Returns a call with WITHIN GROUP as a subquery over the arrays of a group's values, if its direct arguments read
+    keys of grouping sets; else None. Such a key is NULL in the sets that leave it out, so its value in the rows does
+    not do."""
     scope = binder.scope
     if not scope.has_grouping_sets:
         return None
@@ -84,7 +85,7 @@ def over_collected_rows(binder: BaseExpressionBinder, body: pg.FuncCall) -> pg.N
 
 
 def _before(pairs: list[tuple[pg.SortBy, pg.Node]]) -> pg.Node:
-    """Whether a row stands before the values."""
+    """Returns whether a row stands before the values."""
     (key, value), *rest = pairs
     is_descending = key["sortby_dir"] == "SORTBY_DESC" or names_of(key.get("useOp", []))[-1:] == [">"]
     nulls_first = (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedTable
 from phantomdb.core.plans import plan
@@ -31,7 +31,8 @@ _WAITS = {
 def bind_locks(
     queries: BaseQueryBinder, select: pg.SelectStmt, source: FromItem, leaves: Sequence[Leaf]
 ) -> list[plan.RowLock]:
-    """The locks that the clauses of a SELECT ask for. The plan of `source` gets their keys as further outputs."""
+    """Returns the locks that the clauses of a SELECT ask for. The plan of `source` gets their keys as further
+    outputs."""
     clauses = [clause["LockingClause"] for clause in select["lockingClause"]]
     if not queries.may_have_effects:
         raise FeatureNotSupported("FOR UPDATE and FOR SHARE in a definition", position=location_of(select))
@@ -48,7 +49,7 @@ def bind_locks(
             keyed[id(node)], more = with_keys(node, partial(_new_lock, queries.builder, own))
             locks += more
 
-    def with_key(part: Any) -> Any:
+    def with_key(part: object) -> object:
         return keyed.get(id(part), part)
 
     source.plan = carrying(transform(source.plan, with_key), locks)

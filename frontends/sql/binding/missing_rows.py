@@ -67,14 +67,15 @@ def _with_system_columns(
 
 
 def _is_grouped(relation: Relation, statement: pg.SelectStmt | pg.ChangeStmt | None) -> bool:
-    """Whether GROUP BY names all its columns. The whole row may then be selected, so it must consist of these alone."""
+    """Returns whether GROUP BY names all its columns. The whole row may then be selected, so it must consist of these
+    alone."""
     clause = () if statement is None else statement.get("groupClause", ())
     keys = [key["ColumnRef"]["fields"][-1] for key in clause if "ColumnRef" in key]
     return all({"String": {"sval": name}} in keys for name, _ in relation.columns) and bool(keys)
 
 
 def _whole_rows(statement: pg.SelectStmt | pg.ChangeStmt | None) -> Iterator[str]:
-    """The names that stand alone or before .*, other than in SELECT t.*, which means the columns."""
+    """Yields the names that stand alone or before .*, other than in SELECT t.*, which means the columns."""
     for fields, is_output in column_references(statement):
         if len(fields) > 1 and "A_Star" in fields[-1] and not is_output:
             yield fields[-2]["String"]["sval"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
@@ -40,6 +40,7 @@ from phantomdb.frontends.sql.syntax.parse import names_of, path_in
 
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
+    from phantomdb.core.catalog.system.table import VirtualTable
     from phantomdb.core.roles import AnyRole
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
@@ -75,7 +76,8 @@ class Names:
         return schema
 
     def schema_in(self, path: Sequence[str], position: int | None = None) -> str:
-        """The schema in [[database.]schema.]name; "" without one. FeatureNotSupported: the database is another."""
+        """Returns the schema in [[database.]schema.]name; "" without one. Raises FeatureNotSupported if the database is
+        another."""
         if len(path) > 3:
             raise SyntaxFailure(f"improper qualified name (too many dotted names): {'.'.join(path)}", position=position)
         if len(path) == 3 and path[0] != self.database.name:
@@ -85,16 +87,17 @@ class Names:
         return path[-2] if len(path) > 1 else ""
 
     def require_schema_of(self, relation: pg.RangeVar) -> None:
-        """For a RangeVar in a query or a change of rows. As in PostgreSQL, a missing schema is UndefinedTable there:
-        programs ask so whether they are installed. FeatureNotSupported: it names another database."""
+        """Checks the schema of a relation in a query or a change of rows. As in PostgreSQL, a missing schema is
+        UndefinedTable there: programs ask so whether they are installed. Raises FeatureNotSupported if the name is of
+        another database."""
         position, path = relation.get("location"), path_in(relation)
         schema = self.schema_in(path, position)
         if schema and schema not in SYSTEM_SCHEMAS and not self.has_schema(path):
             raise UndefinedTable(f'relation "{schema}.{path[-1]}" does not exist', position=position, table=path[-1])
 
     def creation_schema(self, name: str = "", position: int | None = None) -> Schema:
-        """The schema of a new object: the named one, or the first of the search path that exists. That of temporary
-        objects has other ways (definitions/tables.py)."""
+        """Returns the schema of a new object: the named one, or the first of the search path that exists. That of
+        temporary objects has other ways (definitions/tables.py)."""
         if name == TEMPORARY_SCHEMA:
             raise FeatureNotSupported("temporary types and materialized views are not supported", position=position)
         if name:
@@ -114,7 +117,7 @@ class Names:
         return [item.id for name in self.search_path if (item := self.catalog.schema(self.database.id, name))]
 
     def is_trusted(self, item: SchemaObject) -> bool:
-        """False for the object of a role whose rights the owner of the function that is bound does not have."""
+        """Returns False for the object of a role whose rights the owner of the function that is bound does not have."""
         stored = self.catalog.get(item.id)  # the row type of a table does not tell its owner
         if self.routine is None or not (owner := getattr(stored, "owned_by", "")):
             return True
@@ -123,8 +126,9 @@ class Names:
         return bool(self.routine.owned_by) and owner in rights_of(self.catalog, self.routine.owned_by).names
 
     def require_unhidden(self, name: str, find: Callable[[int], Iterable[SchemaObject | None]]) -> None:
-        """For a name that only reaches the object of another role. A definer, or a body in SQL, which may have been
-        written for another search path, refuses that if the name is also of one that it would trust."""
+        """Checks a name that only reaches the object of another role. A SECURITY DEFINER function, or a body in SQL,
+        which may have been written for another search path, raises InsufficientPrivilege if an object that it would
+        trust has that name too."""
         if self.routine is None or not (self.routine.is_definer or self.routine.language == "sql"):
             return
         for schema in self.catalog.schemas(self.database.id):
@@ -140,15 +144,15 @@ class Names:
         return self.runs_as is not None or isinstance(context.current().role, str)
 
     def home_path(self) -> list[int]:
-        """The schemas in which the author of the function whose body is bound may expect a name."""
+        """Returns the schemas in which the author of the function whose body is bound may expect a name."""
         public = self.catalog.schema(self.database.id, DEFAULT_SCHEMA)
         return [*([] if self.routine is None else [self.routine.schema]), *([] if public is None else [public.id])]
 
     def _meant(
         self, find: Callable[[Sequence[int], str], T | None], name: str, schema: str, position: int | None
     ) -> T | None:
-        """The object that a name means. A body is bound under its caller's search path, so there the object of another
-        role must not hide one that the author has meant."""
+        """Returns the object that a name means. A body is bound under its caller's search path, so there the object of
+        another role must not hide one that the author has meant."""
         path = self.path(schema, position)
         found = find(path, name)
         if found is not None and self.rights is not None and self.runs_as is None and self.routine is None:
@@ -190,7 +194,7 @@ class Names:
         return relation
 
     def collation(self, name: list[pg.Node], position: int | None = None) -> Collation:
-        """The collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
+        """Returns the collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
         from phantomdb.core.catalog.collations import built_in_collation  # few statements need it
 
         path = names_of(name)
@@ -206,7 +210,7 @@ class Names:
         return found
 
     def collated(self, type_: Type, node: pg.ColumnDef | pg.CreateDomainStmt) -> Type:
-        """The type of a definition that may have COLLATE. Raises UndefinedObject or DatatypeMismatch."""
+        """Returns the type of a definition that may have COLLATE. Raises UndefinedObject or DatatypeMismatch."""
         if (clause := node.get("collClause")) is None:
             return type_
         from phantomdb.core.plans.collations import declared_with
@@ -215,11 +219,11 @@ class Names:
         return declared_with(type_, self.collation(clause["collname"], position), position)
 
     def has_schema(self, path: Sequence[str]) -> bool:
-        """Whether the schema exists that a name of several parts begins with."""
+        """Returns whether the schema exists that a name of several parts begins with."""
         return len(path) < 2 or self.catalog.schema(self.database.id, self.schema_in(path)) is not None
 
     def _type(self, find: Callable[[Sequence[int], str], T | None], path: list[str], position: int | None) -> T | None:
-        """As _meant(), also where the type that is hidden is of another kind."""
+        """Returns what _meant() does, also where the type that is hidden is of another kind."""
         found = self._meant(find, path[-1], self.schema_in(path, position), position)
         if found is None or len(path) > 1 or self.is_trusted(found):
             return found
@@ -231,14 +235,15 @@ class Names:
         return None if any(item is not None and self.is_trusted(item) for item in others) else found
 
     def enumeration(self, path: list[str], position: int | None = None) -> Enumeration | None:
-        """The type that `path` names: name, or schema.name. May raise UndefinedSchema."""
+        """Returns the type that `path` names: name, or schema.name. May raise UndefinedSchema."""
         enumeration = self._type(self.catalog.find_enumeration, path, position)
         if enumeration is not None:
             self.used.add(enumeration.id)
         return enumeration
 
     def composite(self, path: list[str], position: int | None = None) -> Composite | None:
-        """As enumeration(). The name of a table or view is that of the type of its rows."""
+        """Returns the composite type that `path` names, as enumeration() does. The name of a table or view is that of
+        the type of its rows."""
         composite = self._type(self.catalog.find_composite, path, position)
         if composite is not None:
             self.used.add(composite.id)
@@ -249,7 +254,7 @@ class Names:
         return composite
 
     def range_type(self, path: list[str], position: int | None = None) -> Type | None:
-        """As enumeration(), for the range and multirange types of CREATE TYPE."""
+        """Returns the range or multirange type of CREATE TYPE that `path` names, as enumeration() does."""
         item = self._type(partial(self.catalog.find_object, (UserRange,)), path, position)
         if item is None:
             return None
@@ -259,7 +264,7 @@ class Names:
         return type_of_range(self.catalog, item)
 
     def domain(self, path: list[str], position: int | None = None) -> Domain | None:
-        """As enumeration()."""
+        """Returns the domain that `path` names, as enumeration() does."""
         domain = self._type(self.catalog.find_domain, path, position)
         if domain is not None:
             self.used.add(domain.id)
@@ -270,14 +275,14 @@ class Names:
         return domain
 
     def finds_in_extension(self, extension: str, schema: str = "") -> bool:
-        """Whether a name, written with `schema` or without one, reaches what an extension brings."""
+        """Returns whether a name, written with `schema` or without one, reaches what an extension brings."""
         home = self.extensions.get(extension)
         if extension in ALWAYS_THERE and schema in ("", "public", "pg_catalog"):
             return True
         return home == schema if schema else home == "pg_catalog" or home in self.search_path
 
     def hint_at_extension(self, extension: str) -> str:
-        """The end of the message for a name that does not reach what the extension brings."""
+        """Returns the end of the message for a name that does not reach what the extension brings."""
         if (home := self.extensions.get(extension)) is None:
             return f"; it comes with CREATE EXTENSION {extension}"
         return f'; extension {extension} is in schema "{home}"'
@@ -287,15 +292,15 @@ class Names:
             return f"; PostgreSQL's SQL has {hints.TABLES[name]}"
         return hints.meant(name, (item.name for schema in self.path() for item in self.catalog.relations(schema)))
 
-    def virtual(self, name: str, schema: str) -> Any:
-        """A table of information_schema or pg_catalog; pg_catalog is searched without being named."""
+    def virtual(self, name: str, schema: str) -> VirtualTable | None:
+        """Returns a table of information_schema or pg_catalog; pg_catalog is searched without being named."""
         from phantomdb.core.catalog.system import find
 
         return find(schema or "pg_catalog", name)
 
 
 def require_populated(catalog: Catalog, relations: Iterable[int]) -> None:
-    """NotInThatState: a relation is a materialized view WITH NO DATA, or a view over one."""
+    """Raises NotInThatState if a relation is a materialized view WITH NO DATA, or a view over one."""
     for table in (catalog.table(number) for relation in relations for number in catalog.tables_below(relation)):
         if not table.is_populated:
             raise NotInThatState(
@@ -305,7 +310,7 @@ def require_populated(catalog: Catalog, relations: Iterable[int]) -> None:
 
 
 def table_of(names: Names, relation: pg.RangeVar) -> Table:
-    """The table that a RangeVar names; for a partition, the one that holds its rows. UndefinedTable,
+    """Returns the table that a RangeVar names; for a partition, the one that holds its rows. Raises UndefinedTable or
     WrongObjectType."""
     name = relation["relname"], relation.get("schemaname", ""), relation.get("location")
     item = names.relation(*name)

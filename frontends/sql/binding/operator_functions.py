@@ -51,7 +51,7 @@ _OF_NUMERICS = {"add": "+", "sub": "-", "mul": "*", "div": "/", "mod": "%"}
 
 @cache
 def operator_functions() -> dict[str, tuple[str, Type]]:
-    """By name: the operator, and the type of both its operands."""
+    """Returns, by the name of each function, its operator and the type of both operands."""
     found = {
         "interval_pl": ("+", INTERVAL),
         "interval_mi": ("-", INTERVAL),

@@ -20,7 +20,7 @@ def output_name(node: pg.Node) -> str:
 
 
 def _name(node: pg.Node) -> tuple[str, bool]:
-    """(name or "", whether it stays below a cast or a CASE)."""
+    """Returns (name or "", whether it stays below a cast or a CASE)."""
     if "ColumnRef" in node:
         return [name for name in names_of(node["ColumnRef"]["fields"]) if name != "*"][-1], True
     if "A_Indirection" in node:

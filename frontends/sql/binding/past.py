@@ -1,10 +1,10 @@
-"""AS OF SYSTEM TIME: what names meant at the timestamps that a statement asks for. Tables may have had other definitions
-then, or may be gone now."""
+"""AS OF SYSTEM TIME: what names meant at the timestamps that a statement asks for. Tables may have had other
+definitions then, or may be gone now."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 
 
 def catalogs(
-    session: Session, statement: Statement, types: Sequence[Type], values: Sequence[Any]
+    session: Session, statement: Statement, types: Sequence[Type], values: Sequence[object]
 ) -> dict[int, Catalog]:
-    """The catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. May raise
+    """Returns the catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. May raise
     SnapshotTooOld."""
     from phantomdb.core.query.past import past_timestamp
 
@@ -34,9 +34,9 @@ def catalogs(
     by_location: dict[int, Catalog] = {}
     with context.use(context.StatementContext(timezone=session.scope.timezone, styles=session.scope.styles)):
         for location in statement.as_of:
-            timestamp = bind_as_of(queries, location)
-            assert timestamp is not None
-            value = compile_expression(timestamp, {}, EvaluationContext(values))(())
+            written = bind_as_of(queries, location)
+            assert written is not None
+            value = compile_expression(written, {}, EvaluationContext(values))(())
             timestamp = past_timestamp(value, now, session.engine.store)
             by_location[location] = session.engine.tables.catalogs.as_of(timestamp)
     return by_location

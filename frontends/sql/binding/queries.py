@@ -36,7 +36,7 @@ from phantomdb.frontends.sql.binding.grouping import Grouping, told_apart
 from phantomdb.frontends.sql.binding.locks import bind_locks
 from phantomdb.frontends.sql.binding.recursion import in_order, relation_names, require_ending
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
-from phantomdb.frontends.sql.binding.select_list import referenced_item, select_item
+from phantomdb.frontends.sql.binding.select_list import Outputs, referenced_item, select_item
 from phantomdb.frontends.sql.binding.set_returning import has_set_call, with_set_calls
 from phantomdb.frontends.sql.binding.windows import extract_windows, named_windows
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
@@ -140,7 +140,7 @@ class QueryBinder(BaseQueryBinder):
         self._outermost.append(table)
 
     def _modify(self, number: int, node: pg.Node, position: int | None) -> plan.Query:
-        """A change in WITH, as the query of what it returns."""
+        """Binds a change in WITH, as the query of what it returns."""
         if not self.may_have_effects:
             raise FeatureNotSupported(
                 "a definition must not contain data-modifying statements in WITH", position=position
@@ -309,10 +309,12 @@ class QueryBinder(BaseQueryBinder):
             if node
         ]
         grouping = Grouping(self, source, body.get("groupClause", []), bool(body.get("groupDistinct")), items, having)
-        values = [value for _, value in items]
         ungrouped = tree
-        tree, (values, order, distinct_on) = grouping.apply(tree, (values, order, distinct_on))
-        tree, (values, order, distinct_on) = extract_windows(self.builder, tree, (values, order, distinct_on))
+        tree, parts = grouping.apply(
+            tree, Outputs(tuple([value for _, value in items]), tuple(order), tuple(distinct_on))
+        )
+        tree, parts = extract_windows(self.builder, tree, parts)
+        values, order, distinct_on = list(parts.values), list(parts.order), list(parts.distinct_on)
         if any(map(has_set_call, (*values, *(key.expression for key in order), *distinct_on))):
             _require_leading(order, distinct_on)
             needs_order_above = (distinct is not None and not distinct_on) or "TIES" in body["limitOption"]
@@ -355,7 +357,7 @@ class QueryBinder(BaseQueryBinder):
         distinct_on: Sequence[plan.Expression],
         kept: Sequence[plan.Column],
     ) -> tuple[plan.Node, tuple[plan.Column, ...]]:
-        """Project, Distinct and Sort. `kept`: columns of the input that stay in the output."""
+        """Adds Project, Distinct and Sort to the plan. `kept`: columns of the input that stay in the output."""
         items: list[plan.Item] = []
         columns: list[plan.Column] = []
         by_expression: dict[plan.Expression, plan.Column] = {}
@@ -398,7 +400,7 @@ class QueryBinder(BaseQueryBinder):
     # ---------------------------------------------------------------- ORDER BY and LIMIT around a query
 
     def _modified(self, query: plan.Query, body: pg.SelectStmt, outer: Scope | None) -> plan.Query:
-        """ORDER BY, LIMIT and OFFSET of a set operation or of VALUES."""
+        """Binds ORDER BY, LIMIT and OFFSET of a set operation or of VALUES."""
         if "lockingClause" in body:
             raise FeatureNotSupported("FOR UPDATE and FOR SHARE of a set operation or VALUES")
         if "sortClause" in body:
@@ -423,7 +425,7 @@ class QueryBinder(BaseQueryBinder):
         return replace(query, plan=plan.Limit(query.plan, count, skipped, with_ties))
 
     def _row_count(self, node: pg.Node | None, scope: Scope) -> plan.Expression | None:
-        """None: LIMIT ALL, or nothing is said."""
+        """Binds LIMIT or OFFSET. Returns None for LIMIT ALL, and without the clause."""
         if node is None or "isnull" in node.get("A_Const", ()):
             return None
         return self.builder.cast(
@@ -440,11 +442,11 @@ def _require_leading(order: Sequence[plan.SortKey], distinct_on: Sequence[plan.E
 
 
 def _has_digits(type_: Type) -> bool:
-    """A numeric with a declared precision, or a literal's."""
+    """Returns whether the type is a numeric with a declared precision, or with that of a literal."""
     return type_.kind is Kind.DECIMAL and type_.precision is not None
 
 
 def _is_recursive(query: pg.Node, name: str) -> bool:
-    """Whether a UNION reads its own rows."""
+    """Returns whether a UNION reads its own rows."""
     body = query.get("SelectStmt", {})
     return body.get("op") == "SETOP_UNION" and name in relation_names(body["rarg"])

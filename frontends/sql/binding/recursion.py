@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def require_ending(step: plan.Node, table: int, position: int | None) -> None:
-    """InvalidRecursion: the step has a row even if it reads none of the common table `table`."""
+    """Raises InvalidRecursion if the step has a row even if it reads none of the common table `table`."""
     while isinstance(step, plan.Project | plan.Window | plan.Sort | plan.Distinct | plan.With):
         step = step.input
     if not isinstance(step, plan.Aggregate) or (step.keys and () not in (step.sets or ())):
@@ -29,8 +29,8 @@ def require_ending(step: plan.Node, table: int, position: int | None) -> None:
 
 
 def in_order(clause: pg.WithClause) -> list[pg.Node]:
-    """The queries of a WITH clause, each after those that it reads: with RECURSIVE it may name later ones, too. Queries
-    that read each other stay as they are written."""
+    """Returns the queries of a WITH clause, each after those that it reads: with RECURSIVE it may name later ones, too.
+    Queries that read each other stay as they are written."""
     waiting = list(clause["ctes"])
     if not clause.get("recursive"):
         return waiting
@@ -46,7 +46,7 @@ def in_order(clause: pg.WithClause) -> list[pg.Node]:
 
 
 def relation_names(query: pg.Node | pg.SelectStmt) -> set[str]:
-    """The relations that a syntax tree names without a schema."""
+    """Returns the relations that a syntax tree names without a schema."""
     names, waiting = set[str](), list[object]([query])
     while waiting:
         node = waiting.pop()

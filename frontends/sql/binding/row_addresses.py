@@ -14,8 +14,8 @@ _ADDRESS_KINDS = (Kind.BYTES, Kind.TEXT)
 
 
 def refusing_addresses(operation: plan.Expression) -> plan.Expression:
-    """`operation`, in which each constant or parameter that is an operand beside a ctid raises FeatureNotSupported if
-    it is such an address."""
+    """Returns `operation`, in which each constant or parameter that is an operand beside a ctid raises
+    FeatureNotSupported if it is such an address."""
 
     def guarded(part: object) -> object:
         if not (isinstance(part, plan.Call) and any(map(_is_ctid, part.arguments))):

@@ -39,7 +39,7 @@ class RowBinder:
         self.binder, self.builder = binder, binder.builder
 
     def subquery_comparison(self, operator: str, quantifier: str, left: pg.Node, query: pg.Node) -> plan.Expression:
-        """`query`: the subselect of a SubLink."""
+        """Binds a comparison with ANY or ALL rows of `query`, the subselect of a SubLink."""
         row = self.values(left)
         values = row if row is not None else [self.binder.bind(left)]
         bound = self.binder.queries.subquery(query, self.binder)
@@ -73,7 +73,7 @@ class RowBinder:
         return plan.Subquery(BOOL, kind, node, tuple(outputs), operator, tuple(lefts))
 
     def among(self, row: pg.Node, items: Sequence[pg.Node]) -> plan.Expression:
-        """Whether a row is one of a list: (a, b) IN ((1, 2), (3, 4))."""
+        """Binds the test whether a row is one of a list: (a, b) IN ((1, 2), (3, 4))."""
         left, parts = self.values(row) or [], [parts_of(item) for item in items]
         if len(items) == 1 or any(
             part is None or len(part) != len(left) or not all(map(_is_constant, part)) for part in parts
@@ -115,7 +115,7 @@ class RowBinder:
         return plan.Call(BOOL, "and", (plan.Call(BOOL, "in", tuple(unified[0])), test))
 
     def whole(self, node: pg.Node) -> Relation | None:
-        """The relation of FROM that is named in place of a value."""
+        """Returns the relation of FROM that is named in place of a value."""
         fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else []
         if len(fields) == 2 and "A_Star" in fields[1]:  # t.*
             fields = fields[:1]
@@ -127,14 +127,14 @@ class RowBinder:
         return relation
 
     def values(self, node: pg.Node) -> list[plan.Expression] | None:
-        """The parts of a row: (a, b), ROW(a, b), or all columns of a relation by its name."""
+        """Returns the parts of a row: (a, b), ROW(a, b), or all columns of a relation by its name."""
         if (parts := parts_of(node)) is not None:
             return self._parts(parts)
         relation = self.whole(node)
         return None if relation is None else [column for _, column in relation.columns]
 
     def _parts(self, nodes: Sequence[pg.Node]) -> list[plan.Expression]:
-        """The parts of ROW(a, t.*)."""
+        """Returns the parts of ROW(a, t.*)."""
         values: list[plan.Expression] = []
         for node in nodes:
             value = self.binder.bind(node)
@@ -142,7 +142,7 @@ class RowBinder:
         return values
 
     def starred(self, node: pg.Node) -> plan.Expression | None:
-        """The row of (expression).* or of a routine's variable.*; None: it is something else."""
+        """Returns the row of (expression).* or of a routine's variable.*, or None if it is something else."""
         if not _has_star(node):
             return None
         if "A_Indirection" in node:
@@ -154,7 +154,7 @@ class RowBinder:
         return row
 
     def expanded(self, nodes: list[pg.Node]) -> list[pg.Node]:
-        """VALUES (NEW.*): a node for each field in the place of such a row."""
+        """Returns the nodes with one for each field in the place of a row with a star, as in VALUES (NEW.*)."""
         expanded: list[pg.Node] = []
         for node in nodes:
             if not _has_star(node) or (composite := self.binder.bind(node).type.composite) is None:
@@ -167,7 +167,7 @@ class RowBinder:
         return expanded
 
     def of_star(self, names: list[str], position: int | None) -> plan.Expression:
-        """t.* where a single value is expected."""
+        """Binds t.* where a single value is expected."""
         relation = self.binder.scope.relation(names[-2], "".join(names[-3:-2]), position) if len(names) > 1 else None
         if relation is None:
             raise (
@@ -178,7 +178,7 @@ class RowBinder:
         return self.of_relation(relation)
 
     def of_relation(self, relation: Relation) -> plan.Expression:
-        """A whole row. The side of an outer join that has no row gives NULL."""
+        """Returns a whole row. The side of an outer join that has no row gives NULL."""
         names = self.binder.queries.names
         names.fields.are_decisive |= relation.document is not None
         values = [column for _, column in relation.columns]
@@ -192,7 +192,7 @@ class RowBinder:
         return self.test(relation.presence, False) if relation.presence else plan.FALSE
 
     def constructed(self, nodes: Sequence[pg.Node]) -> plan.Expression:
-        """ROW(a, b), whose fields are f1, f2, ..."""
+        """Binds ROW(a, b), whose fields are f1, f2, ..."""
         values = self._parts(nodes)
         return self.builder.row(
             record(
@@ -203,7 +203,7 @@ class RowBinder:
         )
 
     def as_type(self, row: plan.Expression, type_: Type, position: int | None) -> plan.Expression:
-        """ROW(a, b)::type. May raise CannotCoerce."""
+        """Binds ROW(a, b)::type. May raise CannotCoerce."""
         assert type_.composite is not None
         fields, types = self.builder.parts(row).fields, type_.composite.types
         if len(fields) != len(types):
@@ -218,8 +218,8 @@ class RowBinder:
         )
 
     def of_subquery(self, query: pg.Node, count: int) -> list[plan.Expression]:
-        """(SELECT a, b, ...) as one scalar subquery for each column; it is bound anew for each, so that each has
-        numbers of its own."""
+        """Returns (SELECT a, b, ...) as one scalar subquery for each column; it is bound anew for each, so that each
+        has numbers of its own."""
         scalars: list[plan.Expression] = []
         for index in range(count):
             bound = self.binder.queries.resolve_types(self.binder.queries.subquery(query, self.binder))
@@ -233,7 +233,7 @@ class RowBinder:
         return scalars
 
     def comparison(self, operator: str, left: pg.Node, right: pg.Node) -> plan.Expression:
-        """(a, b) < (c, d): by the first parts that differ."""
+        """Binds (a, b) < (c, d), which the first parts that differ decide."""
         lefts, rights = self.values(left), self.values(right)
         if lefts is not None and rights is None and (query := subquery_of(right)) is not None:
             rights = self.of_subquery(query, len(lefts))
@@ -301,13 +301,13 @@ class RowBinder:
         return plan.Call(BOOL, "or", tuple(tests)) if tests else plan.FALSE
 
     def test(self, values: Sequence[plan.Expression], is_negated: bool) -> plan.Expression:
-        """IS NULL: all are; IS NOT NULL: none is."""
+        """Returns IS NULL of a row, which holds if all values are NULL, or IS NOT NULL, which holds if none is."""
         name = "is not null" if is_negated else "is null"
         tests = tuple(plan.Call(BOOL, name, (self.builder.resolve_type(value),)) for value in values)
         return plan.Call(BOOL, "and", tests) if tests else plan.TRUE
 
     def differ(self, left: plan.Expression, right: plan.Expression) -> plan.Expression:
-        """IS DISTINCT FROM of values of composite types."""
+        """Binds IS DISTINCT FROM of values of composite types."""
         one, other = self.builder.parts(left), self.builder.parts(right)
         if len(one.fields) != len(other.fields):
             raise SyntaxFailure(_UNEQUAL)
@@ -315,7 +315,8 @@ class RowBinder:
         return self._any_differs([*zip(one.fields, other.fields, strict=True), *nulls])
 
     def as_json(self, node: pg.Node, function: str) -> plan.Expression | None:
-        """A row that is named or written out, as an object of the type that `function` gives. None: it is no row."""
+        """Returns a row that is named or written out, as an object of the type that `function` gives. Returns None if
+        it is no row."""
         row = self.binder.bind(node) if kind_of(node) in ("RowExpr", "ColumnRef") else None
         if row is None or row.type.composite is None:
             return None
@@ -329,7 +330,7 @@ class RowBinder:
         )
 
     def aggregated(self, name: str, node: pg.Node, is_distinct: bool) -> plan.Expression:
-        """The argument of an aggregate. count(t) skips the rows that an outer join lacks."""
+        """Binds the argument of an aggregate. count(t) skips the rows that an outer join lacks."""
         if name == "count":
             if (parts := parts_of(node)) is not None:  # a row is never NULL, and equal if its parts are
                 values = [self.builder.resolve_type(value) for value in self._parts(parts)]
@@ -343,23 +344,23 @@ class RowBinder:
 
 
 def parts_of(node: pg.Node) -> list[pg.Node] | None:
-    """The parts of (a, b) or ROW(a, b)."""
+    """Returns the parts of (a, b) or ROW(a, b)."""
     return node["RowExpr"].get("args", []) if "RowExpr" in node else None
 
 
 def subquery_of(node: pg.Node) -> pg.Node | None:
-    """The query of (SELECT ...) as a value."""
+    """Returns the query of (SELECT ...) as a value."""
     if kind_of(node) != "SubLink" or node["SubLink"]["subLinkType"] != "EXPR_SUBLINK":
         return None
     return node["SubLink"]["subselect"]
 
 
 def _has_star(node: pg.Node) -> bool:
-    """t.* or (expression).*"""
+    """Returns whether the node is t.* or (expression).*."""
     steps = node["ColumnRef"]["fields"] if "ColumnRef" in node else node.get("A_Indirection", {}).get("indirection")
     return steps is not None and "A_Star" in steps[-1]
 
 
 def _is_constant(node: pg.Node) -> bool:
-    """A constant or a parameter, with or without a cast."""
+    """Returns whether the node is a constant or a parameter, with or without a cast."""
     return "A_Const" in node or "ParamRef" in node or ("TypeCast" in node and _is_constant(node["TypeCast"]["arg"]))

@@ -64,7 +64,7 @@ class Scope:
         return self._columns
 
     def numbers(self) -> set[int]:
-        """The numbers of all the plan's columns in the relations."""
+        """Returns the numbers of all the plan's columns in the relations."""
         numbers = {relation.document.id for relation in self.relations if relation.document is not None}
         for relation in self.relations:
             for _, value in (*relation.columns, *relation.system):
@@ -76,7 +76,7 @@ class Scope:
         return numbers
 
     def relation(self, alias: str, schema: str = "", position: int | None = None) -> Relation | None:
-        """The relation of that name, in this scope or an outer one."""
+        """Returns the relation of that name, in this scope or an outer one."""
         scope: Scope | None = self
         while scope is not None:
             named = [
@@ -90,7 +90,7 @@ class Scope:
         return None
 
     def resolve(self, parts: list[str], position: int | None = None) -> plan.Expression | Relation:
-        """What `name`, `table.name`, `schema.table.name` or, in a collection, a path of fields means."""
+        """Returns what `name`, `table.name`, `schema.table.name` or, in a collection, a path of fields means."""
         *before, name = parts
         try:
             if len(parts) <= 3:
@@ -102,7 +102,7 @@ class Scope:
             return value
 
     def _field(self, parts: list[str]) -> plan.Expression | None:
-        """A field of the collection that the first part names, or else of the only one there is."""
+        """Returns a field of the collection that the first part names, or else of the only one there is."""
         scope: Scope | None = self
         while scope is not None:
             collections = [relation for relation in scope.relations if relation.field is not None]
@@ -113,8 +113,8 @@ class Scope:
         return None
 
     def has(self, parts: Sequence[str]) -> bool:
-        """Whether a name means a column or a whole row here. Fields that a collection is not known to have do not
-        count, unless its name comes first."""
+        """Returns whether a name means a column or a whole row here. Fields that a collection is not known to have do
+        not count, unless its name comes first."""
         if len(parts) > 1:
             relation = self.relation(parts[-2], parts[0] if len(parts) == 3 else "")
             return relation is not None and (relation.field is not None or parts[-1] in dict(relation.columns))
@@ -124,7 +124,7 @@ class Scope:
         return scope is not None or self.relation(parts[0]) is not None
 
     def whole_row(self, name: str) -> Relation | None:
-        """The relation of that name, unless it is the name of a column."""
+        """Returns the relation of that name, unless it is the name of a column."""
         scope: Scope | None = self
         while scope is not None:
             if scope.named(name):
@@ -136,7 +136,7 @@ class Scope:
     def find(
         self, name: str, qualifier: str = "", schema: str = "", position: int | None = None
     ) -> plan.Expression | Relation:
-        """The column `name`; or the relation, if a relation has that name (a whole row)."""
+        """Returns the column `name`; or the relation, if a relation has that name (a whole row)."""
         if qualifier:
             return self._qualified(name, qualifier, schema, position)
         scope: Scope | None = self
@@ -162,7 +162,7 @@ class Scope:
         raise UndefinedColumn(f'column "{name}" does not exist{self._hint(name)}', position=position, column=name)
 
     def named(self, name: str) -> list[plan.Expression]:
-        """The columns of this scope with a name."""
+        """Returns the columns of this scope with a name."""
         if self._by_name is None:
             self._by_name = {}
             for own_name, column in self.columns:
@@ -181,11 +181,8 @@ class Scope:
         if len(columns) > 1:
             raise AmbiguousColumn(f'column reference "{name}" is ambiguous', position=position, column=name)
         if not columns:
-            raise UndefinedColumn(
-                f"column {qualifier}.{name} does not exist{meant(name, (own_name for own_name, _ in relation.columns))}",
-                position=position,
-                column=name,
-            )
+            hint = meant(name, (own_name for own_name, _ in relation.columns))
+            raise UndefinedColumn(f"column {qualifier}.{name} does not exist{hint}", position=position, column=name)
         return columns[0]
 
     def _hint(self, name: str) -> str:
@@ -201,22 +198,22 @@ class Variables(ABC):
 
     @abstractmethod
     def find(self, names: Sequence[str]) -> Callable[[], plan.Expression] | None:
-        """What binds the variable with these names; None: there is none."""
+        """Returns what binds the variable with these names, or None if there is none."""
 
     @abstractmethod
     def numbered(self, number: int) -> plan.Expression:
-        """$1, by the number that the parser has given it. May raise UndefinedParameter."""
+        """Binds $1, by the number that the parser has given it. May raise UndefinedParameter."""
 
     def table(self, name: str) -> tuple[bool, Composite] | None:
-        """(whether it has the new rows, its columns) of the transition table of that name, if there is one."""
+        """Returns (whether it has the new rows, its columns) of the transition table of that name, if there is one."""
         return None
 
     def values(self) -> Sequence[object]:
-        """The values of the parameters that stand for variables in the plan."""
+        """Returns the values of the parameters that stand for variables in the plan."""
         return ()
 
     def resolve(self, scope: Scope, names: Sequence[str]) -> plan.Expression | None:
-        """The variable that a name means; None: it is left to the scope. May raise AmbiguousColumn."""
+        """Returns the variable that a name means, or None if it is left to the scope. May raise AmbiguousColumn."""
         bind = self.find(names)
         if bind is None or self.conflict == "variable" or not scope.has(names):
             return bind and bind()

@@ -24,7 +24,7 @@ _OLD = "before "  # prefix of the columns of the previous row on the path
 
 
 def with_search_columns(item: pg.CommonTableExpr) -> pg.CommonTableExpr:
-    """A CommonTableExpr without the clauses, whose query computes their columns. May raise SyntaxFailure or
+    """Returns a CommonTableExpr without the clauses, whose query computes their columns. May raise SyntaxFailure or
     FeatureNotSupported."""
     body = item["ctequery"]["SelectStmt"]
     names = _column_names(item, body["larg"])
@@ -99,7 +99,7 @@ def _item(columns: list[str]) -> str:
 
 
 def _constant(node: pg.Node) -> str:
-    """The text of a constant; PostgreSQL takes nothing else."""
+    """Returns the text of a constant; PostgreSQL takes nothing else."""
     value = node.get("TypeCast", {}).get("arg", node).get("A_Const", {})
     if "boolval" in value:
         return str(value["boolval"].get("boolval", False))
@@ -122,7 +122,7 @@ def _parsed(text: str) -> pg.SelectStmt:
 def _with_columns_before(
     query: pg.SelectStmt, name: str, columns: list[str], ends: str, position: int | None
 ) -> pg.SelectStmt:
-    """The recursive part, with the added columns of the previous row."""
+    """Returns the recursive part, with the added columns of the previous row."""
     alias = _alias_of(query.get("fromClause", []), name)
     if alias is None or "groupClause" in query or "distinctClause" in query:
         raise FeatureNotSupported("SEARCH and CYCLE where the recursive part is not a plain SELECT", position=position)
@@ -137,7 +137,7 @@ def _with_columns_before(
 
 
 def _alias_of(items: list[pg.Node], name: str) -> str | None:
-    """The alias of the recursive query in its own FROM."""
+    """Returns the alias of the recursive query in its own FROM."""
     for item in items:
         if "RangeVar" in item and item["RangeVar"]["relname"] == name and "schemaname" not in item["RangeVar"]:
             return item["RangeVar"].get("alias", {}).get("aliasname", name)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors.statements import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import substitute
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.rows import RowBinder
@@ -16,8 +18,22 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
+class Outputs(NamedTuple):
+    """The expressions of a SELECT that are computed after its grouping and its windows."""
+
+    values: tuple[plan.Expression, ...]
+    order: tuple[plan.SortKey, ...]
+    distinct_on: tuple[plan.Expression, ...]
+
+    def substituted(self, change: Callable[[plan.Expression, bool], plan.Expression | None]) -> Outputs:
+        """Returns the result of substitute() for each list."""
+        return Outputs(
+            substitute(self.values, change), substitute(self.order, change), substitute(self.distinct_on, change)
+        )
+
+
 def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:
-    """An item of a SELECT list; several for `*`."""
+    """Binds an item of a SELECT list. `*` gives several columns."""
     body = target["ResTarget"]
     node = body["val"]
     fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else ()
@@ -43,7 +59,7 @@ def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:
 
 
 def referenced_item(node: pg.Node, items: NamedColumns, clause: str) -> plan.Expression | None:
-    """What ORDER BY 2 or ORDER BY alias means; None: an expression over the input."""
+    """Returns what ORDER BY 2 or ORDER BY alias means, or None for an expression over the input."""
     if (constant := node.get("A_Const")) is not None:
         position = constant.get("location")
         if "ival" not in constant:

@@ -30,7 +30,7 @@ T = TypeVar("T")
 def bind_set_call(
     binder: BaseExpressionBinder, name: str, arguments: list[plan.Expression], position: int | None
 ) -> plan.Expression:
-    """A built-in function; a row if it has several columns."""
+    """Binds a built-in function. Its value is a row if it has several columns."""
     name = json_calls.meant(binder.builder, name, arguments)
     call = binder.builder.call(name, arguments, position)
     fields = resolve(name, [argument.type for argument in call.arguments]).overload.columns or ((name, call.type),)
@@ -45,7 +45,8 @@ def columns_of_call(
     fields: Sequence[tuple[str, Type]],
     position: int | None,
 ) -> list[plan.SetCall]:
-    """An expression for each column of a function. FeatureNotSupported: the clause takes no such function."""
+    """Returns an expression for each column of a function. Raises FeatureNotSupported if the clause takes no such
+    function."""
     if not binder.clause.sets:
         raise FeatureNotSupported(f"set-returning functions are not allowed in {binder.clause.name}", position=position)
     return [plan.SetCall(type_, name, arguments, tuple(fields), index) for index, (_, type_) in enumerate(fields)]
@@ -64,7 +65,8 @@ class SetCalls:
         self._waiting: list[plan.TableFunction] = []
 
     def replaced(self, parts: T, repetition: int = 0) -> T:
-        """Equal calls share their rows, unless they differ in `repetition`."""
+        """Returns `parts` with columns in the place of the calls. Equal calls share their rows, unless they differ in
+        `repetition`."""
 
         def column(part: object, inside: bool) -> plan.Expression | None:
             if not isinstance(part, plan.SetCall):
@@ -79,7 +81,7 @@ class SetCalls:
         return substitute(parts, column)
 
     def of_items(self, values: Sequence[plan.Expression]) -> list[plan.Expression]:
-        """The items of a SELECT list. A volatile one that is written twice is called twice."""
+        """Returns the items of a SELECT list. A volatile one that is written twice is called twice."""
         seen: Counter[plan.Expression] = Counter()
         items = []
         for value in values:
@@ -91,13 +93,13 @@ class SetCalls:
                 items.append(value)
         return items
 
-    def known(self, parts: T) -> T:
+    def with_existing_columns(self, parts: T) -> T:
         """Replaces only the calls that have a column already."""
 
         def column(part: object, inside: bool) -> plan.Expression | None:
             if not isinstance(part, plan.SetCall):
                 return None
-            function = self._functions.get((part.name, self.known(part.arguments), 0))
+            function = self._functions.get((part.name, self.with_existing_columns(part.arguments), 0))
             return None if function is None else function.columns[part.field]
 
         return substitute(parts, column) if self._functions else parts
@@ -116,9 +118,9 @@ def with_set_calls(
     *,
     may_sort_first: bool,
 ) -> tuple[plan.Node, list[plan.Expression], list[plan.SortKey], list[plan.Expression]]:
-    """(plan, SELECT list, ORDER BY, DISTINCT ON) with the rows of the calls in the plan. As in PostgreSQL, an ORDER BY
-    and its DISTINCT ON come before these rows if they have no call; they are then in the plan, and no longer returned.
-    """
+    """Returns (plan, SELECT list, ORDER BY, DISTINCT ON) with the rows of the calls in the plan. As in PostgreSQL, an
+    ORDER BY and its DISTINCT ON come before these rows if they have no call; they are then in the plan, and no longer
+    returned."""
     calls = SetCalls(builder)
     keys = [*(key.expression for key in order), *distinct_on]
     if order and may_sort_first and not any(map(has_set_call, keys)):

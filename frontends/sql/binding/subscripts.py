@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def type_of_part(whole: Type, steps: Sequence[pg.Node]) -> Type:
-    """The type of the value that is assigned to these subscripts and fields."""
+    """Returns the type of the value that is assigned to these subscripts and fields."""
     if not steps:
         return whole
     if (composite := whole.composite) is not None and "String" in steps[0] and text_of(steps[0]) in composite.names:
@@ -29,7 +29,7 @@ def type_of_part(whole: Type, steps: Sequence[pg.Node]) -> Type:
 
 
 def _leads_into_element(whole: Type, steps: Sequence[pg.Node]) -> bool:
-    """Whether the first step picks an element of an array, and the others a field or an element of it."""
+    """Returns whether the first step picks an element of an array, and the others a field or an element of it."""
     if whole.element is None or len(steps) < 2 or "A_Indices" not in steps[0] or steps[0]["A_Indices"].get("is_slice"):
         return False
     has_slice = any(step.get("A_Indices", {}).get("is_slice") for step in steps)
@@ -39,8 +39,8 @@ def _leads_into_element(whole: Type, steps: Sequence[pg.Node]) -> bool:
 def with_subscripts(
     binder: BaseExpressionBinder, before: plan.Expression, steps: Sequence[pg.Node], value: plan.Expression, name: str
 ) -> plan.Expression:
-    """`before` with `value` at the subscripts and fields `steps` of column `name`. FeatureNotSupported,
-    UndefinedColumn: it has no such part."""
+    """Returns `before` with `value` at the subscripts and fields `steps` of column `name`. Raises FeatureNotSupported
+    or UndefinedColumn if it has no such part."""
     builder, composite = binder.builder, before.type.composite
     if not steps:
         return builder.assign(value, before.type, name)
@@ -79,6 +79,6 @@ def with_subscripts(
 
 
 def rectangular(builder: Builder, collected: plan.Expression) -> plan.Expression:
-    """An array that was collected or changed, with a check of its dimensions if it has several."""
+    """Returns an array that was collected or changed, with a check of its dimensions if it has several."""
     element = collected.type.element
     return collected if element is None or element.element is None else builder.call("rectangular", [collected])

@@ -34,7 +34,8 @@ class UpdatableView(Struct, frozen=True):
     _catalog: Catalog
 
     def column(self, name: str, position: int | None = None) -> Column:
-        """The table's column behind one of the view. UndefinedColumn; FeatureNotSupported: it is computed."""
+        """Returns the table's column behind one of the view. Raises UndefinedColumn, or FeatureNotSupported if the
+        column is computed."""
         if name not in self.view.column_names:
             raise UndefinedColumn(
                 f'column "{name}" of relation "{self.view.name}" does not exist', column=name, position=position
@@ -48,7 +49,7 @@ class UpdatableView(Struct, frozen=True):
         return self.table.column_by_id(source)
 
     def leading_columns(self) -> list[Column]:
-        """The table's columns behind those of the view, up to the first one that is computed."""
+        """Returns the table's columns behind those of the view, up to the first one that is computed."""
         columns = []
         with suppress(FeatureNotSupported):
             for name in self.view.column_names:
@@ -56,19 +57,19 @@ class UpdatableView(Struct, frozen=True):
         return columns
 
     def defaults(self) -> dict[int, tuple[View, StoredExpression]]:
-        """By the id of a column of the table: the default of the first view that has one, from this one down. Raises
-        FeatureNotSupported if a computed column has one."""
+        """Returns, by the id of a column of the table, the default of the first view that has one, from this one down.
+        Raises FeatureNotSupported if a computed column has one."""
         below = view_below(self._catalog, self.view) if len(self.view.depends_on) > 1 else None
         found = {} if below is None else updatable(self._catalog, below).defaults()
         names = self.view.column_names
         return found | {self.column(names[at - 1]).id: (self.view, stored) for at, stored in self.view.defaults}
 
     def checks(self) -> tuple[plan.ViewCheck, ...]:
-        """The conditions on a new row by WITH CHECK OPTION of the view, and of the views below it."""
+        """Returns the conditions on a new row by WITH CHECK OPTION of the view, and of the views below it."""
         return _checks(self._catalog, self.view, is_asked=False)
 
     def shown(self, item: FromItem) -> FromItem:
-        """The table as an item of FROM, with the names and the values of the view."""
+        """Returns the table as an item of FROM, with the names and the values of the view."""
         assert isinstance(item.plan, plan.Scan)
         item.scope.relations[0].columns = self._named(item.plan)
         return item
@@ -77,7 +78,7 @@ class UpdatableView(Struct, frozen=True):
         return list(zip(self.view.column_names, self._over(scan, self.columns), strict=True))
 
     def restricted(self, node: plan.Node, scan: plan.Scan) -> plan.Node:
-        """The rows of `node` that the view shows."""
+        """Returns the rows of `node` that the view shows."""
         for condition in self._over(scan, self.conditions):
             node = plan.Filter(node, condition)
         return node
@@ -87,7 +88,7 @@ class UpdatableView(Struct, frozen=True):
 
 
 def updatable(catalog: Catalog, view: View, position: int | None = None) -> UpdatableView:
-    """ViewNotUpdatable: it does not show the rows of one table."""
+    """Returns the view with its table. Raises ViewNotUpdatable if the view does not show the rows of one table."""
     # the columns of its subqueries must not be taken for those of the statement, or for stored ones
     query = renumbered(view.query, plan.extra_column, lambda: plan.extra_column(BOOL).id)
     shown = shown_rows(replace(view, query=query), position)
@@ -95,7 +96,7 @@ def updatable(catalog: Catalog, view: View, position: int | None = None) -> Upda
 
 
 def require_no_trigger_below(catalog: Catalog, view: View, event: str, position: int | None) -> None:
-    """FeatureNotSupported: the change would go past a trigger INSTEAD OF it, on a view that `view` shows."""
+    """Raises FeatureNotSupported if the change would go past a trigger INSTEAD OF it, on a view that `view` shows."""
     below = view_below(catalog, view)
     while below is not None:
         if below.has_trigger_instead(event):
@@ -107,7 +108,7 @@ def require_no_trigger_below(catalog: Catalog, view: View, event: str, position:
 
 
 def _checks(catalog: Catalog, view: View, is_asked: bool) -> tuple[plan.ViewCheck, ...]:
-    """The checks of the view below come first. `is_asked`: a view above says CASCADED."""
+    """Returns the checks of a view, after those of the view below. `is_asked`: a view above says CASCADED."""
     is_cascaded = is_asked or view.check_option == "cascaded"
     below = view_below(catalog, view)
     checks = () if below is None else _checks(catalog, below, is_cascaded)
@@ -125,7 +126,7 @@ def _checks(catalog: Catalog, view: View, is_asked: bool) -> tuple[plan.ViewChec
 
 
 def _stored_conditions(catalog: Catalog, view: View) -> list[plan.Expression]:
-    """All conditions of a view, over the columns of its table by their ids."""
+    """Returns all conditions of a view, over the columns of its table by their ids."""
     of = updatable(catalog, view)
     stored = {
         item.column.id: replace(item.column, id=item.source) for item in of.scan.columns if isinstance(item.source, int)

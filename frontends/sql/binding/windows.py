@@ -4,7 +4,7 @@ fits together."""
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -16,12 +16,12 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
-from phantomdb.core.plans.rewrite import substitute
 from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, Kind
 from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns
+from phantomdb.frontends.sql.binding.select_list import Outputs
 from phantomdb.frontends.sql.binding.set_returning import SetCalls
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ _EXCLUDED = {0x8000: "current row", 0x10000: "group", 0x20000: "ties"}
 
 
 def named_windows(clause: list[pg.Node]) -> dict[str, pg.WindowDef]:
-    """WINDOW name AS (...). WindowingError: a name occurs twice."""
+    """Returns the windows of WINDOW name AS (...) by their names. Raises WindowingError if a name occurs twice."""
     windows: dict[str, pg.WindowDef] = {}
     for window in (item["WindowDef"] for item in clause):
         if windows.setdefault(window["name"], window) is not window:
@@ -57,7 +57,7 @@ def named_windows(clause: list[pg.Node]) -> dict[str, pg.WindowDef]:
 
 
 def bind_over(binder: BaseExpressionBinder, call: plan.AggregateCall, window: pg.WindowDef) -> plan.WindowCall:
-    """The window that an OVER names or spells out."""
+    """Returns the window that an OVER names or spells out."""
     if "name" in window:
         window = _window(binder, window["name"], window)
     partition, order = _partition_and_order(binder, window)
@@ -76,7 +76,7 @@ def _window(binder: BaseExpressionBinder, name: str, user: pg.WindowDef) -> pg.W
 
 
 def _partition_and_order(binder: BaseExpressionBinder, window: pg.WindowDef) -> tuple[list[pg.Node], list[pg.Node]]:
-    """PARTITION BY and ORDER BY of a window; one that begins with the name of another inherits them."""
+    """Returns PARTITION BY and ORDER BY of a window; one that begins with the name of another inherits them."""
     partition, order = window.get("partitionClause", []), window.get("orderClause", [])
     name, position = window.get("refname"), window.get("location")
     if name is None:
@@ -93,7 +93,8 @@ def _partition_and_order(binder: BaseExpressionBinder, window: pg.WindowDef) -> 
 
 
 def _frame(binder: BaseExpressionBinder, window: pg.WindowDef, keys: Sequence[plan.SortKey]) -> plan.Frame:
-    """`keys`: of the window's ORDER BY. WindowingError, InvalidPrecedingOrFollowingSize, FeatureNotSupported."""
+    """Binds the frame of a window. `keys`: of the window's ORDER BY. Raises WindowingError,
+    InvalidPrecedingOrFollowingSize or FeatureNotSupported."""
     builder, bits, position = binder.builder, window["frameOptions"], window.get("location")
     unit = next(value for bit, value in _UNITS.items() if bits & bit)
     start, stop = (next(value for bit, value in known.items() if bits & bit) for known in (_STARTS, _STOPS))
@@ -142,18 +143,18 @@ def _frame(binder: BaseExpressionBinder, window: pg.WindowDef, keys: Sequence[pl
     )
 
 
-def extract_windows(builder: Builder, tree: plan.Node, parts: Any) -> tuple[plan.Node, Any]:
+def extract_windows(builder: Builder, tree: plan.Node, parts: Outputs) -> tuple[plan.Node, Outputs]:
     """Replaces the window calls by columns of one Window node."""
     calls: dict[plan.WindowCall, plan.Column] = {}
 
-    def extract(part: Any, inside: bool) -> Any:
+    def extract(part: plan.Expression, inside: bool) -> plan.Column | None:
         if isinstance(part, plan.WindowCall) and not inside:
             if part not in calls:
                 calls[part] = builder.column(part.type, part.call.name)
             return calls[part]
         return None
 
-    parts = tuple(type(part)(substitute(tuple(part), extract)) for part in parts)
+    parts = parts.substituted(extract)
     if not calls:
         return tree, parts
     set_calls = SetCalls(builder)
@@ -171,6 +172,5 @@ def extract_windows(builder: Builder, tree: plan.Node, parts: Any) -> tuple[plan
             for call, column in zip(set_calls.replaced(tuple(calls)), calls.values(), strict=True)
         ]
     )
-    return plan.Window(computed.below(set_calls.above(tree)), items), tuple(
-        type(part)(set_calls.known(tuple(part))) for part in parts
-    )
+    tree = plan.Window(computed.below(set_calls.above(tree)), items)
+    return tree, Outputs(*set_calls.with_existing_columns((parts.values, parts.order, parts.distinct_on)))

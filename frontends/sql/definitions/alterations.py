@@ -80,7 +80,7 @@ _InPass = tuple[int, _Apply]
 
 
 def bind_alter_table(ddl: DdlContext, node: pg.AlterTableStmt) -> None:
-    """AlterTableStmt: of a table, collection or index."""
+    """Binds ALTER of a table, collection or index."""
     only(ddl, node, "relation", "cmds", "objtype", "missing_ok")
     if node["objtype"] == "OBJECT_TYPE":
         alter_attributes(ddl, node)
@@ -142,8 +142,8 @@ _VALIDATIONS = (ValidateCheck, ValidateForeignKey)
 
 
 def find(ddl: DdlContext, name: QualifiedName, if_exists: bool, kind: str = "relation") -> Relation | None:
-    """The relation of that name. None, and a notice: there is none, and IF EXISTS allows that. UndefinedTable,
-    UndefinedSchema."""
+    """Returns the relation of that name. If there is none and `if_exists`, it leaves a notice and returns None. Raises
+    UndefinedTable or UndefinedSchema."""
     if if_exists and name.schema and ddl.names.catalog.schema(ddl.names.database.id, name.schema) is None:
         ddl.notice(f'schema "{name.schema}" does not exist, skipping')
         return None
@@ -175,7 +175,7 @@ def _action(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InP
 
 
 def _words(command: pg.AlterTableCmd) -> str:
-    """AT_SetStatistics is SET STATISTICS."""
+    """Returns an action in SQL: AT_SetStatistics is SET STATISTICS."""
     words = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", command["subtype"].removeprefix("AT_")).upper()
     return "OWNER TO" if words == "CHANGE OWNER" else words.replace("TRIG", "TRIGGER")
 
@@ -201,7 +201,7 @@ def _add_constraint(ddl: DdlContext, table: int, node: pg.Constraint) -> _InPass
 
 
 def _add_column(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
-    """The column, then each of its constraints."""
+    """Binds ADD COLUMN as several actions: the column, then each of its constraints."""
     node, was_there = command["def"]["ColumnDef"], False
     name = node["colname"]
 
@@ -227,7 +227,7 @@ def _add_column(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[
 
 
 def _drop(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
-    """A column or a constraint."""
+    """Binds DROP of a column or a constraint."""
     name, kind = command["name"], command["subtype"].removeprefix("AT_Drop").lower()
 
     def apply(catalog: Catalog) -> Change:
@@ -252,7 +252,7 @@ def _default(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_In
     name = command["name"]
 
     def drop(catalog: Catalog) -> Change:
-        """The default of the column's domain holds again."""
+        """Drops the default, so that the one of the column's domain holds again."""
         domain = column_of(catalog.table(table), name).domain
         return Change(set_default(catalog, table, name, None if domain is None else catalog.domain(domain).default))
 
@@ -269,7 +269,7 @@ def _default(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_In
 
 
 def _validate(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
-    """VALIDATE CONSTRAINT checks all rows, even if they were checked before."""
+    """Binds VALIDATE CONSTRAINT, which checks all rows, even if they were checked before."""
     name = command["name"]
 
     def apply(catalog: Catalog) -> Change:
@@ -288,7 +288,7 @@ def _validate(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_
 
 
 def _alter_constraint(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
-    """ALTER CONSTRAINT: when a foreign key is checked."""
+    """Binds ALTER CONSTRAINT, which says when a foreign key is checked."""
     node = command["def"]["Constraint"]
     is_deferred = node.get("initdeferred", False)
 
@@ -317,7 +317,7 @@ def _alter_constraint(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -
 
 
 def _options(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
-    """SET (validator = ...), RESET (validator), and storage parameters."""
+    """Binds SET (validator = ...), RESET (validator), and storage parameters."""
     parameters = options(command["def"]["List"]["items"])
     option = parameters.pop("validator", None)
     pass_over(ddl, parameters.values())
@@ -328,7 +328,7 @@ def _options(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_In
 
 
 def _enable_triggers(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
-    """ENABLE and DISABLE TRIGGER name, ALL or USER; ENABLE REPLICA or ALWAYS TRIGGER name."""
+    """Binds ENABLE and DISABLE TRIGGER name, ALL or USER; ENABLE REPLICA or ALWAYS TRIGGER name."""
     action = command["subtype"]
     is_enabled = action.startswith("AT_Enable")
     if action.endswith("All"):
@@ -339,7 +339,7 @@ def _enable_triggers(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) ->
 
 
 def _row_security(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
-    """ENABLE, DISABLE, FORCE and NO FORCE ROW LEVEL SECURITY."""
+    """Binds ENABLE, DISABLE, FORCE and NO FORCE ROW LEVEL SECURITY."""
 
     def apply(catalog: Catalog) -> Change:
         of, action = catalog.table(table), command["subtype"]
@@ -417,7 +417,7 @@ _ACTIONS: Mapping[str, Callable[[DdlContext, int, pg.AlterTableCmd], list[_InPas
 
 
 def bind_rename_part(ddl: DdlContext, node: pg.RenameStmt) -> None:
-    """RenameStmt of a column, a field, an index, a constraint or a trigger."""
+    """Binds RENAME of a column, a field, an index, a constraint or a trigger."""
     kind, old, new = node["renameType"], node.get("subname", ""), node["newname"]
     if kind == "OBJECT_ATTRIBUTE":
         rename_attribute(ddl, node["relation"], old, new)
@@ -497,7 +497,7 @@ def _set_expiry(catalog: Catalog, table: int, name: str, ttl_s: float | None) ->
 
 
 def find_index(ddl: DdlContext, name: QualifiedName, if_exists: bool) -> Table | None:
-    """The table of an index. May raise UndefinedObject or UndefinedSchema."""
+    """Returns the table of an index. May raise UndefinedObject or UndefinedSchema."""
     if if_exists and name.schema and ddl.names.catalog.schema(ddl.names.database.id, name.schema) is None:
         ddl.notice(f'schema "{name.schema}" does not exist, skipping')
         return None
@@ -517,7 +517,7 @@ def find_index(ddl: DdlContext, name: QualifiedName, if_exists: bool) -> Table |
 
 
 def bind_alter_sequence(ddl: DdlContext, node: pg.AlterSeqStmt) -> None:
-    """AlterSeqStmt."""
+    """Binds ALTER SEQUENCE."""
     only(ddl, node, "sequence", "options", "missing_ok")
     name = QualifiedName.of(ddl.names, node["sequence"])
     sequence = find(ddl, name, "missing_ok" in node)
@@ -544,7 +544,8 @@ def _alter_sequence(ddl: DdlContext, catalog: Catalog, sequence: int, chosen: Se
 
 
 def sequence_owner(ddl: DdlContext, catalog: Catalog, path: list[str]) -> tuple[int, int] | None:
-    """OWNED BY table.column as ids; None for NONE. WrongObjectType, UndefinedTable, UndefinedColumn."""
+    """Returns OWNED BY table.column as ids; None for NONE. Raises WrongObjectType, UndefinedTable or
+    UndefinedColumn."""
     if not path:
         return None
     if len(path) not in (2, 3):

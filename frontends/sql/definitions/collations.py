@@ -25,7 +25,7 @@ _OPTIONS = {"provider", "locale", "lc_collate", "lc_ctype", "deterministic", "ve
 
 
 def bind_define(ddl: DdlContext, node: pg.DefineStmt) -> None:
-    """DefineStmt, which also stands for CREATE AGGREGATE, and for CREATE OPERATOR and others that are refused."""
+    """Binds CREATE COLLATION and CREATE AGGREGATE. CREATE OPERATOR and others have the same node, and are refused."""
     if node["kind"] == "OBJECT_AGGREGATE":
         from phantomdb.frontends.sql.routines.aggregates.definitions import bind_create_aggregate
 
@@ -48,7 +48,8 @@ def bind_define(ddl: DdlContext, node: pg.DefineStmt) -> None:
 
 
 def _described(settings: dict[str, pg.DefElem]) -> Collation:
-    """The collation of these options. Every order but that of code points is ICU's, whichever provider they name."""
+    """Returns the collation of these options. Every order but that of code points is ICU's, whichever provider they
+    name."""
     if "rules" in settings:
         raise FeatureNotSupported("RULES of a collation are not supported; use the keywords of a locale")
     if unknown := settings.keys() - _OPTIONS:
@@ -70,7 +71,8 @@ def _described(settings: dict[str, pg.DefElem]) -> Collation:
 
 
 def bind_refresh_collation(ddl: DdlContext, node: pg.AlterCollationStmt) -> None:
-    """AlterCollationStmt: REFRESH VERSION has nothing to do, since each index records the version of its keys."""
+    """Binds ALTER COLLATION ... REFRESH VERSION, which has nothing to do, since each index records the version of its
+    keys."""
     only(ddl, node, "collname")
     ddl.names.collation(node["collname"])
     ddl.notice("version has not changed")

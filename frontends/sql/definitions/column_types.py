@@ -38,8 +38,8 @@ if TYPE_CHECKING:
 
 
 def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: pg.ColumnDef) -> Change:
-    """`node`: the ColumnDef with the new type of column `name`. UndefinedColumn, UndefinedObject, DatatypeMismatch, and
-    all errors of alteration.change_type()."""
+    """Gives column `name` the type in `node`. Raises UndefinedColumn, UndefinedObject, DatatypeMismatch, and all errors
+    of alteration.change_type()."""
     only(ddl, node, "typeName", "collClause", "raw_default")
     if is_serial(node["typeName"]):
         raise UndefinedObject(
@@ -138,7 +138,7 @@ def _default(queries: BaseQueryBinder, column: Column, type_: Type) -> StoredExp
 def _conversion(
     queries: BaseQueryBinder, table: Table, column: Column, type_: Type, using: Written | None
 ) -> StoredExpression:
-    """The new value of the column, over the old columns of the row."""
+    """Returns the new value of the column, over the old columns of the row."""
     builder = queries.builder
     if using is not None:
         stored = x.converted(queries, using, x.Columns.of(table))

@@ -52,7 +52,8 @@ _OF_COLUMN = ("CONSTR_NULL", "CONSTR_NOTNULL", "CONSTR_DEFAULT", "CONSTR_GENERAT
 
 
 def plain_collation(type_: Type, node: pg.ColumnDef) -> str:
-    """The name behind COLLATE in a column's definition, if it is a built-in one by code point, which its type lacks."""
+    """Returns the name behind COLLATE in a column's definition, if it is a built-in one by code point, which its type
+    lacks."""
     name = "".join(names_of(node.get("collClause", {}).get("collname", []))[-1:])
     return name if name in _COLLATIONS and type_.innermost.collation is None else ""
 
@@ -61,8 +62,8 @@ def plain_collation(type_: Type, node: pg.ColumnDef) -> str:
 
 
 def bind_column(ddl: DdlContext, node: pg.ColumnDef, columns: x.Columns) -> ColumnDefinition:
-    """The column of a ColumnDef without the constraints that own_constraints() gives. SyntaxFailure,
-    FeatureNotSupported, UndefinedObject: no such type; and all errors of expressions.py."""
+    """Returns the column of a ColumnDef without the constraints that own_constraints() gives. Raises SyntaxFailure,
+    FeatureNotSupported, UndefinedObject if there is no such type, and all errors of expressions.py."""
     only(ddl, node, "colname", "typeName", "collClause", "constraints")
     name, position = node["colname"], node.get("location")
     collation = node.get("collClause", {})
@@ -109,7 +110,7 @@ def bind_column(ddl: DdlContext, node: pg.ColumnDef, columns: x.Columns) -> Colu
 
 
 def own_constraints(node: pg.ColumnDef) -> list[pg.Constraint]:
-    """The constraints of a ColumnDef as those of the table. May raise SyntaxFailure."""
+    """Returns the constraints of a ColumnDef as those of the table. May raise SyntaxFailure."""
     names: list[pg.Node] = [{"String": {"sval": node["colname"]}}]
     constraints: list[pg.Constraint] = []
     timed: pg.Constraint = {}  # the constraint that a following DEFERRABLE applies to
@@ -137,8 +138,8 @@ def own_constraints(node: pg.ColumnDef) -> list[pg.Constraint]:
 def bind_constraint(
     ddl: DdlContext, names: Names, node: pg.Constraint, columns: x.Columns, own: tuple[int, str] | None = None
 ) -> ConstraintDefinition:
-    """`own`: (schema, name) of a table that is being made, which a foreign key may refer to. FeatureNotSupported,
-    UndefinedTable, WrongObjectType, and all errors of expressions.py."""
+    """Binds a check, a key or a foreign key. `own`: (schema, name) of a table that is being made, which a foreign key
+    may refer to. Raises FeatureNotSupported, UndefinedTable, WrongObjectType, and all errors of expressions.py."""
     node = node.copy()
     node.pop("skip_validation", None)  # it concerns existing rows
     kind, name = node["contype"], node.get("conname", "")
@@ -158,7 +159,7 @@ def bind_constraint(
 
 
 def bind_key(ddl: DdlContext, node: pg.Constraint) -> KeyDefinition:
-    """PRIMARY KEY or UNIQUE; its columns, unless an index has them."""
+    """Binds PRIMARY KEY or UNIQUE. The result has no columns if an index has them."""
     only(ddl, node, "contype", "conname", "keys", "nulls_not_distinct", "options", "including", *_TIMED)
     pass_over(ddl, options(node.get("options", ())).values())
     if "including" in node and node["contype"] == "CONSTR_PRIMARY":
@@ -174,7 +175,7 @@ def bind_key(ddl: DdlContext, node: pg.Constraint) -> KeyDefinition:
 
 
 def timing_of(node: pg.Constraint) -> tuple[bool, bool]:
-    """(deferrable, deferred)"""
+    """Returns (deferrable, deferred)."""
     is_deferred = node.get("initdeferred", False)
     return is_deferred or node.get("deferrable", False), is_deferred
 

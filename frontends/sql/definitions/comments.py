@@ -28,7 +28,7 @@ Part = TypeVar("Part", Index, Check, ForeignKey, Trigger)
 
 
 def bind_comment(ddl: DdlContext, node: pg.CommentStmt) -> None:
-    """CommentStmt."""
+    """Binds COMMENT ON."""
     only(ddl, node, "objtype", "object", "comment")
     ddl.definition.tag = "COMMENT"
     kind, text = node["objtype"], node.get("comment", "")
@@ -44,7 +44,7 @@ def bind_comment(ddl: DdlContext, node: pg.CommentStmt) -> None:
 
 
 def _require_existence(ddl: DdlContext, kind: str, node: pg.Node) -> None:
-    """Of an object that keeps no comment."""
+    """Raises UndefinedObject if an object of a kind that keeps no comment does not exist."""
     if kind == "OBJECT_ROLE":
         require_role(ddl.names.catalog, text_of(node))
     elif kind == "OBJECT_POLICY":
@@ -64,7 +64,7 @@ def _change(ddl: DdlContext, item: CatalogObject, change: Callable[..., CatalogO
 
 
 def _object(ddl: DdlContext, kind: str, node: pg.Node) -> CatalogObject | None:
-    """None: objects of this kind keep no comment."""
+    """Returns the object that is named, or None if objects of this kind keep no comment."""
     if kind == "OBJECT_TABLE":
         name = QualifiedName.joined(ddl.names, names_of(node["List"]["items"]))
         return ddl.names.table(name.name, name.schema)

@@ -35,7 +35,7 @@ class _Field(NamedTuple):
 
 
 def find_composite(ddl: DdlContext, path: list[str]) -> Composite | None:
-    """A type of CREATE TYPE, not that of a table's rows."""
+    """Returns a type of CREATE TYPE, not that of a table's rows."""
     composite = ddl.names.composite(path)
     return composite if composite is not None and ddl.names.catalog.get(composite.id) is composite else None
 
@@ -72,7 +72,7 @@ def _missing(name: str, composite: Composite) -> UndefinedColumn:
 
 
 def bind_create_composite(ddl: DdlContext, node: pg.CompositeTypeStmt) -> None:
-    """CompositeTypeStmt."""
+    """Binds CREATE TYPE ... AS (fields)."""
     name, fields = QualifiedName.of(ddl.names, node["typevar"]), dict[str, _Field]()
     for column in (item["ColumnDef"] for item in node.get("coldeflist", ())):
         fields[_new_name(column["colname"], fields)] = _field(ddl, column)
@@ -87,7 +87,7 @@ def bind_create_composite(ddl: DdlContext, node: pg.CompositeTypeStmt) -> None:
 
 
 def alter_attributes(ddl: DdlContext, node: pg.AlterTableStmt) -> None:
-    """AlterTableStmt of a type."""
+    """Binds ALTER TYPE ... ADD, DROP and ALTER ATTRIBUTE."""
     composite = _existing(ddl, node["relation"])
     columns = columns_with(ddl.names.catalog, composite)
     for command in (item["AlterTableCmd"] for item in node["cmds"]):

@@ -46,12 +46,12 @@ def database_named(ddl: DdlContext, name: str) -> Database:
 
 
 def _holds_anyway(word: str, option: pg.DefElem) -> bool:
-    """DEFAULT has no argument."""
+    """Returns whether an option asks for what holds for all databases. So does DEFAULT, which has no argument."""
     return word in _AS_ALL_DATABASES and ("arg" not in option or option_text(option).lower() in _AS_ALL_DATABASES[word])
 
 
 def bind_create_database(ddl: DdlContext, node: pg.CreatedbStmt) -> None:
-    """CreatedbStmt."""
+    """Binds CREATE DATABASE."""
     name, chosen = node["dbname"], options(node.get("options", ()))
     given = chosen.pop("template", {})
     template = option_text(given) if "arg" in given else None  # DEFAULT has no argument
@@ -75,7 +75,7 @@ def bind_create_database(ddl: DdlContext, node: pg.CreatedbStmt) -> None:
 
 
 def _add_database(ddl: DdlContext, create: Callable[[Catalog], Change], owner: pg.DefElem) -> None:
-    """`owner`: the option OWNER; empty if there is none."""
+    """Adds the step that creates a database and sets its owner. `owner`: the option OWNER; empty if there is none."""
     if "arg" not in owner and ddl.rights is None:
         ddl.add(create)
         return
@@ -91,7 +91,7 @@ def _add_database(ddl: DdlContext, create: Callable[[Catalog], Change], owner: p
 
 
 def bind_alter_database(ddl: DdlContext, node: pg.AlterDatabaseStmt) -> None:
-    """AlterDatabaseStmt."""
+    """Binds ALTER DATABASE with options."""
     ddl.require_owner(database_named(ddl, node["dbname"]))
     for word, option in options(node.get("options", ())).items():
         if not _holds_anyway(word, option):
@@ -99,7 +99,7 @@ def bind_alter_database(ddl: DdlContext, node: pg.AlterDatabaseStmt) -> None:
 
 
 def bind_drop_database(ddl: DdlContext, node: pg.DropdbStmt) -> None:
-    """DropdbStmt."""
+    """Binds DROP DATABASE."""
     only(ddl, node, "dbname", "missing_ok", "options")  # FORCE is the only option, and no session is in the way
     name = node["dbname"]
     database = ddl.names.catalog.database(name)

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 
 def bind_create_domain(ddl: DdlContext, node: pg.CreateDomainStmt) -> None:
-    """CreateDomainStmt. A domain over another one copies its current conditions."""
+    """Binds CREATE DOMAIN. A domain over another one copies its current conditions."""
     only(ddl, node, "domainname", "typeName", "collClause", "constraints")
     name = QualifiedName.joined(ddl.names, names_of(node["domainname"]))
     type_ = ddl.names.collated(stored_type(node["typeName"], ddl.names), node)
@@ -59,7 +59,7 @@ def bind_create_domain(ddl: DdlContext, node: pg.CreateDomainStmt) -> None:
 
 
 def _value(type_: Type) -> x.Columns:
-    """The only name that a condition of a domain may use: VALUE."""
+    """Returns the only name that a condition of a domain may use: VALUE."""
     return x.Columns("", [plan.Column(type_, VALUE_ID, "value")])
 
 
@@ -74,7 +74,7 @@ def _check(ddl: DdlContext, domain: Domain, node: pg.Constraint) -> Check:
 
 
 def bind_alter_domain(ddl: DdlContext, node: pg.AlterDomainStmt) -> None:
-    """AlterDomainStmt."""
+    """Binds ALTER DOMAIN."""
     only(ddl, node, "subtype", "typeName", "name", "def", "behavior", "missing_ok")
     domain, kind = find_domain(ddl, names_of(node["typeName"])), node["subtype"]
 
@@ -108,7 +108,7 @@ def bind_alter_domain(ddl: DdlContext, node: pg.AlterDomainStmt) -> None:
 
 
 def bind_rename_check(ddl: DdlContext, node: pg.RenameStmt) -> None:
-    """RenameStmt of a domain's constraint."""
+    """Binds ALTER DOMAIN ... RENAME CONSTRAINT."""
     number = find_domain(ddl, names_of(node["object"]["List"]["items"])).id
     ddl.add(lambda catalog: rename_domain_check(catalog, catalog.domain(number), node["subname"], node["newname"]))
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def bind_create_type(ddl: DdlContext, node: pg.CreateEnumStmt) -> None:
-    """CreateEnumStmt."""
+    """Binds CREATE TYPE ... AS ENUM."""
     only(ddl, node, "typeName", "vals")
     name = QualifiedName.joined(ddl.names, names_of(node["typeName"]))
     schema, labels = ddl.names.creation_schema(name.schema).id, tuple(names_of(node.get("vals", [])))
@@ -25,7 +25,7 @@ def bind_create_type(ddl: DdlContext, node: pg.CreateEnumStmt) -> None:
 
 
 def bind_add_value(ddl: DdlContext, node: pg.AlterEnumStmt) -> None:
-    """AlterEnumStmt."""
+    """Binds ALTER TYPE ... ADD VALUE and RENAME VALUE."""
     only(ddl, node, "typeName", "newVal", "newValNeighbor", "newValIsAfter", "skipIfNewValExists", "oldVal")
     label, neighbour = node["newVal"], node.get("newValNeighbor")
     enumeration = find_type(ddl, names_of(node["typeName"]))

@@ -72,7 +72,7 @@ def plan_column(column: Column) -> plan.Column:
 
 
 def default(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
-    """DEFAULT of column `name`. FeatureNotSupported, DatatypeMismatch, and all that binding raises."""
+    """Binds DEFAULT of column `name`. Raises FeatureNotSupported, DatatypeMismatch, and all that binding raises."""
     bound = _bound(queries, written, columns, DEFAULT)
     if columns_of(_stored(queries, bound, written, DEFAULT)):
         raise FeatureNotSupported(
@@ -82,45 +82,46 @@ def default(queries: BaseQueryBinder, written: Written, type_: Type, name: str, 
 
 
 def generated(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
-    """GENERATED ALWAYS AS (...) STORED. FeatureNotSupported, InvalidDefinition, DatatypeMismatch."""
+    """Binds GENERATED ALWAYS AS (...) STORED. Raises FeatureNotSupported, InvalidDefinition or DatatypeMismatch."""
     bound = queries.builder.assign(_bound(queries, written, columns, GENERATED), type_, name, written.position)
     return _stored(queries, bound, written, GENERATED)
 
 
 def condition(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> StoredExpression:
-    """CHECK (...), or WHERE of an index. May raise FeatureNotSupported, InvalidDefinition or DatatypeMismatch."""
+    """Binds CHECK (...), or WHERE of an index. May raise FeatureNotSupported, InvalidDefinition or DatatypeMismatch."""
     word = "CHECK" if clause is CHECK else "WHEN" if clause is WHEN else "WHERE"
     bound = queries.builder.condition(_bound(queries, written, columns, clause), word, written.position)
     return _stored(queries, bound, written, clause)
 
 
 def indexed(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
-    """An expression of an index. May raise FeatureNotSupported or InvalidDefinition."""
+    """Binds an expression of an index. May raise FeatureNotSupported or InvalidDefinition."""
     bound = queries.builder.resolve_type(_bound(queries, written, columns, INDEX))
     return _stored(queries, bound, written, INDEX)
 
 
 def converted(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
-    """USING of ALTER COLUMN TYPE. FeatureNotSupported, and all that binding raises."""
+    """Binds USING of ALTER COLUMN TYPE. Raises FeatureNotSupported, and all that binding raises."""
     bound = queries.builder.resolve_type(_bound(queries, written, columns, USING))
     return _stored(queries, bound, written, USING)
 
 
 def constant(expression: StoredExpression) -> tuple[Value, bool]:
-    """(value of a default, True), or (None, False) if each row gets its own. Raises the errors of its evaluation."""
+    """Returns (value of a default, True), or (None, False) if each row gets its own. Raises the errors of its
+    evaluation."""
     if volatility(expression.bound) is Volatility.VOLATILE:
         return None, False
     return evaluated(expression), True
 
 
 def evaluated(expression: StoredExpression) -> Value:
-    """The value of an expression without columns."""
+    """Returns the value of an expression without columns."""
     value: Value = compile_expression(expression.bound, {}, EvaluationContext())(())
     return value
 
 
 def volatility(expression: plan.Expression) -> Volatility:
-    """The highest volatility of all functions and conversions in it."""
+    """Returns the highest volatility of all functions and conversions in it."""
     volatilities = {_volatility(part) for part in walk(expression)}
     return next(
         item
@@ -176,7 +177,8 @@ def _is_immutable_python(call: plan.Call) -> bool:
 
 
 def _is_immutable(queries: BaseQueryBinder, bound: plan.Expression, clause: Clause) -> bool:
-    """A function that says IMMUTABLE is taken at its word. Any other must be inlined, and its body counts."""
+    """Returns whether an expression always gives the same value for the same row. A function that says IMMUTABLE is
+    taken at its word. Any other must be inlined, and its body counts."""
 
     def trusted(part: object) -> object:
         function = queries.names.catalog.get(plan.called_routine(part) or 0)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 def bind_create_extension(ddl: DdlContext, node: pg.CreateExtensionStmt) -> None:
-    """CreateExtensionStmt."""
+    """Binds CREATE EXTENSION."""
     only(ddl, node, "extname", "if_not_exists", "options")
     name, database = node["extname"], ddl.names.database
     if name not in EXTENSIONS:
@@ -61,21 +61,21 @@ def _complain(ddl: DdlContext, name: str, error: QueryError, is_allowed: bool = 
 
 
 def _schema(ddl: DdlContext, name: str) -> int:
-    """The id of the schema for an extension; without a name, of the first in the search path."""
+    """Returns the id of the schema for an extension; without a name, of the first in the search path."""
     if name == TEMPORARY_SCHEMA:
         raise FeatureNotSupported("an extension cannot be in a temporary schema")
     return SYSTEM_SCHEMA_ID if name == "pg_catalog" else ddl.names.creation_schema(name).id
 
 
 def _check_version(ddl: DdlContext, name: str, chosen: dict[str, pg.DefElem]) -> None:
-    """Each extension has one version."""
+    """Objects to any version but the only one that the extension has."""
     version = EXTENSIONS[name].version
     if "new_version" in chosen and (asked := option_text(chosen["new_version"])) != version:
         _complain(ddl, name, InvalidParameterValue(f'extension "{name}" has no version "{asked}", only "{version}"'))
 
 
 def is_only_noted(ddl: DdlContext, name: str) -> bool:
-    """Whether the extension counts as installed although the catalog has no object for it."""
+    """Returns whether the extension counts as installed although the catalog has no object for it."""
     is_always_there = name in EXTENSIONS and EXTENSIONS[name].is_always_there
     return is_always_there and name not in ddl.names.catalog.extensions(ddl.names.database.id)
 
@@ -86,7 +86,7 @@ def _require(ddl: DdlContext, name: str) -> None:
 
 
 def bind_update_extension(ddl: DdlContext, node: pg.AlterExtensionStmt) -> None:
-    """AlterExtensionStmt."""
+    """Binds ALTER EXTENSION ... UPDATE."""
     name = node["extname"]
     _require(ddl, name)
     _check_version(ddl, name, options(node.get("options", ())))
@@ -94,7 +94,7 @@ def bind_update_extension(ddl: DdlContext, node: pg.AlterExtensionStmt) -> None:
 
 
 def move_extension(ddl: DdlContext, name: str, schema: str) -> None:
-    """ALTER EXTENSION ... SET SCHEMA."""
+    """Binds ALTER EXTENSION ... SET SCHEMA."""
     _require(ddl, name)
     if name == "plpgsql":
         raise FeatureNotSupported('extension "plpgsql" does not support SET SCHEMA')
@@ -102,7 +102,7 @@ def move_extension(ddl: DdlContext, name: str, schema: str) -> None:
 
 
 def forget_noted(ddl: DdlContext, name: str) -> bool:
-    """DROP EXTENSION of one that has no object in the catalog. Returns False for any other."""
+    """Binds DROP EXTENSION of one that has no object in the catalog. Returns False for any other."""
     if not is_only_noted(ddl, name):
         return False
     ddl.notice(f'the functions of extension "{name}" remain: they are built in')

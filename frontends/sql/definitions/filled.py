@@ -38,7 +38,7 @@ def add_identity(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> _App
 
 
 def set_identity(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> _Apply:
-    """SET GENERATED, and options of the sequence. RESTART is a step of its own: restarts()."""
+    """Binds SET GENERATED, and options of the sequence. RESTART is a step of its own: restarts()."""
     when, chosen = _identity_options(command)
 
     def apply(catalog: Catalog) -> Change:
@@ -51,7 +51,7 @@ def set_identity(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> _Ap
 
 
 def _identity_options(command: pg.AlterTableCmd) -> tuple[str, SequenceOptions]:
-    """("always", "by default" or "", the sequence's)."""
+    """Returns ("always", "by default" or "", the options of the sequence)."""
     items = command["def"]["List"]["items"]
     when = next(
         (chr(item["DefElem"]["arg"]["Integer"]["ival"]) for item in items if item["DefElem"]["defname"] == "generated"),
@@ -63,7 +63,7 @@ def _identity_options(command: pg.AlterTableCmd) -> tuple[str, SequenceOptions]:
 
 
 def restarts(ddl: DdlContext, table: int, commands: list[pg.AlterTableCmd]) -> list[Restart]:
-    """The steps of RESTART, for columns that were identity columns before the statement."""
+    """Returns the steps of RESTART, for columns that were identity columns before the statement."""
     steps = []
     for command in commands:
         if command["subtype"] == "AT_SetIdentity" and (chosen := _identity_options(command)[1]).is_restarted:
@@ -73,7 +73,7 @@ def restarts(ddl: DdlContext, table: int, commands: list[pg.AlterTableCmd]) -> l
 
 
 def drop_filling(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> _Apply:
-    """DROP IDENTITY and DROP EXPRESSION: the rows keep their values."""
+    """Binds DROP IDENTITY and DROP EXPRESSION: the rows keep their values."""
     is_identity = command["subtype"] == "AT_DropIdentity"
 
     def is_filled(column: Column) -> bool:
@@ -92,8 +92,8 @@ def drop_filling(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> _App
 
 
 def with_sequences(names: Names, table: int, change: Change) -> Change:
-    """DEFAULT nextval('name') ties a column to the sequence as serial does: the sequence may be renamed, and DROP
-    SEQUENCE knows which column uses it."""
+    """Ties each column with DEFAULT nextval('name') to the sequence, as serial does. So the sequence may be renamed,
+    and DROP SEQUENCE knows which column uses it."""
     of = change.catalog.table(table)
     if all(column.default is None for column in of.columns):
         return change

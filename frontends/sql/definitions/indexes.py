@@ -58,7 +58,7 @@ if TYPE_CHECKING:
 
 
 def bind_create_index(ddl: DdlContext, node: pg.IndexStmt) -> None:
-    """IndexStmt."""
+    """Binds CREATE INDEX."""
     only(
         ddl,
         node,
@@ -129,7 +129,7 @@ def bind_create_index(ddl: DdlContext, node: pg.IndexStmt) -> None:
 
 
 def _options(ddl: DdlContext, settings: dict[str, pg.DefElem]) -> tuple[bool | None, float | None, str]:
-    """(multi_key, or None: the table decides; expire_after in seconds; the locale of the option collation)"""
+    """Returns (multi_key, or None: the table decides; expire_after in seconds; the locale of the option collation)."""
     multi_key, expire_after = settings.pop("multi_key", None), settings.pop("expire_after", None)
     collation = settings.pop("collation", None)
     pass_over(ddl, settings.values())
@@ -141,7 +141,7 @@ def _options(ddl: DdlContext, settings: dict[str, pg.DefElem]) -> tuple[bool | N
 
 
 def expiry(option: pg.DefElem) -> float:
-    """An interval as seconds; a month is 30 days."""
+    """Returns an interval as seconds; a month is 30 days."""
     try:
         return interval_key(read_interval(option_text(option))) / 1e6
     except QueryError as error:
@@ -150,7 +150,7 @@ def expiry(option: pg.DefElem) -> float:
 
 
 def _as_named(table: Table, item: pg.Node, part: IndexColumn) -> IndexColumn:
-    """A part as it was written, where bind_part() has made an expression of a json column or its field."""
+    """Returns a part as it was written, where bind_part() has made an expression of a json column or its field."""
     path = _path(item["IndexElem"])
     column = table.column(path[0]) if path else None
     if column is None or column.type != JSON_TEXT:
@@ -159,12 +159,12 @@ def _as_named(table: Table, item: pg.Node, part: IndexColumn) -> IndexColumn:
 
 
 def _path(node: pg.IndexElem) -> list[str]:
-    """The names in an IndexElem that is a column or a field; none for another expression."""
+    """Returns the names in an IndexElem that is a column or a field; none for another expression."""
     return [node["name"]] if "name" in node else names_of(node.get("expr", {}).get("ColumnRef", {}).get("fields", []))
 
 
 def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ...]) -> str:
-    """The name of an index over fields, made of their paths; "": core chooses one."""
+    """Returns the name of an index over fields, made of their paths, or "" if the core is to choose one."""
     if not any(part.path or part.type_in(table) == JSON_TEXT for part in parts):
         return ""
     plain = index_column_names(table, parts)
@@ -187,7 +187,8 @@ def bind_part(
     *,
     searches_parts: bool = False,
 ) -> IndexColumn:
-    """`searches_parts`: the index finds values by their parts, which json has only as jsonb."""
+    """Binds a column, field or expression of an index. `searches_parts`: the index finds values by their parts, which
+    json has only as jsonb."""
     only(ddl, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
     operator_class = "".join(names_of(node.get("opclass", []))[-1:])
     is_descending = node["ordering"] == "SORTBY_DESC"
@@ -219,7 +220,7 @@ def bind_part(
 
 
 def _field(table: Table, path: list[str], position: int | None) -> tuple[int, tuple[str, ...]]:
-    """(id of a column, path of the field in it). May raise UndefinedColumn or WrongObjectType."""
+    """Returns (id of a column, path of the field in it). May raise UndefinedColumn or WrongObjectType."""
     column = table.column(path[0])
     if column is None and table.is_flexible:
         column, path = table.column(FLEXIBLE_FIELDS), [FLEXIBLE_FIELDS, *path]

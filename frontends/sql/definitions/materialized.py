@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 def bind_create_materialized(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
-    """CreateTableAsStmt of a materialized view."""
+    """Binds CREATE MATERIALIZED VIEW."""
     into = node["into"]
     name = QualifiedName.of(ddl.names, into["rel"])
     start = next(
@@ -80,7 +80,7 @@ def bind_create_materialized(ddl: DdlContext, node: pg.CreateTableAsStmt) -> Non
 
 
 def bind_refresh(ddl: DdlContext, node: pg.RefreshMatViewStmt) -> None:
-    """RefreshMatViewStmt."""
+    """Binds REFRESH MATERIALIZED VIEW."""
     only(ddl, node, "relation", "concurrent", "skipData")
     ddl.definition.tag = "REFRESH MATERIALIZED VIEW"
     name = QualifiedName.of(ddl.names, node["relation"])

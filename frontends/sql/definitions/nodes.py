@@ -83,8 +83,8 @@ _BRACKETS = {"(": 1, "[": 1, ")": -1, "]": -1}
 
 
 def only(ddl: DdlContext, node: Mapping[str, object], *handled: str) -> None:
-    """FeatureNotSupported: the statement has a clause other than `handled`. A clause that only says how PostgreSQL stores
-    the object leaves a notice."""
+    """Raises FeatureNotSupported if the statement has a clause other than `handled`. A clause that only says how
+    PostgreSQL stores the object leaves a notice."""
     for name, value in node.items():
         if name in handled or (name in _DEFAULTS and _DEFAULTS[name] in (None, value)):
             continue
@@ -98,7 +98,8 @@ def only(ddl: DdlContext, node: Mapping[str, object], *handled: str) -> None:
 
 
 def pass_over(ddl: DdlContext, parameters: Iterable[pg.DefElem]) -> None:
-    """Ignores storage parameters, with a notice for each. InvalidParameterValue: PostgreSQL has none of that name."""
+    """Ignores storage parameters, with a notice for each. Raises InvalidParameterValue if PostgreSQL has none of that
+    name."""
     for option in parameters:
         name = option["defname"]
         if name not in _STORAGE_PARAMETERS and not name.startswith("autovacuum_"):
@@ -118,12 +119,12 @@ class QualifiedName(Struct, frozen=True):
 
     @classmethod
     def of(cls, names: Names, relation: pg.RangeVar) -> QualifiedName:
-        """The name in a RangeVar. FeatureNotSupported: it names another database."""
+        """Returns the name in a RangeVar. Raises FeatureNotSupported if it names another database."""
         return cls.joined(names, path_in(relation), relation.get("location"))
 
     @classmethod
     def joined(cls, names: Names, parts: list[str], position: int | None = None) -> QualifiedName:
-        """FeatureNotSupported: the parts name another database."""
+        """Returns the name that has these parts. Raises FeatureNotSupported if the parts name another database."""
         return cls(names.schema_in(parts, position), parts[-1], position)
 
 
@@ -144,7 +145,7 @@ def column_of(table: Table, name: str, position: int | None = None) -> Column:
 
 
 def options(items: Iterable[pg.Node]) -> dict[str, pg.DefElem]:
-    """DefElem nodes by their names. SyntaxFailure: a name occurs twice."""
+    """Returns DefElem nodes by their names. Raises SyntaxFailure if a name occurs twice."""
     by_name: dict[str, pg.DefElem] = {}
     for item in items:
         option = item["DefElem"]
@@ -155,7 +156,7 @@ def options(items: Iterable[pg.Node]) -> dict[str, pg.DefElem]:
 
 
 def option_text(option: pg.DefElem) -> str:
-    """The value of an option as text, whatever kind of constant it is; "true" without one."""
+    """Returns the value of an option as text, whatever kind of constant it is; "true" without one."""
     if "arg" not in option:
         return "true"
     value = option["arg"]
@@ -171,7 +172,7 @@ def option_text(option: pg.DefElem) -> str:
 
 
 def option_integer(option: pg.DefElem) -> int:
-    """SyntaxFailure: the value is not an integer."""
+    """Returns the value of an option. Raises SyntaxFailure if it is not an integer."""
     text = option_text(option)
     try:
         return int(text)
@@ -180,7 +181,7 @@ def option_integer(option: pg.DefElem) -> int:
 
 
 def option_flag(option: pg.DefElem) -> bool:
-    """InvalidParameterValue: the value is neither true nor false."""
+    """Returns the value of an option. Raises InvalidParameterValue if it is neither true nor false."""
     text = option_text(option).lower()
     if text not in ("true", "on", "1", "false", "off", "0"):
         raise InvalidParameterValue(
@@ -204,14 +205,15 @@ class Written(Struct, frozen=True):
 
     @classmethod
     def behind_word(cls, statement: Statement, node: pg.Node, stops: Collection[int] = ()) -> Written:
-        """The expression after DEFAULT, USING or WHERE; the next clause may begin at one of the locations `stops`."""
+        """Returns the expression after DEFAULT, USING or WHERE; the next clause may begin at one of the locations
+        `stops`."""
         first = _start(statement, node)
         return cls(node, _text(statement, first, _end(statement, first, stops)))
 
     @classmethod
     def enclosed(cls, statement: Statement, node: pg.Node, is_first_of_list: bool = False) -> Written:
-        """The expression of CHECK (...) or of an index; that of an index may be a call without parentheses around
-        it."""
+        """Returns the expression of CHECK (...) or of an index; that of an index may be a call without parentheses
+        around it."""
         first = _start(statement, node) + is_first_of_list
         last = _end(statement, first, is_enclosed=True)
         is_bare = statement.tokens[first][0] != "("
@@ -219,7 +221,7 @@ class Written(Struct, frozen=True):
 
     @classmethod
     def in_parentheses_after(cls, statement: Statement, node: pg.Node, word: str) -> Written:
-        """The expression of USING (...) or WITH CHECK (...); the word stands outside of all parentheses."""
+        """Returns the expression of USING (...) or WITH CHECK (...); the word stands outside of all parentheses."""
         depth, tokens = 0, statement.tokens
         for index, (text, _, _) in enumerate(tokens):
             depth += _BRACKETS.get(text, 0)
@@ -229,7 +231,7 @@ class Written(Struct, frozen=True):
 
     @classmethod
     def stored(cls, expression: StoredExpression) -> Written:
-        """An expression of the catalog, parsed so that it can be bound again."""
+        """Returns an expression of the catalog, parsed so that it can be bound again."""
         return cls.parsed(expression.text)
 
     @classmethod
@@ -238,7 +240,7 @@ class Written(Struct, frozen=True):
 
 
 def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredExpression:
-    """An expression over one table, after one of its columns was renamed."""
+    """Returns an expression over one table, after one of its columns was renamed."""
     if not stored.text:  # derived from the bounds of a partition
         return stored
     statement = Statement(f"SELECT ({stored.text})")
@@ -253,7 +255,7 @@ def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredE
 
 
 def _start(statement: Statement, node: pg.Node) -> int:
-    """The token at which an expression begins, with all parentheses before it."""
+    """Returns the token at which an expression begins, with all parentheses before it."""
     tokens = statement.tokens
     first = bisect_left(tokens, location_of(node) or 0, key=itemgetter(1))
     while tokens[first - 1][0] == "(":
@@ -262,7 +264,7 @@ def _start(statement: Statement, node: pg.Node) -> int:
 
 
 def _end(statement: Statement, first: int, stops: Collection[int] = (), is_enclosed: bool = False) -> int:
-    """The token after an expression. `is_enclosed`: its first closing parenthesis ends it."""
+    """Returns the token after an expression. `is_enclosed`: its first closing parenthesis ends it."""
     depth = 0
     for index in range(first, len(statement.tokens)):
         text, start, _ = statement.tokens[index]
@@ -275,5 +277,5 @@ def _end(statement: Statement, first: int, stops: Collection[int] = (), is_enclo
 
 
 def _text(statement: Statement, first: int, last: int) -> str:
-    """The text of the tokens from `first` to before `last`."""
+    """Returns the text of the tokens from `first` to before `last`."""
     return statement.between(statement.tokens[first][1], statement.tokens[last - 1][2])

@@ -65,7 +65,8 @@ _NEVER_CREATED = {
 
 
 def classes_of(object_type: str) -> tuple[type[CatalogObject], ...]:
-    """The classes of the objects that the parser's OBJECT_TYPE and the like may mean; none for a part of a table."""
+    """Returns the classes of the objects that the parser's OBJECT_TYPE and the like may mean; none for a part of a
+    table."""
     keyword = object_type.removeprefix("OBJECT_")
     return tuple([class_ for class_, kind in KINDS.items() if keyword in kind.keywords])
 
@@ -73,8 +74,8 @@ def classes_of(object_type: str) -> tuple[type[CatalogObject], ...]:
 def find_object(
     ddl: DdlContext, object_type: str, node: pg.Node, *, if_exists: bool = False, word: str = "relation"
 ) -> CatalogObject | None:
-    """The object that a statement names. A relation may be of another kind than the statement says, and is called
-    `word` if it is missing. Returns None, and leaves a notice, if there is no such object and `if_exists`."""
+    """Returns the object that a statement names. A relation may be of another kind than the statement says, and is
+    called `word` if it is missing. Returns None, and leaves a notice, if there is no such object and `if_exists`."""
     classes, names = classes_of(object_type), ddl.names
     if issubclass(classes[0], Relation):
         relation = node.get("RangeVar")
@@ -99,7 +100,7 @@ def find_object(
 
 
 def _path(node: pg.Node) -> list[str]:
-    """The parts of a name. The parser has another node for it in almost every statement."""
+    """Returns the parts of a name. The parser has another node for it in almost every statement."""
     if "TypeName" in node:
         return names_of(node["TypeName"]["names"])
     return names_of(node["List"]["items"]) if "List" in node else [text_of(node)]
@@ -108,7 +109,7 @@ def _path(node: pg.Node) -> list[str]:
 def _named(
     ddl: DdlContext, object_type: str, node: pg.RenameStmt | pg.AlterObjectSchemaStmt | pg.AlterOwnerStmt
 ) -> CatalogObject | None:
-    """The object of an ALTER statement."""
+    """Returns the object of an ALTER statement."""
     name: pg.Node
     if "relation" in node:
         name = {"RangeVar": node["relation"]}
@@ -124,7 +125,7 @@ def _named(
 
 
 def bind_drop(ddl: DdlContext, node: pg.DropStmt) -> None:
-    """DropStmt."""
+    """Binds DROP of any kind of object."""
     only(ddl, node, "objects", "removeType", "behavior", "missing_ok", "concurrent")
     object_type, if_exists, cascade = node["removeType"], "missing_ok" in node, node["behavior"] == "DROP_CASCADE"
     if object_type == "OBJECT_TRIGGER":
@@ -170,7 +171,7 @@ def _drop_objects(ddl: DdlContext, object_type: str, nodes: list[pg.Node], if_ex
 
 
 def _is_meant(ddl: DdlContext, relation: Relation, object_type: str) -> bool:
-    """Whether the relation is of the kind that DROP names."""
+    """Returns whether the relation is of the kind that DROP names."""
     if partition_of(ddl.names.catalog, relation.id) is not None:
         return object_type == "OBJECT_TABLE"
     if not isinstance(relation, Table):
@@ -184,7 +185,7 @@ def _is_meant(ddl: DdlContext, relation: Relation, object_type: str) -> bool:
 
 
 def bind_rename(ddl: DdlContext, node: pg.RenameStmt) -> None:
-    """RenameStmt."""
+    """Binds ALTER ... RENAME."""
     only(ddl, node, "renameType", "relation", "object", "subname", "newname", "missing_ok")
     object_type = node["renameType"]
     classes = classes_of(object_type)
@@ -198,7 +199,7 @@ def bind_rename(ddl: DdlContext, node: pg.RenameStmt) -> None:
 
 
 def bind_set_schema(ddl: DdlContext, node: pg.AlterObjectSchemaStmt) -> None:
-    """AlterObjectSchemaStmt."""
+    """Binds ALTER ... SET SCHEMA."""
     only(ddl, node, "objectType", "relation", "object", "newschema", "missing_ok")
     object_type, names = node["objectType"], ddl.names
     if object_type == "OBJECT_EXTENSION":
@@ -215,7 +216,7 @@ def bind_set_schema(ddl: DdlContext, node: pg.AlterObjectSchemaStmt) -> None:
 
 
 def bind_alter_owner(ddl: DdlContext, node: pg.AlterOwnerStmt) -> None:
-    """AlterOwnerStmt; for relations OWNER TO is an action of ALTER TABLE."""
+    """Binds ALTER ... OWNER TO, except of relations, for which that is an action of ALTER TABLE."""
     if not classes_of(node["objectType"]):
         raise FeatureNotSupported(f"{ddl.definition.tag} ... OWNER TO is not supported")
     if isinstance(item := _named(ddl, node["objectType"], node), Owned):

@@ -20,7 +20,7 @@ _BY_CODE_POINT = ("C", "POSIX", "default", "ucs_basic")
 
 
 def bind_create_range(ddl: DdlContext, node: pg.CreateRangeStmt) -> None:
-    """CreateRangeStmt."""
+    """Binds CREATE TYPE ... AS RANGE."""
     only(ddl, node, "typeName", "params")
     name = QualifiedName.joined(ddl.names, names_of(node["typeName"]))
     schema, settings = ddl.names.creation_schema(name.schema).id, options(node.get("params", ()))

@@ -21,8 +21,9 @@ if TYPE_CHECKING:
 
 
 def bind_reindex(ddl: DdlContext, node: pg.ReindexStmt) -> None:
-    """Only an index over a Python function, or a key of an outdated format, can be out of step with its table. These
-    are built again, and approximate indexes, which then fit the rows of today. Any other would come out the same."""
+    """Binds REINDEX. Only an index over a Python function, or a key of an outdated format, can be out of step with its
+    table. These are built again, and approximate indexes, which then fit the rows of today. Any other would come out
+    the same."""
     ddl.definition.tag, catalog, number = "REINDEX", ddl.names.catalog, None
     if node["kind"] == "REINDEX_OBJECT_INDEX":
         name = QualifiedName.of(ddl.names, node["relation"])

@@ -26,7 +26,7 @@ _NEVER_BEFORE_AN_ELEMENT = ("GRANT", "WITH", "AS", ",", ".")  # as in GRANT USAG
 
 
 def bind_create_schema(ddl: DdlContext, node: pg.CreateSchemaStmt) -> None:
-    """CreateSchemaStmt."""
+    """Binds CREATE SCHEMA."""
     only(ddl, node, "schemaname", "authrole", "schemaElts", "if_not_exists")
     owner = role_in(ddl, node["authrole"]) if "authrole" in node else current_role()
     require_role(ddl.names.catalog, owner)
@@ -75,7 +75,7 @@ def _require_inside(ddl: DdlContext, schema: str, element: pg.Node) -> None:
 
 
 def _elements(statement: Statement) -> list[Statement]:
-    """The elements as statements of their own, since views and triggers keep their text."""
+    """Returns the elements as statements of their own, since views and triggers keep their text."""
     starts = [
         start
         for (before, _, _), (word, start, _) in pairwise(statement.tokens)

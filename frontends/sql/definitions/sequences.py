@@ -35,8 +35,8 @@ class SequenceOptions(Struct):
 
 
 def sequence_options(items: Iterable[pg.Node], *, of_sequence: bool = False, schema: str = "") -> SequenceOptions:
-    """`of_sequence`: AS, OWNED BY and RESTART are options, too. `schema`: of the column's table. SyntaxFailure,
-    InvalidParameterValue."""
+    """Reads the options of a sequence. `of_sequence`: AS, OWNED BY and RESTART are options, too. `schema`: of the
+    column's table. Raises SyntaxFailure or InvalidParameterValue."""
     chosen = SequenceOptions()
     for name, option in options(items).items():
         argument, position = option.get("arg", {}), option.get("location")
@@ -85,7 +85,8 @@ def altered(catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Catalog
 
 
 def with_calls_renamed(before: Catalog, after: Catalog, search_path: tuple[str, ...]) -> Catalog:
-    """After RENAME or SET SCHEMA: calls such as nextval('name') name their sequences as these are called now."""
+    """Returns the catalog after RENAME or SET SCHEMA, in which calls such as nextval('name') have the new names of
+    their sequences."""
     for number in list(after.objects.differences(before.objects)):
         old, new = before.get(number), after.get(number)
         if isinstance(old, Sequence) and isinstance(new, Sequence) and (old.schema, old.name) != (new.schema, new.name):

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 def take_clause(node: pg.CreateStmt) -> tuple[pg.CreateStmt, list[str]]:
-    """(a CreateStmt without its PARTITION BY HASH, the columns of that)"""
+    """Returns (the statement without its PARTITION BY HASH, the columns of that clause)."""
     clause = node.get("partspec")
     if clause is None or "HASH" not in clause["strategy"].upper():
         return node, []
@@ -38,7 +38,7 @@ def take_clause(node: pg.CreateStmt) -> tuple[pg.CreateStmt, list[str]]:
 
 
 def sharded(create: Callable[[Catalog], Change], columns: list[str]) -> Callable[[Catalog], Change]:
-    """`create`, whose table is sharded by these columns, if there are any."""
+    """Returns `create`, whose table is sharded by these columns, if there are any."""
 
     def apply(catalog: Catalog) -> Change:
         change = create(catalog)
@@ -48,7 +48,8 @@ def sharded(create: Callable[[Catalog], Change], columns: list[str]) -> Callable
 
 
 def sharding_action(command: pg.AlterTableCmd) -> list[str] | None:
-    """The columns of PARTITION BY HASH in ALTER TABLE; none for REMOVE PARTITIONING. None: it is another action."""
+    """Returns the columns of PARTITION BY HASH in ALTER TABLE; none for REMOVE PARTITIONING. Returns None if it is
+    another action."""
     if command["subtype"] == "AT_AddConstraint" and (key := command["def"]["Constraint"]).get("conname") == SHARD_KEY:
         return names_of(key["keys"])
     return [] if command["subtype"] == "AT_DropConstraint" and command.get("name") == SHARD_KEY else None

@@ -157,7 +157,8 @@ def _perform(
     search_path: tuple[str, ...],
     rows: RowTransaction,
 ) -> Result:
-    """One attempt of run(). `mismatches`: the fields of collections whose types earlier attempts guessed wrong."""
+    """Makes one attempt of run(). `mismatches`: the fields of collections whose types earlier attempts guessed
+    wrong."""
     if statement.kind != "TruncateStmt":
         sql.session.require_defining()
     rights = sql.session.identity.limited_rights(rows.catalog) if isinstance(sql.session.identity.role, str) else None
@@ -244,7 +245,7 @@ def _restarted(rows: RowTransaction, step: Restart, catalog: Catalog) -> Change:
 def _followed(
     sql: BaseSqlSession, statement: Statement, apply: Callable[[Catalog], Change], catalog: Catalog
 ) -> Change:
-    """A step, with what follows from it for partitions and for the texts of views."""
+    """Applies a step, with what follows from it for partitions and for the texts of views."""
     change = partitions.in_step(catalog, apply(catalog))
     _check_temporary(sql, catalog, change.catalog)
     if statement.kind in ("AlterTableStmt", "DropStmt"):
@@ -258,7 +259,8 @@ def _followed(
 
 
 def _check_temporary(sql: BaseSqlSession, before: Catalog, after: Catalog) -> None:
-    """Only the admin defines temporary functions, too: a trigger could run them with the rights of a definer."""
+    """Checks a step's changes to temporary functions and to what uses them. Only the admin defines temporary functions,
+    too: a trigger could run them with the rights of a definer."""
     database = after.database(sql.session.name)
     schema = None if database is None else after.schema(database.id, TEMPORARY_SCHEMA)
     if schema is None or not (functions := after.functions(schema.id)):

@@ -93,7 +93,8 @@ class DdlContext:
         self.rights = self.names.rights  # of a role of CREATE ROLE
 
     def require_owner(self, item: Owned) -> None:
-        """For the object that the statement names. The session checks what it changes (core/access/definitions.py)."""
+        """Raises InsufficientPrivilege unless the session owns the object that the statement names. The session itself
+        checks what the statement changes (core/access/definitions.py)."""
         is_temporary = getattr(self.names.catalog.get(getattr(item, "schema", 0)), "name", "") == TEMPORARY_SCHEMA
         if self.rights is not None and not (is_temporary and not item.owned_by):
             self.rights.require_owner(item)
@@ -104,7 +105,7 @@ class DdlContext:
             raise InsufficientPrivilege(refusal)
 
     def names_in(self, catalog: Catalog) -> Names:
-        """The same names in a catalog that may have changed."""
+        """Returns the same names in a catalog that may have changed."""
         if catalog is self.names.catalog:
             return self.names
         names = Names(catalog, self.names.database.name, self.names.search_path)

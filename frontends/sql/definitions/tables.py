@@ -88,7 +88,7 @@ class _TableParts(Struct):
 def bind_create_table(
     ddl: DdlContext, node: pg.CreateStmt, *, bind_partition: Callable[[DdlContext, pg.CreateStmt, int, str], None]
 ) -> None:
-    """CreateStmt. `bind_partition` takes PARTITION OF, with the schema and the name."""
+    """Binds CREATE TABLE and CREATE COLLECTION. `bind_partition` takes PARTITION OF, with the schema and the name."""
     node, hashed = (node, []) if "partbound" in node else take_clause(node)
     only(
         ddl,
@@ -123,7 +123,7 @@ def bind_create_table(
 
 
 def read_validator(option: pg.DefElem) -> str:
-    """validator = 'JSON Schema', or a validator of MongoDB. InvalidParameterValue: it is neither."""
+    """Reads validator = 'JSON Schema', or a validator of MongoDB. Raises InvalidParameterValue if it is neither."""
     position = option.get("location")
     if option["defname"] != "validator":
         raise InvalidParameterValue("the option of a collection is validator", position=position)
@@ -144,8 +144,8 @@ def free_name(
     *,
     is_temporary: bool = False,
 ) -> tuple[int, str] | None:
-    """(schema, name) of a new relation. None, and a notice: it exists, and IF NOT EXISTS allows that.
-    InvalidDefinition."""
+    """Returns (schema, name) of a new relation. If the name is taken and the statement says IF NOT EXISTS, it leaves a
+    notice and returns None. Raises InvalidDefinition."""
     name, persistence = QualifiedName.of(ddl.names, relation), relation["relpersistence"]
     if persistence == "u":
         ddl.notice("UNLOGGED has no effect here")
@@ -162,7 +162,8 @@ def free_name(
 
 
 def is_in_temporary_schema(ddl: DdlContext, name: QualifiedName) -> bool:
-    """Whether a new object goes to pg_temp: by its name, or since the search path names that schema and no other."""
+    """Returns whether a new object goes to pg_temp: by its name, or since the search path names that schema and no
+    other."""
     if name.schema:
         return name.schema == TEMPORARY_SCHEMA
     schemas = {ddl.names.catalog.schema_by_id(number).name for number in ddl.names.path()}
@@ -170,7 +171,7 @@ def is_in_temporary_schema(ddl: DdlContext, name: QualifiedName) -> bool:
 
 
 def temporary_schema(ddl: DdlContext) -> int:
-    """The schema of temporary objects, which the first one of a session creates."""
+    """Returns the schema of temporary objects, which the first one of a session creates."""
     names = ddl.names
     if (schema := names.catalog.schema(names.database.id, TEMPORARY_SCHEMA)) is None:
         schema = temporary = Schema(names.catalog.new_id(), names.database.id, TEMPORARY_SCHEMA)
@@ -182,7 +183,7 @@ def temporary_schema(ddl: DdlContext) -> int:
 def ending(
     schema: int, node: pg.CreateStmt | pg.IntoClause, create: Callable[[Catalog], Change]
 ) -> Callable[[Catalog], Change]:
-    """`create` with the ON COMMIT of its table. InvalidDefinition: the table is not temporary."""
+    """Returns `create` with the ON COMMIT of its table. Raises InvalidDefinition if the table is not temporary."""
     on_commit = node.get("oncommit") or node.get("onCommit")
     if on_commit in ("ONCOMMIT_NOOP", "ONCOMMIT_PRESERVE_ROWS"):
         return create
@@ -238,7 +239,8 @@ def with_constraints(ddl: DdlContext, catalog: Catalog, table: int, elements: li
 
 
 def _source(names: Names, element: pg.TableLikeClause) -> Table:
-    """The table that LIKE names. A view or a composite type stands for a table with its columns and nothing else."""
+    """Returns the table that LIKE names. A view or a composite type stands for a table with its columns and nothing
+    else."""
     name = QualifiedName.of(names, element["relation"])
     if names.find(name.name, name.schema, name.position) is None:
         composite = names.composite([name.schema, name.name] if name.schema else [name.name], name.position)
@@ -262,7 +264,7 @@ def _bare_table(names: tuple[str, ...], types: tuple[Type, ...]) -> Table:
 
 
 def _numbered(names: Names, elements: list[pg.Node]) -> list[plan.Column]:
-    """The columns the table will have."""
+    """Returns the columns the table will have."""
     columns: list[tuple[Type, str]] = []
     for element in elements:
         if (like := element.get("TableLikeClause")) is not None:
@@ -372,14 +374,14 @@ def _renumbered(expression: StoredExpression, numbers: dict[int, int]) -> Stored
 
 
 def bind_select_into(ddl: DdlContext, node: pg.SelectStmt) -> None:
-    """SELECT ... INTO is another spelling of CREATE TABLE AS."""
+    """Binds SELECT ... INTO, which is another spelling of CREATE TABLE AS."""
     query = node.copy()
     del query["intoClause"]
     bind_create_as(ddl, {"query": {"SelectStmt": query}, "into": node["intoClause"], "objtype": "OBJECT_TABLE"})
 
 
 def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
-    """CreateTableAsStmt."""
+    """Binds CREATE TABLE AS."""
     only(ddl, node, "query", "into", "objtype", "if_not_exists")
     into, query_node = node["into"], node["query"]
     only(ddl, into, "rel", "colNames", "skipData", "options", "onCommit")
@@ -421,7 +423,7 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
 
 
 def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
-    """The type of a column of CREATE TABLE AS. A computed numeric gets no precision: later values may have more
+    """Returns the type of a column of CREATE TABLE AS. A computed numeric gets no precision: later values may have more
     digits. A row of a type that no column can have is stored as its text."""
     if column.type.innermost == RECORD:
         raise InvalidDefinition(f'column "{column.name}" has pseudo-type record', column=column.name)
@@ -433,7 +435,7 @@ def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
 
 
 def _has_declared_digits(node: plan.Node, column: plan.Column) -> bool:
-    """Whether the type of an output of `node` is that of a stored column or of a cast."""
+    """Returns whether the type of an output of `node` is that of a stored column or of a cast."""
     parts = list(walk(node))
     items = [item for part in parts if isinstance(part, plan.Project) for item in part.items]
     items += [item for part in parts if isinstance(part, plan.Aggregate) for item in (*part.keys, *part.aggregates)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
@@ -55,7 +55,7 @@ _NO_QUERY = plan.Query(plan.Values((), ()), (), ())
 
 
 def bind_create_view(ddl: DdlContext, node: pg.ViewStmt) -> None:
-    """ViewStmt."""
+    """Binds CREATE VIEW."""
     only(ddl, node, "view", "aliases", "query", "replace", "options", "withCheckOption")
     name, queries = QualifiedName.of(ddl.names, node["view"]), ddl.queries
     columns = names_of(node.get("aliases", []))
@@ -98,7 +98,7 @@ def bind_create_view(ddl: DdlContext, node: pg.ViewStmt) -> None:
 
 
 def _with_options(definition: V, items: Iterable[pg.Node], *, are_reset: bool = False) -> V:
-    """WITH (...) of a new view, and SET and RESET of ALTER VIEW."""
+    """Applies WITH (...) of a new view, and SET and RESET of ALTER VIEW."""
     for name, value in options(items).items():
         if name == "check_option":
             option = "" if are_reset else option_text(value).lower()
@@ -122,7 +122,7 @@ def _require_updatable(view: View | ViewDefinition, position: int | None = None)
 
 
 def alter_view_options(ddl: DdlContext, view: View, commands: list[pg.AlterTableCmd]) -> None:
-    """ALTER VIEW ... SET and RESET."""
+    """Binds ALTER VIEW ... SET and RESET."""
     after = view
     for command in commands:
         after = _with_options(after, command["def"]["List"]["items"], are_reset="Reset" in command["subtype"])
@@ -145,7 +145,7 @@ def alter_view_options(ddl: DdlContext, view: View, commands: list[pg.AlterTable
 
 
 def alter_view_defaults(ddl: DdlContext, view: View, commands: list[pg.AlterTableCmd]) -> None:
-    """ALTER VIEW ... SET DEFAULT and DROP DEFAULT."""
+    """Binds ALTER VIEW ... SET DEFAULT and DROP DEFAULT."""
     table = table_for(view)
     for command in commands:
         column, default = column_of(table, command["name"]), None
@@ -167,9 +167,9 @@ def view_definition(
     is_kept: bool = False,
     is_roles: bool = False,
 ) -> ViewDefinition:
-    """`is_kept`: the view exists, and keeps to `columns` if a `*` in its text means more by now. `is_roles`: a
-    role owns it, so that its rights on the views in it count.
-    InvalidColumnReference, and all errors of queries."""
+    """Binds the query of a view. `is_kept`: the view exists, and keeps to `columns` if a `*` in its text means more by
+    now. `is_roles`: a role owns it, so that its rights on the views in it count. Raises InvalidColumnReference, and all
+    errors of queries."""
     names = queries.names
     used, before, has_rights = names.used, (names.keeps_views, names.runs_as), is_invoker or is_roles
     names.used, names.keeps_views, names.runs_as = set(), has_rights, None
@@ -212,7 +212,7 @@ def view_definition(
 
 
 def _only(query: plan.Query, names: list[str]) -> plan.Query:
-    """The outputs of these names, in their order; all if the view has names of its own, which tell nothing."""
+    """Returns the outputs of these names, in their order; all if the view has names of its own, which tell nothing."""
     outputs = iter(zip(query.names, query.columns, strict=True))
     columns = [column for name in names for column in islice((one for own, one in outputs if own == name), 1)]
     return replace(query, names=tuple(names), columns=tuple(columns)) if len(columns) == len(names) else query
@@ -224,7 +224,7 @@ def _read_as(query: plan.Query, *, is_invokers: bool) -> plan.Query:
     )
 
 
-def _view_inlined(queries: BaseQueryBinder, is_roles: bool, part: Any) -> Any:
+def _view_inlined(queries: BaseQueryBinder, is_roles: bool, part: object) -> object:
     if not isinstance(part, plan.ViewScan):
         return part
     view = queries.names.catalog.view(part.view)
@@ -237,7 +237,7 @@ def _view_inlined(queries: BaseQueryBinder, is_roles: bool, part: Any) -> Any:
 
 
 def with_views_over(names: Names, change: Change) -> Change:
-    """Binds the views that use a replaced one again. DependentObjects: one no longer fits."""
+    """Binds the views that use a replaced one again. Raises DependentObjects if one no longer fits."""
     catalog, rest = change.catalog, list[RowWork]()
     for item in change.work:
         if isinstance(item, RebindView):
@@ -253,8 +253,8 @@ def with_views_over(names: Names, change: Change) -> Change:
 
 
 def without_views_grouped_by_key(names: Names, change: Change, table: Table, cascade: bool) -> Change:
-    """After the table has lost its primary key: drops the views that select columns because they depend on that key.
-    DependentObjects: there are some, and `cascade` is false."""
+    """Drops the views that select columns because these depend on the primary key, which the table has just lost.
+    Raises DependentObjects if there are such views, and `cascade` is false."""
     views = [view for view in change.catalog.dependents(table.id) if _is_ungrouped(names, change.catalog, view)]
     what = f"constraint {table.primary_key_name} on table {table.name}"
     require_cascade(cascade, what, [f"view {view.name}" for view in views])
@@ -280,7 +280,7 @@ def _rebound(names: Names, catalog: Catalog, view: View) -> Catalog:
 
 
 def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
-    """Binds the query of a materialized view again. DependentObjects: its text means other columns by now."""
+    """Binds the query of a materialized view again. Raises DependentObjects if its text means other columns by now."""
     view = table.materialized
     assert view is not None
     try:
@@ -303,7 +303,7 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
 
 
 def _bound_again(names: Names, catalog: Catalog, view: View) -> ViewDefinition:
-    """The names in its text are looked up in its own schema first."""
+    """Binds a view from its text again. The names in its text are looked up in its own schema first."""
     own, statement = catalog.schema_by_id(view.schema).name, Statement(view.text)
     queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]), statement.as_of)
     queries.asks_system_columns = "tableoid" in view.text.lower()

@@ -20,7 +20,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -50,7 +50,7 @@ _EXECUTORS = {True: "rows", False: "vector (DuckDB over Arrow)"}
 
 
 def run(sql: BaseSqlSession, statement: Statement, node: pg.ExplainStmt, parameters: Parameters) -> Result:
-    """Raises the errors of the statement. FeatureNotSupported: it has no plan."""
+    """Runs EXPLAIN. Raises the errors of the explained statement, and FeatureNotSupported if that has no plan."""
     options = _options(node.get("options", []))
     statement = statement.inner(node["query"])
     if statement.kind == "ExecuteStmt":
@@ -64,20 +64,20 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.ExplainStmt, paramet
 
 
 def _explained(
-    sql: BaseSqlSession, bound: BoundStatement, parameters: Any, options: dict[str, str], started: float
+    sql: BaseSqlSession, bound: BoundStatement, parameters: Parameters, options: dict[str, str], started: float
 ) -> Result:
     planning_ms = (time.perf_counter() - started) * 1000
     with sql.session.failing():
         bound, parameters = _as_it_runs(sql, bound, parameters)
     profiles: list[Profile] = []
-    measured: dict[str, Any] = {}
+    measured: dict[str, float] = {}
     if "analyze" in options:
         profiles, measured = _measured(sql, bound, parameters)
         measured = {"Planning Time": round(planning_ms, 3), **measured}
     values = parameter_values(bound.keys, parameters)
     with context.use(context.StatementContext(catalog=sql.session.catalog)):  # for the names of users' functions
         root, is_for_rows = _statement(sql, bound.statement, values, "verbose" in options, profiles)
-    summary: dict[str, Any] = {
+    summary: dict[str, object] = {
         "Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows),
         "Executor": _EXECUTORS[is_for_rows],
         **measured,
@@ -93,8 +93,11 @@ def _explained(
     return result_of(["QUERY PLAN"], [TEXT], [(line,) for line in lines], "EXPLAIN")
 
 
-def _as_it_runs(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tuple[BoundStatement, Any]:
-    """The statement with the views in it, for a role that rules concern. InsufficientPrivilege: they hide something."""
+def _as_it_runs(
+    sql: BaseSqlSession, bound: BoundStatement, parameters: Parameters
+) -> tuple[BoundStatement, Parameters]:
+    """Returns the statement with the views in it, for a role that rules concern. Raises InsufficientPrivilege if the
+    rules hide something."""
     session, catalog = sql.session, sql.session.catalog
     guarded, rights = session.guarded(bound.statement, catalog), session.identity.limited_rights(catalog)
     if guarded is None or rights is None:
@@ -105,7 +108,7 @@ def _as_it_runs(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> 
 
 
 def _options(nodes: list[pg.Node]) -> dict[str, str]:
-    """The options by name, without those that are off."""
+    """Returns the options by name, without those that are off."""
     options = options_of(nodes, {*_SWITCHES, "format"}, "EXPLAIN")
     output_format = options.pop("format", "text").lower()
     if output_format not in ("text", "json", "xml", "yaml"):
@@ -115,7 +118,9 @@ def _options(nodes: list[pg.Node]) -> dict[str, str]:
     return {"format": output_format} | {name: value for name, value in options.items() if is_true(value, name)}
 
 
-def _measured(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tuple[list[Profile], dict[str, Any]]:
+def _measured(
+    sql: BaseSqlSession, bound: BoundStatement, parameters: Parameters
+) -> tuple[list[Profile], dict[str, float]]:
     """Runs the statement. (profiles of its queries, summary of the whole)"""
     session = sql.session
     values = parameter_values(bound.keys, parameters)
@@ -146,9 +151,13 @@ def _measured(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tu
 
 
 def _statement(
-    sql: BaseSqlSession, statement: plan.Statement, values: Sequence[Any], is_verbose: bool, profiles: Sequence[Profile]
+    sql: BaseSqlSession,
+    statement: plan.Statement,
+    values: Sequence[object],
+    is_verbose: bool,
+    profiles: Sequence[Profile],
 ) -> tuple[ExplainedNode, bool]:
-    """(what is shown, whether the row executor runs it)"""
+    """Returns (what is shown, whether the row executor runs it)."""
     catalog, engine = sql.session.catalog, sql.session.engine
     tree = Tree(catalog, engine.statistics, is_verbose, engine.existing("copies"), partial(groups_of, engine.tables))
     statement = sql.session.executor.as_it_runs(statement)
@@ -175,7 +184,7 @@ def _statement(
 def _query(
     sql: BaseSqlSession,
     query: plan.Query,
-    values: Sequence[Any],
+    values: Sequence[object],
     tree: Tree,
     profiles: Sequence[Profile],
     *,
@@ -214,12 +223,12 @@ def _lines(shown: ExplainedNode, depth: int) -> list[str]:
     return lines
 
 
-def _shown_metric(name: str, value: Any) -> str:
+def _shown_metric(name: str, value: object) -> str:
     return f"{value:.3f} ms" if name.endswith("Time") else str(value)
 
 
-def _as_json(shown: ExplainedNode) -> dict[str, Any]:
-    node: dict[str, Any] = {"Node Type": shown.name, **shown.details}
+def _as_json(shown: ExplainedNode) -> dict[str, object]:
+    node: dict[str, object] = {"Node Type": shown.name, **shown.details}
     if shown.estimated_rows is not None:
         node["Plan Rows"] = round(shown.estimated_rows)
     if shown.actual_rows is not None:

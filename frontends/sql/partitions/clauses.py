@@ -29,14 +29,14 @@ if TYPE_CHECKING:
 
 
 def partitioned(ddl: DdlContext, node: pg.PartitionSpec, change: Change) -> Change:
-    """PARTITION BY of the table that `change` creates."""
+    """Binds PARTITION BY of the table that `change` creates."""
     table = change.catalog.table(change.created)
     catalog = change.catalog.with_object(replace(table, partitioning=bind_partitioning(ddl, table, node)))
     return change._replace(catalog=in_step(catalog, table.id).catalog)
 
 
 def bind_partitioning(ddl: DdlContext, table: Table, node: pg.PartitionSpec) -> Partitioning:
-    """PartitionSpec. May raise UndefinedColumn or InvalidObjectDefinition."""
+    """Binds PARTITION BY. May raise UndefinedColumn or InvalidObjectDefinition."""
     key = []
     for place, item in enumerate(node["partParams"]):
         part = item["PartitionElem"]
@@ -53,8 +53,8 @@ def bind_partitioning(ddl: DdlContext, table: Table, node: pg.PartitionSpec) -> 
 
 
 def bind_bound(ddl: DdlContext, partitioning: Partitioning, node: pg.PartitionBoundSpec) -> Bound:
-    """PartitionBoundSpec. InvalidDefinition, InvalidObjectDefinition, DatatypeMismatch, and the errors of the
-    values."""
+    """Binds FOR VALUES or DEFAULT. Raises InvalidDefinition, InvalidObjectDefinition, DatatypeMismatch, and the errors
+    of the values."""
     strategy, position = partitioning.strategy, node.get("location")
     if node.get("is_default"):
         if strategy == "hash":

@@ -21,7 +21,7 @@ from phantomdb.core.values import OID, Type, Value
 
 
 def table_oid(catalog: Catalog, number: int, columns: Sequence[plan.Expression]) -> plan.Expression:
-    """The column `tableoid` of a table or partition. `columns`: all its stored ones."""
+    """Returns the column `tableoid` of a table or partition. `columns`: all its stored ones."""
     leaves = [below for below in descendants(catalog, number) if partitioning_of(catalog, below) is None]
     if not leaves:
         return plan.Literal(OID, oid(number))
@@ -44,14 +44,15 @@ def _oid_of_rows(catalog: Catalog, table: int) -> Evaluator:
 
 
 def partition_holding(catalog: Catalog, root: Table, row: Sequence[Value]) -> Relation:
-    """The root if the row has no partition."""
+    """Returns the partition that holds a row, or the root if the row has no partition."""
     return catalog.relation(id_of(_oid_of_rows(catalog, root.id)(row) or 0) or root.id)
 
 
 def checked(
     catalog: Catalog, view: View, root: Table, types: Mapping[str, Type], batches: Iterator[Batch]
 ) -> Iterator[Batch]:
-    """The batches of a COPY into a partition; `types`: of their columns. CheckViolation: a row is not one of it."""
+    """Yields the batches of a COPY into a partition; `types`: of their columns. Raises CheckViolation if a row is not
+    one of it."""
     condition = partition_condition(catalog, view.id)
     positions = {
         column.id: position

@@ -56,7 +56,8 @@ Apply = Callable[[Catalog], Change]
 
 
 def _with_views(ddl: DdlContext, apply: Apply) -> None:
-    """A view over a partition contains its bounds, so it is bound again when they change."""
+    """Adds a step that changes partitions. A view over a partition contains its bounds, so it is bound again when they
+    change."""
     ddl.add(lambda catalog: with_views_over(ddl.names, apply(catalog)))
 
 
@@ -72,7 +73,8 @@ def _relation(ddl: DdlContext, node: pg.RangeVar) -> int:
 
 
 def _with_hash(catalog: Catalog, number: int) -> Catalog:
-    """PARTITION BY HASH only shards a table over nodes, until the table gets a partition or becomes one."""
+    """Returns the catalog in which a sharded table is partitioned by hash. PARTITION BY HASH only shards a table over
+    nodes, until the table gets a partition or becomes one."""
     table = catalog.get(number)
     if not isinstance(table, Table) or table.partitioning is not None or not table.spread_by or table.is_flexible:
         return catalog
@@ -93,7 +95,7 @@ def _attached(ddl: DdlContext, catalog: Catalog, parent: int, table: int, bound:
 
 
 def bind_create_partition(ddl: DdlContext, node: pg.CreateStmt, schema: int, name: str) -> None:
-    """CREATE TABLE ... PARTITION OF: a table like its parent, which is then attached."""
+    """Binds CREATE TABLE ... PARTITION OF: a table like its parent, which is then attached."""
     parent, elements = _relation(ddl, node["inhRelations"][0]["RangeVar"]), node.get("tableElts", [])
 
     def apply(catalog: Catalog) -> Change:
@@ -140,7 +142,7 @@ def bind_create_partition(ddl: DdlContext, node: pg.CreateStmt, schema: int, nam
 
 
 def bind_partition_command(ddl: DdlContext, node: pg.AlterTableStmt, command: pg.AlterTableCmd) -> None:
-    """ATTACH PARTITION and DETACH PARTITION of ALTER TABLE; ATTACH PARTITION of ALTER INDEX."""
+    """Binds ATTACH PARTITION and DETACH PARTITION of ALTER TABLE; ATTACH PARTITION of ALTER INDEX."""
     body = command["def"]["PartitionCmd"]
     if node["objtype"] == "OBJECT_INDEX":  # an index like its parent's has become a part of it already
         parent, own = (
@@ -258,7 +260,7 @@ def bind_for_partition(ddl: DdlContext, bind: Callable[[], None]) -> None:
 
 
 def _require_not_inherited(names: Names, drop: pg.DropStmt) -> None:
-    """DependentObjects: DROP names an index or a trigger that a partition has from a table above it."""
+    """Raises DependentObjects if DROP names an index or a trigger that a partition has from a table above it."""
     kind = drop["removeType"]
     for item in drop["objects"] if kind in ("OBJECT_INDEX", "OBJECT_TRIGGER") else ():
         path = ["", *names_of(item["List"]["items"])]
@@ -279,7 +281,7 @@ def _require_not_inherited(names: Names, drop: pg.DropStmt) -> None:
 
 
 def _require_own_constraint(names: Names, number: int, command: pg.AlterTableCmd) -> None:
-    """InvalidDefinition: the command drops a constraint that the partition has from a table above it."""
+    """Raises InvalidDefinition if the command drops a constraint that the partition has from a table above it."""
     if command["subtype"] != "AT_DropConstraint":
         return
     for constraint in directory(names.catalog, names.database.name).select([number]).constraints:
@@ -292,7 +294,8 @@ def _require_own_constraint(names: Names, number: int, command: pg.AlterTableCmd
 
 
 def _require_own_triggers(catalog: Catalog, number: int, command: pg.AlterTableCmd) -> None:
-    """FeatureNotSupported: the command enables or disables a trigger that the partition has from a table above it."""
+    """Raises FeatureNotSupported if the command enables or disables a trigger that the partition has from a table above
+    it."""
     is_one = command["subtype"].endswith("Trig")
     for name in inherited_triggers(catalog, number):
         if command["name"] == name if is_one else command["subtype"] in ("AT_DisableTrigAll", "AT_DisableTrigUser"):
@@ -302,7 +305,7 @@ def _require_own_triggers(catalog: Catalog, number: int, command: pg.AlterTableC
 
 
 def in_step(before: Catalog, change: Change) -> Change:
-    """After any step: a partitioned table that it has altered passes that on to its partitions."""
+    """Passes on to its partitions what a step has altered in a partitioned table."""
     for number in list(change.catalog.objects.differences(before.objects)):
         old, new = before.get(number), change.catalog.get(number)
         if (

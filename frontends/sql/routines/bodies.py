@@ -10,7 +10,7 @@ from phantomdb.frontends.sql.syntax.parse import split
 
 
 def body_of(function: Function) -> tuple[str, str]:
-    """(language, text)"""
+    """Returns (language, text)."""
     if function.language:
         return function.language, function.text
     if function.is_trigger:
@@ -20,7 +20,8 @@ def body_of(function: Function) -> tuple[str, str]:
 
 @lru_cache(maxsize=256)
 def _of_block(block: str) -> tuple[str, str]:
-    """Release 799e944 stored the statements of LANGUAGE sql in PL/pgSQL, as BEGIN a; RETURN QUERY b; RETURN; END."""
+    """Returns (language, text) of a stored block. Release 799e944 stored the statements of LANGUAGE sql in PL/pgSQL, as
+    BEGIN a; RETURN QUERY b; RETURN; END."""
     inner = block.removeprefix("BEGIN ").removesuffix("; RETURN; END")
     if len(inner) != len(block) - len("BEGIN ; RETURN; END"):
         return "plpgsql", block

@@ -34,7 +34,8 @@ if TYPE_CHECKING:
 
 
 def python_function(binder: BaseExpressionBinder, call: pg.FuncCall) -> PythonFunction | None:
-    """The Python function that a FuncCall means. Its modules are loaded only once the program has registered one."""
+    """Returns the Python function that a FuncCall means. Its modules are loaded only once the program has registered
+    one."""
     if context.current().functions is None:
         return None
     from phantomdb.frontends.sql.routines.python_calls import function_of
@@ -43,12 +44,12 @@ def python_function(binder: BaseExpressionBinder, call: pg.FuncCall) -> PythonFu
 
 
 def arguments_of(invocation: Invocation) -> tuple[plan.Expression, ...]:
-    """Those of "call routine" and "call aggregate"."""
+    """Returns the arguments of "call routine" and "call aggregate"."""
     return *leading_arguments(invocation.function, invocation.signature.result), *invocation.arguments
 
 
 def bind_function(binder: BaseExpressionBinder, call: pg.FuncCall, invocation: Invocation) -> plan.Expression:
-    """A FuncCall in an expression that means a user's function other than an aggregate."""
+    """Binds a FuncCall in an expression that means a user's function other than an aggregate."""
     function, signature, _, _ = invocation
     if not function.is_set:
         return plan.Call(signature.result, "call routine", arguments_of(invocation))
@@ -60,8 +61,8 @@ def bind_function(binder: BaseExpressionBinder, call: pg.FuncCall, invocation: I
 def bind_rows(
     binder: BaseExpressionBinder, call: pg.FuncCall, alias: str, defined: Sequence[tuple[str, Type]] = ()
 ) -> tuple[plan.TableFunction, NamedColumns] | None:
-    """A FuncCall in FROM, and its columns; None: it means no function of a user. `defined`: the columns that are
-    listed behind it, which a function needs if it returns `record`."""
+    """Binds a FuncCall in FROM. Returns it with its columns, or None if it means no function of a user. `defined`: the
+    columns that are listed behind it, which a function needs if it returns `record`."""
     if not defined and (python := python_function(binder, call)) is not None:
         from phantomdb.frontends.sql.routines.python_calls import table_of
 
@@ -89,7 +90,8 @@ def bind_rows(
 
 
 def bind_procedure(binder: BaseExpressionBinder, call: pg.FuncCall) -> tuple[Invocation, plan.Query]:
-    """The procedure of CALL, and the query for its arguments. May raise UndefinedFunction or WrongObjectType."""
+    """Returns the procedure of CALL, and the query for its arguments. May raise UndefinedFunction or
+    WrongObjectType."""
     invocation, position = invocation_of(binder.within(c.CALL), call), call.get("location")
     if invocation is None:
         raise UndefinedFunction(f"procedure {'.'.join(names_of(call['funcname']))} does not exist", position=position)
@@ -105,7 +107,7 @@ def bind_procedure(binder: BaseExpressionBinder, call: pg.FuncCall) -> tuple[Inv
 
 
 def function_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation | None:
-    """The user's function or aggregate that a FuncCall means, if any."""
+    """Returns the user's function or aggregate that a FuncCall means, if any."""
     invocation, position = invocation_of(binder, call), call.get("location")
     if invocation is None:
         return None
@@ -139,8 +141,8 @@ def _require_aggregate_call(function: Function, call: pg.FuncCall) -> None:
 
 
 def _require_execute(binder: BaseExpressionBinder, function: Function) -> None:
-    """A function of the admin may call another without a grant, and one of a role with that role's. The caller needs
-    one itself if the called function has more rights."""
+    """Raises InsufficientPrivilege unless the function may be called. A function of the admin may call another without
+    a grant, and one of a role with that role's. The caller needs one itself if the called function has more rights."""
     names = binder.queries.names
     needed = [names.rights] if names.routine is None or function.is_definer else []
     if names.routine is not None and names.routine.owned_by:

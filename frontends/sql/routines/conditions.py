@@ -81,7 +81,7 @@ _NOT_OTHERS = ("57014", "P0004")  # query_canceled and assert_failure must be na
 
 
 def sqlstate_of(condition: str) -> str:
-    """The code of a name, or the code itself. May raise UndefinedObject."""
+    """Returns the code of a name, or the code itself. May raise UndefinedObject."""
     if len(condition) == 5 and condition.isascii() and condition.isalnum() and condition == condition.upper():
         return condition
     if condition not in _SQLSTATES:
@@ -90,7 +90,7 @@ def sqlstate_of(condition: str) -> str:
 
 
 def matches(condition: str, sqlstate: str) -> bool:
-    """Whether WHEN `condition` handles an error. A code that ends with 000 stands for its class."""
+    """Returns whether WHEN `condition` handles an error. A code that ends with 000 stands for its class."""
     if condition == "others":
         return sqlstate not in _NOT_OTHERS
     wanted = sqlstate_of(condition)

@@ -74,7 +74,8 @@ class BoundCursor(NamedTuple):
     is_scrollable: bool
 
     def opener(self, arguments: EmbeddedStatement | None) -> Callable[[Frame], Opened]:
-        """`arguments`: a query for their values."""
+        """Returns a function that assigns the cursor's arguments and runs its query. `arguments`: a query for their
+        values."""
 
         def run(frame: Frame) -> Opened:
             if arguments is not None:
@@ -86,8 +87,8 @@ class BoundCursor(NamedTuple):
 
 
 def open_cursor(frame: Frame, variable: Variable, query: Callable[[Frame], Opened], *, is_scrollable: bool) -> Cursor:
-    """OPEN. The cursor gets the name that the variable holds; if that is NULL, the variable gets a new name. Raises
-    DuplicateCursor, and the errors of the query."""
+    """Runs OPEN. The cursor gets the name that the variable holds; if that is NULL, the variable gets a new name.
+    Raises DuplicateCursor, and the errors of the query."""
     session, name = frame.session, frame.values[variable.slot]
     if name in session.cursors:
         raise DuplicateCursor(f'cursor "{name}" already in use')
@@ -114,7 +115,7 @@ def close_cursor(frame: Frame, variable: Variable) -> None:
 
 
 def next_row(cursor: Cursor, direction: str = DIRECTIONS[0], how_many: int = 1) -> Row | None:
-    """The row that FETCH moves to, if there is one."""
+    """Returns the row that FETCH moves to, if there is one."""
     rows = cursor.fetch(cursor.move(direction, how_many))
     return rows[0] if rows else None
 

@@ -34,8 +34,8 @@ def is_record(declaration: Declaration) -> bool:
 def declaring(
     declaration: Declaration, variable: Variable, namespace: Namespace, checked: list[_Resolve]
 ) -> Callable[[Frame], None]:
-    """What entering its block does for a variable. Adds the look-up of its type to `checked`. SyntaxFailure,
-    NullValueNotAllowed."""
+    """Returns what entering its block does for a variable. Adds the look-up of its type to `checked`. Raises
+    SyntaxFailure or NullValueNotAllowed."""
     if declaration.is_required and not declaration.default:
         raise NullValueNotAllowed(f'variable "{variable.name}" is declared NOT NULL, so it needs a default value')
     default = EmbeddedExpression(declaration.default, namespace) if declaration.default else None

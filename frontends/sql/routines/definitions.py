@@ -76,7 +76,7 @@ _PSEUDO_TYPES = {"any", "event_trigger", "internal"}
 
 
 def bind_create_function(ddl: DdlContext, node: pg.CreateFunctionStmt) -> None:
-    """CreateFunctionStmt."""
+    """Binds CREATE FUNCTION and CREATE PROCEDURE."""
     only(ddl, node, "is_procedure", "replace", "funcname", "parameters", "returnType", "options", "sql_body")
     name, options = (
         QualifiedName.joined(ddl.names, names_of(node["funcname"])),
@@ -113,7 +113,7 @@ def bind_create_function(ddl: DdlContext, node: pg.CreateFunctionStmt) -> None:
 
 
 def _body(ddl: DdlContext, node: pg.CreateFunctionStmt, options: dict[str, pg.DefElem]) -> str:
-    """The text of AS, the statements of BEGIN ATOMIC, or the expression of RETURN as a query."""
+    """Returns the text of AS, the statements of BEGIN ATOMIC, or the expression of RETURN as a query."""
     if "as" in options:
         if "sql_body" in node:
             raise InvalidFunctionDefinition("duplicate function body specified")
@@ -130,7 +130,7 @@ def _body(ddl: DdlContext, node: pg.CreateFunctionStmt, options: dict[str, pg.De
 
 
 def _atomic_body(statement: Statement) -> str:
-    """The statements between BEGIN ATOMIC and END, in which RETURN becomes SELECT."""
+    """Returns the statements between BEGIN ATOMIC and END, in which RETURN becomes SELECT."""
     tokens = statement.tokens
     start = next(
         stop for (first, _, _), (second, _, stop) in pairwise(tokens) if f"{first} {second}".upper() == "BEGIN ATOMIC"
@@ -147,7 +147,7 @@ def _atomic_body(statement: Statement) -> str:
 
 
 def declared_type(names: Names, type_name: pg.TypeName, *, is_of_aggregate: bool = False) -> tuple[Type, int | None]:
-    """The type of a parameter or result, and its domain."""
+    """Returns the type of a parameter or result, and its domain."""
     name = name_of_type(type_name)
     if name in POLYMORPHIC_FAMILIES and "arrayBounds" not in type_name:
         return polymorphic(name), None
@@ -206,7 +206,7 @@ def with_parameters(ddl: DdlContext, function: Function, nodes: Sequence[pg.Node
 
 
 def _default(ddl: DdlContext, written: Written, type_: Type, name: str) -> StoredExpression:
-    """The default of a polymorphic parameter keeps its own type."""
+    """Binds the default of a parameter. That of a polymorphic parameter keeps its own type."""
     if not is_polymorphic(type_) and type_ != RECORD:
         return x.default(ddl.queries, written, type_, name, x.Columns("", ()))
     cast = written.node.get("TypeCast")
@@ -258,7 +258,7 @@ def _with_result(names: Names, function: Function, returned: pg.TypeName | None)
 
 
 def _with_options(ddl: DdlContext, function: Function, options: Sequence[pg.DefElem]) -> Function:
-    """IMMUTABLE, STRICT, SET and so on."""
+    """Applies IMMUTABLE, STRICT, SET and so on."""
     for option in options:
         name = option["defname"]
         if name == "volatility":
@@ -307,7 +307,7 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
 
 
 def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
-    """The function with these types of parameters. One for json is not the one for jsonb."""
+    """Returns the function with these types of parameters. One for json is not the one for jsonb."""
     for function in functions:
         if function.language and json_names([item.type for item in function.parameters]) != json_names(types):
             continue
@@ -321,7 +321,7 @@ def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence
 
 
 def _has_documents_for_json(function: Function) -> bool:
-    """Whether an earlier release, or a cluster with its nodes, has declared the function with json."""
+    """Returns whether an earlier release, or a cluster with its nodes, has declared the function with json."""
     types = [function.result, *[item.type for item in function.parameters], *[type_ for _, type_ in function.columns]]
     return not function.language or any(type_.innermost.name == JSON_AS_JSONB.name for type_ in types)
 
@@ -392,7 +392,7 @@ def _check_body(ddl: DdlContext, catalog: Catalog, function: Function, signature
 
 
 def _types_of(queries: QueryBinder, node: pg.Node) -> list[Type | None]:
-    """The types of a statement's columns; None for a constant without one."""
+    """Returns the types of a statement's columns; None for a constant without one."""
     tree = queries.bind(node) if "SelectStmt" in node else queries.change(node)
     if isinstance(tree, plan.Query):
         return [None if column.id in queries.untyped else column.type for column in tree.columns]
@@ -407,7 +407,7 @@ def _types_of(queries: QueryBinder, node: pg.Node) -> list[Type | None]:
 
 
 def bind_alter_function(ddl: DdlContext, node: pg.AlterFunctionStmt) -> None:
-    """AlterFunctionStmt."""
+    """Binds ALTER FUNCTION and ALTER PROCEDURE with options."""
     function = existing_function(ddl, node["func"], node["objtype"])
     ddl.require_owner(function)
     if function.aggregate is not None:
@@ -417,8 +417,8 @@ def bind_alter_function(ddl: DdlContext, node: pg.AlterFunctionStmt) -> None:
 
 
 def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str) -> Function:
-    """The routine that an ObjectWithArgs names; `kind`: one of KINDS. UndefinedFunction, WrongObjectType;
-    AmbiguousFunction: several have the name."""
+    """Returns the routine that an ObjectWithArgs names; `kind`: one of KINDS. Raises UndefinedFunction,
+    WrongObjectType, or AmbiguousFunction if several have the name."""
     path, catalog, word = names_of(body["objname"]), ddl.names.catalog, KINDS[kind]
     functions, shown = functions_named(ddl.names, path), ".".join(path)
     if body.get("args_unspecified"):

@@ -85,8 +85,8 @@ class FrameVariables(Variables):
     def table(self, name: str) -> tuple[bool, Composite] | None:
         return self._frame.tables.get(name)
 
-    def values(self) -> list[Any]:
-        values: list[Any] = Arguments(self.inputs)(self._frame.values)
+    def values(self) -> list[object]:
+        values: list[object] = Arguments(self.inputs)(self._frame.values)
         return values
 
     def _value(self, target: Target) -> plan.Expression:
@@ -136,7 +136,7 @@ class Plan:
     def __init__(self, frame: Frame) -> None:
         self.version, self.scope = frame.rows.catalog.version, frame.session.scope
         self.types: list[tuple[int, Type | None]] = []
-        self.evaluate: Callable[[list[Any]], Any] | None = None
+        self.evaluate: Callable[[list[object]], object] | None = None
         self.needs_context = self.needs_session = self.is_volatile = self.writes_beside_calls = False
         self.row = self.type = TEXT
 
@@ -163,7 +163,7 @@ class EmbeddedStatement:
         self._plans: list[Plan] = []
 
     def run(self, frame: Frame) -> tuple[Result, Type]:
-        """(its result, the type of its rows)"""
+        """Runs the statement. Returns its result, and the type of its rows."""
         if self._is_planned:
             result, planned = self._run(frame, self._plan(frame))
             return result, planned.row
@@ -253,7 +253,7 @@ class EmbeddedStatement:
 
 
 def _is_short(node: plan.Node, catalog: Catalog) -> bool:
-    """Whether a query has a LIMIT of its own, or one row at most."""
+    """Returns whether a query has a LIMIT of its own, or one row at most."""
     below = node.input if isinstance(node, plan.Project) else node
     if isinstance(below, plan.Filter) and isinstance(scan := below.input, plan.Scan):
         fixed = {
@@ -287,7 +287,7 @@ class EmbeddedExpression(EmbeddedStatement):
         self.is_null = "isnull" in only.get("A_Const", ())  # nor does NULL
 
     def value(self, frame: Frame) -> tuple[Any, Type]:
-        """(its value as a variable holds it, its type). May raise CardinalityViolation."""
+        """Returns (its value as a variable holds it, its type). May raise CardinalityViolation."""
         if (slot := self.slot) is not None:
             return frame.values[slot], frame.types[slot] or TEXT
         if self.is_null:
@@ -354,7 +354,7 @@ class EmbeddedExpression(EmbeddedStatement):
 
 
 def _is_current(running: context.StatementContext, frame: Frame) -> bool:
-    """Whether the context of the statement around the routine has not been outdated by the routine."""
+    """Returns whether the context of the statement around the routine has not been outdated by the routine."""
     scope = frame.session.scope
     return (
         running.catalog is frame.rows.catalog
@@ -363,7 +363,7 @@ def _is_current(running: context.StatementContext, frame: Frame) -> bool:
     )
 
 
-def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Callable[[list[Any]], Any]:
+def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Callable[[list[object]], object]:
     """Parameters become columns, since threads share the compiled expression."""
     value = substitute(
         value, lambda part, _: plan.Column(part.type, part.index) if isinstance(part, plan.Parameter) else None
@@ -405,7 +405,7 @@ class ChangedElement(EmbeddedExpression):
 class EmbeddedCall(EmbeddedStatement):
     """CALL. Its plan computes the arguments."""
 
-    def call(self, frame: Frame) -> tuple[Invocation, Sequence[Any]]:
+    def call(self, frame: Frame) -> tuple[Invocation, Sequence[object]]:
         """Runs the procedure; returns it, and the values of its outputs."""
         result, planned = self._run(frame, self._plan(frame))
         return planned.invocation, frame.sql.call_procedure(planned.invocation.function, result.fetchall()[0])
@@ -425,7 +425,7 @@ class EmbeddedCall(EmbeddedStatement):
 
 
 def embedded(text: str, namespace: Namespace, most_rows: int | None = None) -> EmbeddedStatement:
-    """A statement of any kind. May raise SyntaxFailure or FeatureNotSupported."""
+    """Compiles a statement of any kind. May raise SyntaxFailure or FeatureNotSupported."""
     kind = EmbeddedCall if Statement(text).word == "CALL" else EmbeddedStatement
     return kind(text, namespace, most_rows)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from phantomdb.core.errors.statements import (
     AssertFailure,
@@ -45,7 +45,7 @@ def raising(
     values: Sequence[EmbeddedExpression],
     options: Sequence[tuple[str, EmbeddedExpression]],
 ) -> Callable[[Frame], None]:
-    """RAISE level ['text with %', value, ... | condition] [USING option = value, ...]"""
+    """Compiles RAISE level ['text with %', value, ... | condition] [USING option = value, ...]."""
     if condition is None and message is None and not options:
         return _raise_again
     pieces = re.split("(%%?)", message or "")
@@ -110,14 +110,14 @@ def asserting(condition: EmbeddedExpression, message: EmbeddedExpression | None)
     return run
 
 
-def diagnostic(kind: str) -> Callable[[Frame], tuple[Any, Type]]:
-    """An item of GET DIAGNOSTICS. FeatureNotSupported."""
+def diagnostic(kind: str) -> Callable[[Frame], tuple[object, Type]]:
+    """Compiles an item of GET DIAGNOSTICS. Raises FeatureNotSupported."""
     if kind == "ROW_COUNT":
         return lambda frame: (frame.row_count, BIGINT)
     if kind not in _STACKED:
         raise FeatureNotSupported(f"{kind} of GET DIAGNOSTICS is not supported")
 
-    def of_error(frame: Frame) -> tuple[Any, Type]:
+    def of_error(frame: Frame) -> tuple[object, Type]:
         if not frame.errors:
             raise NoActiveHandler("GET STACKED DIAGNOSTICS cannot be used outside an exception handler")
         return _STACKED[kind](frame.errors[-1]) or "", TEXT
@@ -131,8 +131,8 @@ def guarded(
     sqlstate: int,
     sqlerrm: int,
 ) -> Callable[[Frame], T]:
-    """A body with the handlers of EXCEPTION, each for some conditions. An error undoes what the body has done to the
-    database, but not to variables. `sqlstate` and `sqlerrm`: the slots of those variables."""
+    """Returns a body with the handlers of EXCEPTION, each for some conditions. An error undoes what the body has done
+    to the database, but not to variables. `sqlstate` and `sqlerrm`: the slots of those variables."""
     name = f"block {id(body)}"
 
     def run(frame: Frame) -> T:

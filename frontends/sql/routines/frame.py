@@ -60,7 +60,7 @@ class Namespace(NamedTuple):
         return Namespace(label, {variable.name: variable for variable in variables}, self, self.conflict)
 
     def find(self, names: Sequence[str], is_row: Callable[[Variable], bool] = lambda _: True) -> Target | None:
-        """What name, row.field, label.name or label.row.field means."""
+        """Returns what name, row.field, label.name or label.row.field means."""
         namespace: Namespace | None = self
         while namespace is not None:
             for name, *fields in (names, names[1:]) if len(names) > 1 and names[0] == namespace.label else (names,):
@@ -119,17 +119,18 @@ class Frame:
         cls,
         sql: BaseSqlSession,
         width: int,
-        values: Sequence[Any],
+        values: Sequence[object],
         types: Sequence[Type | None],
         result: Type = VOID,
         attempt: Attempt | None = None,
     ) -> Frame:
-        """A frame of `width` slots: FOUND, the given ones, and those to be declared."""
+        """Returns a frame of `width` slots: FOUND, the given ones, and those to be declared."""
         rest = [None] * (width - 1 - len(values))
         return cls(sql, [False, *values, *rest], [BOOL, *types, *rest], result, attempt)
 
     def turn(self) -> None:
-        """Called before each iteration of a loop. StatementCancelled, StatementTimeout, MemoryBudgetExceeded."""
+        """Called before each iteration of a loop. Raises StatementCancelled, StatementTimeout or
+        MemoryBudgetExceeded."""
         if self.attempt is not None:  # it could not be cancelled
             raise NeedsSession
         if self.session.cancellation is not None:
@@ -140,7 +141,7 @@ class Frame:
         return type_ is None or type_.composite is not None
 
     def field(self, variable: Variable, name: str) -> tuple[Composite, int]:
-        """(the type of a row, the position of a field). May raise NotInThatState or UndefinedColumn."""
+        """Returns (the type of a row, the position of a field). May raise NotInThatState or UndefinedColumn."""
         type_ = self.types[variable.slot]
         if type_ is None:
             raise NotInThatState(f'record "{variable.name}" is not assigned yet')
@@ -148,7 +149,7 @@ class Frame:
             raise UndefinedColumn(f'record "{variable.name}" has no field "{name}"', column=name)
         return type_.composite, type_.composite.names.index(name)
 
-    def assign(self, target: Target, value: Any, source: Type) -> None:
+    def assign(self, target: Target, value: object, source: Type) -> None:
         """Raises the errors of the conversion, and those of the variable's domain."""
         variable, field = target
         slot = variable.slot
@@ -182,7 +183,7 @@ class Frame:
             self.require_domains(value, type_, self.domains[slot])
         self.values[slot] = value
 
-    def assign_row(self, targets: Sequence[Target], row: Sequence[Any] | None, type_: Type) -> None:
+    def assign_row(self, targets: Sequence[Target], row: Sequence[object] | None, type_: Type) -> None:
         """Assigns a row of a query, or NULLs, to one variable for rows or to one variable for each column."""
         assert type_.composite is not None
         types = type_.composite.types
@@ -206,7 +207,7 @@ class Frame:
         if domain is not None or (type_ is not None and has_domains_inside(self.rows.catalog, type_)):
             self.domains[slot] = domain
 
-    def require_domains(self, value: Any, type_: Type, number: int | None) -> None:
+    def require_domains(self, value: object, type_: Type, number: int | None) -> None:
         """Raises NotNullViolation or CheckViolation if a domain does not allow a held value, or a part of it."""
         domain = None if number is None else self.rows.catalog.get(number)
         type_ = domain.type if isinstance(domain, Domain) else type_  # a variable's type grows with its dimensions
@@ -221,7 +222,8 @@ def dimensions(type_: Type) -> int:
 
 
 def _as_deep(type_: Type, other: Type) -> Type:
-    """An array type with the dimensions of another: a variable of int[] takes an array of any number of them."""
+    """Returns an array type with the dimensions of another: a variable of int[] takes an array of any number of
+    them."""
     while type_.element is not None:
         type_ = type_.element
     for _ in range(dimensions(other)):
@@ -230,29 +232,29 @@ def _as_deep(type_: Type, other: Type) -> Type:
 
 
 def held_value(value: Any, type_: Type) -> Any:
-    """A value of SQL as a variable holds it."""
+    """Returns a value of SQL as a variable holds it."""
     return value if value is None or type_.composite is None else fields_of(value, type_.composite)
 
 
 def sql_value(value: Any, type_: Type) -> Any:
-    """The inverse of held_value()."""
+    """Returns a held value as SQL has it: the inverse of held_value()."""
     return value if value is None or type_.composite is None else record_of(value, type_.composite)
 
 
-def converted(value: Any, source: Type, target: Type) -> Any:
-    """A held value as one of another type: by the cast for assignments, or else by way of its text."""
+def converted(value: object, source: Type, target: Type) -> object:
+    """Returns a held value as one of another type: by the cast for assignments, or else by way of its text."""
     return value if value is None or source is target else _converter(source, target)(value)
 
 
-def field_converter(source: Type, target: Type) -> Callable[[Any], Any]:
-    """A function that makes a field of a row of a held value that is not NULL."""
+def field_converter(source: Type, target: Type) -> Callable[[Any], object]:
+    """Returns a function that makes a field of a row of a held value that is not NULL."""
     if target.composite is None:
         return caster(source, target) if source is target else _converter(source, target)
     return lambda value: sql_value(converted(value, source, target), target)
 
 
 @lru_cache(maxsize=1024)
-def _converter(source: Type, target: Type) -> Callable[[Any], Any]:
+def _converter(source: Type, target: Type) -> Callable[[Any], object]:
     if 0 < dimensions(target) < dimensions(source):  # a cast would make texts of the inner arrays
         raise FeatureNotSupported(
             f"an array of {dimensions(source)} dimensions is not of type {target}; declare {source}"

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import lru_cache, partial
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -102,8 +102,8 @@ def inside(
 
 
 def result_types(function: Function, signature: Signature, types: Sequence[Type | None]) -> Sequence[Type]:
-    """What the columns of a function's last statement become: the fields of its result, or the result itself. `types`:
-    theirs; None for a constant without one. InvalidFunctionDefinition: they do not fit."""
+    """Returns what the columns of a function's last statement become: the fields of its result, or the result itself.
+    `types`: theirs; None for a constant without one. Raises InvalidFunctionDefinition if they do not fit."""
     result = signature.result
     if result == RECORD and types:  # any row will do
         is_row = len(types) == 1 and types[0] is not None and types[0].name == RECORD.name
@@ -131,24 +131,26 @@ def result_types(function: Function, signature: Signature, types: Sequence[Type 
 
 
 def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, only_values: bool = False) -> T:
-    """`tree` with the bodies of the functions that can be inlined. `around`: those that it is the body of.
+    """Returns `tree` with the bodies of the functions that can be inlined. `around`: those that it is the body of.
     `only_values`: functions that give rows stay calls, as those of a ProjectSet always do."""
 
     in_expressions = {
         function.columns for part in walk(tree) if isinstance(part, plan.ProjectSet) for function in part.functions
     }
 
-    def change(part: Any) -> Any:
+    def change(part: object) -> object:
         function = queries.names.catalog.get(plan.called_routine(part) or 0)
-        if not isinstance(function, Function):
+        if not (isinstance(function, Function) and isinstance(part, plan.AnyCall)):
             return part
         arguments = part.arguments[3:]
+        is_in_expression = isinstance(part, plan.TableFunction) and part.columns in in_expressions
         may_have_effects, queries.may_have_effects = queries.may_have_effects, False
         try:
             if (
-                function.id not in around
+                isinstance(part, plan.Call | plan.TableFunction)  # and no aggregate
+                and function.id not in around
                 and len(around) < MAX_NESTING
-                and not (function.is_set and (only_values or part.columns in in_expressions))
+                and not (function.is_set and (only_values or is_in_expression))
                 and (body := _body(queries, function, part, (*around, function.id))) is not None
             ):
                 return body
@@ -162,7 +164,7 @@ def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, 
 
 
 def versioned(tree: T) -> T:
-    """`tree` with today's versions of the Python functions that it calls (python_calls.py)."""
+    """Returns `tree` with today's versions of the Python functions that it calls (python_calls.py)."""
     if not any(map(plan.calls_python, walk(tree))):
         return tree
     from phantomdb.frontends.sql.routines.python_calls import with_versions
@@ -225,7 +227,7 @@ def _value(
 
 
 def _uses_rights(value: plan.Expression) -> bool:
-    """Whether a body may do more than compute."""
+    """Returns whether a body may do more than compute."""
     return bool(facts(value).traits & (VOLATILE | ROUTINE | ELSEWHERE)) or any(map(plan.calls_python, walk(value)))
 
 
@@ -248,5 +250,5 @@ def _rows(
 
 
 def prepared(queries: BaseQueryBinder, statement: plan.Statement) -> plan.Statement:
-    """The statement as it runs."""
+    """Returns the statement as it runs."""
     return versioned(inlined(queries, statement))

@@ -56,7 +56,7 @@ class _Candidate(NamedTuple):
 
 
 def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
-    """All functions of that name, in the order of the schemas that are searched. May raise UndefinedSchema."""
+    """Returns all functions of that name, in the order of the schemas that are searched. May raise UndefinedSchema."""
     schema, name = names.schema_in(path), path[-1]
     if schema in ("pg_catalog", "information_schema"):
         return []
@@ -81,8 +81,8 @@ def _in_schemas(names: Names, schemas: Sequence[int], schema: str, name: str) ->
 
 
 def invocation_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation | None:
-    """The user's function that a FuncCall means; None: there is none of that name, or a built-in one fits as well.
-    UndefinedFunction, AmbiguousFunction."""
+    """Returns the user's function that a FuncCall means, or None if there is none of that name, or a built-in one fits
+    as well. Raises UndefinedFunction or AmbiguousFunction."""
     path, position, nodes = names_of(call["funcname"]), call.get("location"), call.get("args", [])
     functions = functions_named(binder.queries.names, path)
     if not functions:
@@ -112,7 +112,7 @@ def invocation_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation
 def invocation_among(
     binder: BaseExpressionBinder, functions: Sequence[Function], values: list[plan.Expression]
 ) -> Invocation | None:
-    """The one function that takes exactly these arguments, a VARIADIC one as an array."""
+    """Returns the one function that takes exactly these arguments, a VARIADIC one as an array."""
     whole = [function for function in functions if len(function.parameters) == len(values)]
     best = _fitting(binder, whole, values, [""] * len(values), True)
     return _with_arguments(binder, best[0], values, None) if len(best) == 1 else None
@@ -125,7 +125,7 @@ def _fitting(
     labels: list[str],
     has_array: bool,
 ) -> list[_Candidate]:
-    """The functions that fit the arguments best."""
+    """Returns the functions that fit the arguments best."""
     candidates = []
     for function in functions:
         with suppress(UndefinedObject):  # its table is gone
@@ -140,12 +140,12 @@ def _fitting(
 
 
 def _known_types(values: Sequence[plan.Expression]) -> list[Type | None]:
-    """None for a constant without a type, and for a list without items."""
+    """Returns the types of the values: None for a constant without a type, and for a list without items."""
     return [None if is_untyped(value) or value.type.innermost.kind is Kind.NULL else value.type for value in values]
 
 
 def labels_of(nodes: Sequence[pg.Node]) -> list[str]:
-    """The names of the arguments; "": by position."""
+    """Returns the names of the arguments; "" for one that is given by position."""
     labels = [node.get("NamedArgExpr", {}).get("name", "") for node in nodes]
     for index, label in enumerate(labels):
         if label and label in labels[:index]:
@@ -156,7 +156,8 @@ def labels_of(nodes: Sequence[pg.Node]) -> list[str]:
 
 
 def _candidate(function: Function, signature: Signature, labels: list[str], has_array: bool) -> _Candidate | None:
-    """None: the function does not take so many arguments, or those names. `has_array`: the call says VARIADIC."""
+    """Returns the function as a candidate, or None if it does not take so many arguments, or those names. `has_array`:
+    the call says VARIADIC."""
     types, known = signature.arguments, [parameter.name for parameter in function.parameters]
     last = len(types) - 1
     if function.is_variadic and not has_array and len(labels) > last:
@@ -188,12 +189,13 @@ def fits(binder: BaseExpressionBinder, value: plan.Expression, type_: Type) -> b
 
 
 def is_list(value: plan.Expression) -> bool:
-    """Whether it is a list that a program passes, whose items take their type from the context, as texts do."""
+    """Returns whether it is a list that a program passes, whose items take their type from the context, as texts do."""
     return isinstance(value, plan.Parameter) and value.type.kind is Kind.ARRAY
 
 
 def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
-    """Of those that take the same types, an earlier schema hides a later one, and a plain function a VARIADIC one."""
+    """Returns the candidates that are not hidden. Of those that take the same types, an earlier schema hides a later
+    one, and a plain function a VARIADIC one."""
     visible: list[_Candidate] = []
     for candidate in candidates:
         same = next((other for other in visible if other.types == candidate.types), None)
@@ -207,7 +209,7 @@ def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
 
 
 def json_names(types: Sequence[Type]) -> list[str]:
-    """Which of the types are json and which jsonb. A function may exist for each."""
+    """Returns which of the types are json and which jsonb. A function may exist for each."""
     return [type_.innermost.data_type.name for type_ in types if type_.innermost.is_json]
 
 
@@ -293,8 +295,8 @@ def _with_arguments(
 def _instantiated(
     binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression], position: int | None
 ) -> Invocation:
-    """The call of a generic function, whose defaults take part in deciding its types. Raises DatatypeMismatch if the
-    arguments do not decide them."""
+    """Returns the call of a generic function, whose defaults take part in deciding its types. Raises DatatypeMismatch
+    if the arguments do not decide them."""
     function, signature, places, declared, is_expanded = candidate
     defaults = {
         at: parameter.default.bound

@@ -62,8 +62,9 @@ class Body(NamedTuple):
 
 
 def parse_body(text: str, label: str, variables: Mapping[str, bool], cursors: Collection[str] = ()) -> Body:
-    """`variables`: those that the body has from the start, and whether each is a row; `label` qualifies them.
-    `cursors`: those of type refcursor. SyntaxFailure, UndefinedObject, FeatureNotSupported, StatementTooComplex."""
+    """Parses a body. `variables`: those that the body has from the start, and whether each is a row; `label` qualifies
+    them. `cursors`: those of type refcursor. Raises SyntaxFailure, UndefinedObject, FeatureNotSupported or
+    StatementTooComplex."""
     import pgparse
 
     editor = _Editor(text, cursors)
@@ -104,7 +105,7 @@ def _put_back(node: object, stand_ins: Mapping[str, str]) -> None:
 
 
 def split_assignment(text: str) -> tuple[str, str]:
-    """(target, value) of a[1] := 2."""
+    """Returns (target, value) of a[1] := 2."""
     data, depth = text.encode(), 0
     for _, start, stop in sql_text.tokens(text):
         token = data[start:stop]
@@ -203,7 +204,7 @@ class _Editor:
         return stop
 
     def _section(self, first: int) -> int:
-        """DECLARE ... BEGIN. The word BEGIN gets a line of its own, by which its block is known."""
+        """Edits DECLARE ... BEGIN. The word BEGIN gets a line of its own, by which its block is known."""
         index, declarations = first, list[Declaration]()
         while (word := self._word(index)) != "begin":
             if word == "declare":
@@ -218,7 +219,7 @@ class _Editor:
         return index + 1
 
     def _simple_type(self, item: Declaration) -> str:
-        """What the parser needs to know of the type of a variable."""
+        """Returns what the parser needs to know of the type of a variable."""
         like = item.alias[-1] if item.alias else item.type.lower().removesuffix("%type").strip()
         is_cursor = like in _REFCURSOR or (like in self._cursors and like != item.type.lower())
         (self._cursors.add if is_cursor else self._cursors.discard)(item.name)
@@ -230,7 +231,7 @@ class _Editor:
         )
 
     def _bound_cursor(self, first: int, stop: int) -> Declaration:
-        """name [[NO] SCROLL] CURSOR [(argument type, ...)] FOR query"""
+        """Reads name [[NO] SCROLL] CURSOR [(argument type, ...)] FOR query."""
         name, words = self._name(first), self.words
         index = self._until(first + 1, {"cursor", ";"}) + 1
         arguments, depth, start = list[Declaration](), 0, index + 1
@@ -249,7 +250,7 @@ class _Editor:
         )
 
     def _declaration(self, first: int, stop: int) -> Declaration:
-        """name ALIAS FOR other, or name [CONSTANT] type [COLLATE name] [NOT NULL] [:= value]"""
+        """Reads name ALIAS FOR other, or name [CONSTANT] type [COLLATE name] [NOT NULL] [:= value]."""
         name, words = self._name(first), self.words
         if words[first + 1 : first + 3] == ["alias", "for"]:
             return Declaration(name, alias=tuple([self._name(index) for index in range(first + 3, stop, 2)]))
@@ -295,6 +296,6 @@ class _Editor:
 
 
 def _is_scalar(type_: str) -> bool:
-    """Whether the name of a type alone tells that it is no row."""
+    """Returns whether the name of a type alone tells that it is no row."""
     word = type_.lower().replace("(", " ").split(" ")[0]
     return word in _SCALARS or type_named(word) is not None or type_.endswith("]")

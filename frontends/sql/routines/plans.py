@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 def with_bodies(
     node: plan.Node, builder: Builder, catalog: Catalog, database: str, search_path: Sequence[str], rights: Rights
 ) -> tuple[plan.Node, set[int]]:
-    """The new plan, and the ids of the objects that the bodies use."""
+    """Returns the new plan, and the ids of the objects that the bodies use."""
     names, builder.is_kept = Names(catalog, database, search_path), True
     if rights.is_limited:
         names.rights, names.keeps_views = rights, True

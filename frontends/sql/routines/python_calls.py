@@ -8,7 +8,7 @@ So the planner finds an index only while the two are equal, and a writer refuses
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
@@ -36,8 +36,9 @@ T = TypeVar("T")
 
 
 def function_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> PythonFunction | None:
-    """The Python function that a FuncCall means. It hides other functions of its name, but only from the roles that
-    may call it, and not behind the name of a schema. UndefinedFunction: it takes another number of arguments."""
+    """Returns the Python function that a FuncCall means. It hides other functions of its name, but only from the roles
+    that may call it, and not behind the name of a schema. Raises UndefinedFunction if it takes another number of
+    arguments."""
     running, (*schema, name) = context.current(), names_of(call["funcname"])
     if schema or running.functions is None or not (named := running.functions.named(name)):
         return None
@@ -57,7 +58,7 @@ def function_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> PythonFuncti
 
 
 def arguments_of(binder: BaseExpressionBinder, function: PythonFunction, call: pg.FuncCall) -> list[plan.Expression]:
-    """The arguments in the order and the types of the parameters. May raise UndefinedFunction."""
+    """Returns the arguments in the order and the types of the parameters. May raise UndefinedFunction."""
     nodes, position = call.get("args", []), call.get("location")
     if call.get("func_variadic") or call.get("agg_within_group"):
         raise FeatureNotSupported("VARIADIC and WITHIN GROUP are not for Python functions", position=position)
@@ -105,7 +106,7 @@ def _in_order(
 
 
 def value_of(binder: BaseExpressionBinder, function: PythonFunction, call: pg.FuncCall) -> plan.Expression:
-    """A call of a scalar or table function in an expression. May raise WrongObjectType."""
+    """Binds a call of a scalar or table function in an expression. May raise WrongObjectType."""
     declaration, position = function.declaration, call.get("location")
     if any(option.startswith("agg_") or option == "over" for option in call):
         raise WrongObjectType(f"{declaration.name} is not an aggregate function", position=position)
@@ -120,7 +121,7 @@ def value_of(binder: BaseExpressionBinder, function: PythonFunction, call: pg.Fu
 def table_of(
     binder: BaseExpressionBinder, function: PythonFunction, call: pg.FuncCall, alias: str
 ) -> tuple[plan.TableFunction, NamedColumns]:
-    """A call in FROM. A single column without a name of its own is called `alias`."""
+    """Binds a call in FROM. A single column without a name of its own is called `alias`."""
     declaration = function.declaration
     if declaration.kind is not FunctionKind.TABLE:
         raise FeatureNotSupported(
@@ -136,11 +137,13 @@ def table_of(
 # -------------------------------------------------------------------- versions
 
 
-def _changed(tree: T, version_for: Callable[[Any], str]) -> T:
-    """`tree` in which each call of a Python function has the version that `version_for` gives for the call."""
+def _changed(tree: T, version_for: Callable[[plan.AnyCall], str]) -> T:
+    """Returns `tree` in which each call of a Python function has the version that `version_for` gives for the call."""
 
-    def change(part: Any) -> Any:
-        declaration = declaration_named(part.name) if plan.calls_python(part) else None
+    def change(part: object) -> object:
+        if not (isinstance(part, plan.AnyCall) and plan.calls_python(part)):
+            return part
+        declaration = declaration_named(part.name)
         if declaration is None or (version := version_for(part)) == declaration.version:
             return part
         return replace(part, name=replace(declaration, version=version).call_name)
@@ -148,7 +151,7 @@ def _changed(tree: T, version_for: Callable[[Any], str]) -> T:
     return transform(tree, change)
 
 
-def _current_version(call: Any) -> str:
+def _current_version(call: plan.AnyCall) -> str:
     declaration = declaration_named(call.name)
     assert declaration is not None
     types = [argument.type for argument in call.arguments]
@@ -156,16 +159,17 @@ def _current_version(call: Any) -> str:
 
 
 def with_versions(tree: T) -> T:
-    """`tree` with today's versions. Raises the errors of a call whose function is missing, changed or forbidden."""
+    """Returns `tree` with today's versions. Raises the errors of a call whose function is missing, changed or
+    forbidden."""
     return _changed(tree, _current_version)
 
 
 def with_versions_of(tree: T, earlier: plan.Expression) -> T:
-    """`tree` with the versions that the expression `earlier` has, and today's for other functions."""
+    """Returns `tree` with the versions that the expression `earlier` has, and today's for other functions."""
     declarations = [declaration_named(part.name) for part in walk(earlier) if plan.calls_python(part)]
     versions: Mapping[str, str] = {item.name: item.version for item in declarations if item is not None}
 
-    def version_for(call: Any) -> str:
+    def version_for(call: plan.AnyCall) -> str:
         declaration = declaration_named(call.name)
         return versions.get("" if declaration is None else declaration.name) or _current_version(call)
 

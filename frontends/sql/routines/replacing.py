@@ -129,7 +129,8 @@ def _with_expressions(value: Any, change: Callable[[StoredExpression], StoredExp
 
 
 def _with_indexes(catalog: Catalog, before: Table, after: Table, builds: list[RowWork], function: int) -> Table:
-    """An index whose entries would be others now gets a new id, and is built under it."""
+    """Returns `after`, in which each index whose entries would now be others has a new id. Appends to `builds` the work
+    that builds them."""
     indexes = []
     for old, index in zip(before.indexes, after.indexes, strict=True):
         if index != old or calls_function(index, function):
@@ -143,7 +144,8 @@ def _with_indexes(catalog: Catalog, before: Table, after: Table, builds: list[Ro
 
 
 def _bound_anew(ddl: DdlContext, queries: QueryBinder, table: Table) -> Table:
-    """That release kept no trace of the functions that it inlined, so expressions are bound again from their texts."""
+    """Binds the expressions of a table again from their texts, since release 799e944 kept no trace of the functions
+    that it inlined."""
 
     def change(stored: StoredExpression) -> StoredExpression:
         if stored.with_calls is None and _names_function(queries.names.catalog, stored.text):
@@ -170,7 +172,8 @@ def _or_notice(ddl: DdlContext, what: str) -> Iterator[None]:
 
 
 def _without_steps(trigger: Trigger, function: Function) -> Trigger:
-    """The steps of a trigger contain the bodies of the functions of that time."""
+    """Returns the trigger without its steps if they are outdated: they contain the bodies that functions had when the
+    trigger was made."""
     is_outdated = trigger.function == function.id or any(
         function.name.lower() in step.value.text.lower() for step in trigger.steps
     )

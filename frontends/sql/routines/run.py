@@ -28,7 +28,7 @@ from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.roles import Role
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.types.polymorphic import is_polymorphic
-from phantomdb.core.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array, composed
+from phantomdb.core.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, Value, array, composed
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -145,7 +145,8 @@ def _may_be_row(type_: Type) -> bool:
 
 
 def _of_sql(function: Function, signature: Signature, text: str) -> Program:
-    """The last statement gives the result. Only the parameters that are passed have names and numbers."""
+    """Compiles a body in SQL. The last statement gives the result. Only the parameters that are passed have names and
+    numbers."""
     variables: dict[str, Variable] = {}
     for slot, parameter in enumerate(signature.parameters, 1):
         if parameter.passed is not None:
@@ -184,7 +185,8 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
 
 
 def _run(function: Function, program: Program, frame: Frame, author: str = "") -> None:
-    """`author`: the role that has chosen to run the function, if its owner has not."""
+    """Runs a program with the rights and settings of its function. `author`: the role that has chosen to run the
+    function, if its owner has not."""
     frame.function, author = function if function.id else None, function.owned_by or author
     try:
         if not (function.settings or function.is_definer or (author and _is_admins(frame))):
@@ -201,14 +203,16 @@ def _run(function: Function, program: Program, frame: Frame, author: str = "") -
 
 
 def _is_admins(frame: Frame) -> bool:
-    """Whether the body would have the admin's rights, or could take them by SET ROLE, which an attempt cannot run."""
+    """Returns whether the body would have the admin's rights, or could take them by SET ROLE, which an attempt cannot
+    run."""
     return frame.session.scope.role is Role.ADMIN or (
         frame.attempt is None and frame.session.identity.login[1] is Role.ADMIN
     )
 
 
 def _with_rights(function: Function, author: str, session: Session) -> AbstractContextManager[None]:
-    """SECURITY DEFINER gives the rights of the owner. Besides, what a role has written never runs with the admin's."""
+    """Returns the context in which a function has its rights. SECURITY DEFINER gives the rights of the owner. Besides,
+    what a role has written never runs with the admin's."""
     if function.is_definer:
         return session.identity.as_definer(function.owned_by)
     if author and session.identity.role is Role.ADMIN:
@@ -222,12 +226,12 @@ def _with_rights(function: Function, author: str, session: Session) -> AbstractC
 def call(
     sql: BaseSqlSession,
     function: Function,
-    arguments: Sequence[Any],
+    arguments: Sequence[object],
     columns: Sequence[Type] | None,
     attempt: Attempt | None = None,
 ) -> Any:
-    """The value of a function; with `columns`, its rows. With an `attempt`, it does not see the session. NoReturn, and
-    the errors of its statements."""
+    """Returns the value of a function; with `columns`, its rows. With an `attempt`, it does not see the session. Raises
+    NoReturn, and the errors of its statements."""
     if function.aggregate is not None:
         from phantomdb.frontends.sql.routines.aggregates.folding import fold
 
@@ -255,9 +259,9 @@ def _results(
     function: Function,
     signature: Signature,
     program: Program,
-    arguments: Sequence[Any],
+    arguments: Sequence[object],
     attempt: Attempt | None,
-) -> list[Any]:
+) -> list[object]:
     parameters = signature.parameters
     values = [None if item.passed is None else held_value(arguments[item.passed], item.type) for item in parameters]
     frame = Frame.of(sql, program.width, values, [item.type for item in parameters], signature.result, attempt)
@@ -279,7 +283,7 @@ def _results(
     return frame.returned
 
 
-def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:
+def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence[object]) -> Sequence[object]:
     """Runs a procedure as a statement; returns the values of its outputs."""
     columns = [type_ for _, type_ in procedure.columns]
     (outputs,) = sql.session.run_routine(lambda: call(sql, procedure, arguments, columns))
@@ -287,7 +291,8 @@ def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence
 
 
 def run_call(sql: BaseSqlSession, statement: Statement, node: pg.CallStmt, parameters: Parameters) -> Result:
-    """CALL procedure(argument, ...). UndefinedFunction, WrongObjectType, and errors of the statements in it."""
+    """Runs CALL procedure(argument, ...). Raises UndefinedFunction, WrongObjectType, and errors of the statements in
+    it."""
     values, types = sql.bindings(statement, parameters)
     queries = sql.binder(statement, types)
     with sql.session.failing(), sql.binding(queries.names):
@@ -299,7 +304,7 @@ def run_call(sql: BaseSqlSession, statement: Statement, node: pg.CallStmt, param
 
 
 def run_block(sql: BaseSqlSession, text: str) -> None:
-    """DO. Errors of the statements in it."""
+    """Runs DO. Raises the errors of the statements in the block."""
     function = Function(0, 0, "inline_code_block", (), VOID, text, language="plpgsql")
 
     def work() -> None:
@@ -319,7 +324,7 @@ class _Fired(NamedTuple):
     function: Function
     program: Program
     row: Type
-    values: list[Any]
+    values: list[object]
     types: list[Type | None]
     tables: dict[str, tuple[bool, Composite]]
 
@@ -332,7 +337,7 @@ class Triggers(Bounded[tuple[int, str, int | None], _Fired]):
 
 
 def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger, shown: Relation) -> _Fired:
-    """`shown`: the table, or the partition of the row."""
+    """Returns what all calls of a trigger have in common. `shown`: the table, or the partition of the row."""
     function = catalog.get(trigger.function)
     if not isinstance(function, Function):
         raise UndefinedFunction(f"the function of trigger {trigger.name} does not exist")
@@ -367,12 +372,12 @@ def fire(
     table: Table,
     trigger: Trigger,
     operation: str,
-    new: tuple[Any, ...] | None,
-    old: tuple[Any, ...] | None,
+    new: tuple[Value, ...] | None,
+    old: tuple[Value, ...] | None,
     attempt: Attempt | None,
-) -> tuple[Any, ...] | None:
-    """The row that the trigger's function returns; None: NULL. With an `attempt`, the function does not see the
-    session. NoReturn, and errors of the statements in it."""
+) -> tuple[Value, ...] | None:
+    """Returns the row that the trigger's function returns, or None for NULL. With an `attempt`, the function does not
+    see the session. Raises NoReturn, and the errors of its statements."""
     engine, rows = sql.session.engine, sql.session.transaction_state.rows if attempt is None else attempt
     assert rows is not None
     shown: Relation = table
@@ -393,5 +398,5 @@ def fire(
         program.run(frame)
     if not frame.returned:
         raise NoReturn("control reached end of trigger procedure without RETURN")
-    returned: tuple[Any, ...] | None = None if trigger.is_after or trigger.for_statement else frame.returned[0]
+    returned: tuple[Value, ...] | None = None if trigger.is_after or trigger.for_statement else frame.returned[0]
     return returned

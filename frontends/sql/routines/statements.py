@@ -84,8 +84,8 @@ class Returns(NamedTuple):
     nothing: str = ""
 
 
-def outputs_of(frame: Frame, outputs: Sequence[Variable]) -> Any:
-    """The result that OUT parameters make."""
+def outputs_of(frame: Frame, outputs: Sequence[Variable]) -> object:
+    """Returns the result that OUT parameters make."""
     if len(outputs) == 1 and frame.result == frame.types[outputs[0].slot]:
         return frame.values[outputs[0].slot]
     return tuple([sql_value(frame.values[item.slot], frame.types[item.slot] or TEXT) for item in outputs])
@@ -133,7 +133,7 @@ class Compiler:
         return target
 
     def _paths(self, datum: pl.Node) -> list[list[str]]:
-        """The names of the variables that a datum of the parser stands for."""
+        """Returns the names of the variables that a datum of the parser stands for."""
         if (of_record := datum.get("PLpgSQL_recfield")) is not None:
             return [[*self._paths(self.body.datums[of_record.get("recparentno", 0)])[0], of_record["fieldname"]]]
         if "PLpgSQL_row" not in datum:
@@ -434,7 +434,7 @@ class Compiler:
     def _repeated(
         self, node: pl.AnyLoop, names: Namespace, turns: Callable[[Frame], Iterable[object]], *, sets_found: bool = True
     ) -> Run:
-        """A loop. `turns` yields before each iteration, for which it has set the variables."""
+        """Compiles a loop. `turns` yields before each iteration, for which it has set the variables."""
         label, body = node.get("label", ""), self.statements(node.get("body", ()), names)
 
         def run(frame: Frame) -> Jump | None:
@@ -454,7 +454,7 @@ class Compiler:
         return run
 
     def _loop(self, node: pl.StmtLoop | pl.StmtWhile, names: Namespace) -> Run:
-        """LOOP and WHILE."""
+        """Compiles LOOP and WHILE."""
         holds = _expression(node["cond"], names).holds if "cond" in node else bool
         return self._repeated(node, names, lambda frame: iter(partial(holds, frame), False), sets_found=False)
 
@@ -563,7 +563,7 @@ class Compiler:
         return target.variable
 
     def _opening(self, node: pl.StmtOpen | pl.StmtForc, names: Namespace) -> Callable[[Frame], Cursor]:
-        """What OPEN and FOR do to open a cursor."""
+        """Returns what OPEN and FOR do to open a cursor."""
         variable, is_scrollable = self._cursor_variable(node, names), not node.get("cursor_options", 0) & NO_SCROLL
         if "query" in node:
             query = cursors.Query(_text(node["query"]), names).run
@@ -588,7 +588,7 @@ class Compiler:
         return partial(cursors.close_cursor, variable=self._cursor_variable(node, names))
 
     def _fetch(self, node: pl.StmtFetch, names: Namespace) -> Run:
-        """FETCH and MOVE."""
+        """Compiles FETCH and MOVE."""
         variable, direction = self._cursor_variable(node, names), cursors.DIRECTIONS[node.get("direction", 0)]
         count = _expression(node["expr"], names) if "expr" in node else None
         targets = None if "is_move" in node else self._targets(node["target"], names)
@@ -609,7 +609,7 @@ class Compiler:
         return run
 
     def _forc(self, node: pl.StmtForc, names: Namespace) -> Run:
-        """FOR row IN cursor. An error leaves the cursor to the rollback that follows."""
+        """Compiles FOR row IN cursor. An error leaves the cursor to the rollback that follows."""
         variable, opening = self._cursor_variable(node, names), self._opening(node, names)
         row = self._variable(self._paths(node["var"])[0][0], is_record=True)
 
@@ -672,18 +672,19 @@ def _expression(node: pl.Node, names: Namespace) -> EmbeddedExpression:
 
 
 def _path(node: pg.Node, statement: Statement) -> list[str] | None:
-    """The names of a variable in an expression; None: it is something else."""
+    """Returns the names of a variable in an expression, or None if it is something else."""
     if "ParamRef" in node:
         return [f"${int(statement.parameters[node['ParamRef']['number'] - 1]) + 1}"]
     return names_of(node["ColumnRef"]["fields"]) if "ColumnRef" in node else None
 
 
 def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
-    """target := expression. The place and the conversion of a field are looked up again only for other types."""
+    """Compiles target := expression. The place and the conversion of a field are looked up again only for other
+    types."""
     slot, name = target.variable.slot, target.field
     if name is None:
         return lambda frame: frame.assign(target, *expression.value(frame))
-    cached: tuple[Type | None, Type | None, int, Callable[[Any], Any]] = None, None, 0, bool
+    cached: tuple[Type | None, Type | None, int, Callable[[object], object]] = None, None, 0, bool
 
     def run(frame: Frame) -> None:
         nonlocal cached
@@ -705,7 +706,7 @@ def _no_case(_frame: Frame) -> None:
     raise CaseNotFound
 
 
-def _as_result(value: Any, source: Type, result: Type) -> Any:
+def _as_result(value: object, source: Type, result: Type) -> object:
     if value is not None and result.name == RECORD.name:
         if source.name != RECORD.name:
             raise DatatypeMismatch("cannot return non-composite value from function returning composite type")
@@ -742,7 +743,7 @@ class _Dynamic:
         self.namespace = Namespace("", {f"${number}": Variable(f"${number}", number) for number in numbers})
 
     def evaluated(self, frame: Frame) -> tuple[str, Frame]:
-        """The text, and the frame in which its statements run."""
+        """Returns the text, and the frame in which its statements run."""
         if (written := self._text.value_as(frame, TEXT)) is None:
             raise NullValueNotAllowed("query string argument of EXECUTE is null")
         values = [value.value(frame) for value in self._using]
@@ -767,7 +768,7 @@ def _dynamic(text: pl.Node, node: pl.AnyExecute, names: Namespace) -> _Rows:
 
 
 def _dynamic_cursor(node: pl.StmtOpen, names: Namespace) -> Callable[[Frame], cursors.Opened]:
-    """OPEN ... FOR EXECUTE"""
+    """Compiles OPEN ... FOR EXECUTE."""
     dynamic = _Dynamic(node["dynquery"], node, names)
     cached: Bounded[str, cursors.Query] = Bounded(DYNAMIC_TEXTS)
 

@@ -36,7 +36,7 @@ _BUILT_IN = (_SUPPRESSING, "tsvector_update_trigger", "tsvector_update_trigger_c
 
 
 def bind_create_trigger(ddl: DdlContext, node: pg.CreateTrigStmt) -> None:
-    """CreateTrigStmt."""
+    """Binds CREATE TRIGGER."""
     if "constrrel" in node:
         raise FeatureNotSupported("FROM of a constraint trigger is not supported")
     clauses = "row timing events whenClause columns args transitionRels isconstraint deferrable initdeferred".split()
@@ -93,7 +93,7 @@ def _require_kind(relation: Table | View, trigger: Trigger, node: pg.CreateTrigS
 
 
 def _with_transition_tables(relation: Table | View, trigger: Trigger, node: pg.CreateTrigStmt) -> Trigger:
-    """REFERENCING OLD TABLE AS name NEW TABLE AS name"""
+    """Applies REFERENCING OLD TABLE AS name NEW TABLE AS name."""
     for item in (item["TriggerTransition"] for item in node.get("transitionRels", ())):
         is_new, word = "isNew" in item, "NEW" if "isNew" in item else "OLD"
         if "isTable" not in item:
@@ -144,7 +144,7 @@ def _with_built_in(trigger: Trigger, name: str) -> Trigger:
 
 
 def _condition(ddl: DdlContext, table: Table, node: pg.Node, for_statement: bool) -> StoredExpression:
-    """WHEN, over the new and the old row."""
+    """Binds WHEN, over the new and the old row."""
     new, old = (
         [(column.name, plan.Column(column.type, first + column.id, column.name)) for column in table.columns]
         for first in (0, OLD)
@@ -178,7 +178,7 @@ def _require_rows(trigger: Trigger) -> None:
 
 
 def drop_triggers(ddl: DdlContext, paths: list[list[str]], if_exists: bool) -> None:
-    """Each path ends with the table and the trigger."""
+    """Binds DROP TRIGGER. Each path ends with the table and the trigger."""
     for *schema, table, name in paths:
         relation = (
             ddl.names.find(table, ddl.names.schema_in([*schema, table]))

@@ -74,7 +74,8 @@ _UNCOMMITTED = "read uncommitted"  # it is "read committed", and only shown as i
 
 
 def _zone(text: str) -> str:
-    """A number alone counts hours east of UTC; '+02:00' follows POSIX and counts to the west."""
+    """Returns the name of a time zone. A number alone counts hours east of UTC; '+02:00' follows POSIX and counts to
+    the west."""
     try:
         return name_of_offset(timedelta(hours=float(text)))
     except (ValueError, OverflowError):
@@ -282,7 +283,7 @@ def _declared(name: str) -> Setting | None:
 
 
 def value_of(session: Session, name: str) -> str:
-    """The value that SHOW gives. May raise UndefinedObject."""
+    """Returns the value that SHOW gives. May raise UndefinedObject."""
     if name == "transaction_isolation":
         asked = session.settings.values.get(name) or session.settings.values.get(f"default_{name}")
         is_uncommitted = asked == _UNCOMMITTED and session.isolation == LEVELS[_UNCOMMITTED]
@@ -318,7 +319,8 @@ def value_of(session: Session, name: str) -> str:
 
 
 def set_value(session: Session, name: str, value: str | None, *, is_local: bool = False) -> None:
-    """`value` None: the default. May raise UndefinedObject, InvalidParameterValue or FeatureNotSupported."""
+    """Changes a setting; to its default if `value` is None. May raise UndefinedObject, InvalidParameterValue or
+    FeatureNotSupported."""
     setting = _declared(name)
     if setting is None:
         if "." not in name:
@@ -359,7 +361,7 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
 
 
 def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> AbstractContextManager[None]:
-    """The SET clauses of a function, for the time of a call."""
+    """Returns a context in which the SET clauses of a function hold, for the time of a call."""
     if not settings:
         return nullcontext()
     before, path = session.settings.values.copy(), session.search_path
@@ -378,7 +380,8 @@ def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> Abstrac
 
 
 def stored_setting(node: pg.VariableSetStmt, configuration: Configuration | None) -> tuple[str, str | None]:
-    """(name, value) of the SET clause of a function or a role; None: RESET. Errors as of set_value()."""
+    """Returns (name, value) of the SET clause of a function or a role. The value is None for RESET. Raises as
+    set_value()."""
     name = node.get("name", "").lower()
     if node["kind"] not in ("VAR_SET_VALUE", "VAR_SET_CURRENT"):
         return name, None
@@ -499,7 +502,8 @@ def text_of_constant(node: pg.Node) -> str:
 
 
 def options_of(nodes: list[pg.Node], known: Container[str], statement: str) -> dict[str, str]:
-    """(NAME [value], ...): the values by name; without a value it is "on". SyntaxFailure: a name is not `known`."""
+    """Returns the values of (NAME [value], ...) by name; without a value it is "on". Raises SyntaxFailure if a name is
+    not `known`."""
     options = {}
     for node in nodes:
         option = node["DefElem"]
@@ -517,7 +521,7 @@ def _outside_transaction(what: str) -> str:
 
 
 def run_set(session: Session, node: pg.VariableSetStmt, notices: list[str]) -> Result:
-    """SET and RESET. Appends its warnings to `notices`."""
+    """Runs SET and RESET. Appends its warnings to `notices`."""
     kind, name = node["kind"], node.get("name", "")
     if kind == "VAR_RESET_ALL":
         reset_all(session)
@@ -539,7 +543,7 @@ def run_set(session: Session, node: pg.VariableSetStmt, notices: list[str]) -> R
 
 
 def _set_modes(session: Session, what: str, modes: list[pg.Node], notices: list[str]) -> None:
-    """SET TRANSACTION and SET SESSION CHARACTERISTICS."""
+    """Runs SET TRANSACTION and SET SESSION CHARACTERISTICS."""
     if what == "TRANSACTION SNAPSHOT":
         raise FeatureNotSupported("SET TRANSACTION SNAPSHOT", position=location_of(modes))
     is_one = what == "TRANSACTION"

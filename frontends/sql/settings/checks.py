@@ -42,7 +42,7 @@ def only(name: str, value: str, meaning: str) -> Setting:
 
 
 def is_true(text: str, name: str) -> bool:
-    """As PostgreSQL reads a boolean setting. May raise InvalidParameterValue."""
+    """Reads a boolean setting as PostgreSQL does. May raise InvalidParameterValue."""
     word = text.strip().lower()
     if word in _TRUE:
         return True
@@ -88,7 +88,7 @@ def share(name: str, text: str) -> str:
 
 
 def milliseconds(text: str) -> int:
-    """'250', '5s', '1min'. InvalidParameterValue."""
+    """Reads a time such as '250', '5s' or '1min'. May raise InvalidParameterValue."""
     text = text.strip()
     digits = text.rstrip("abcdefghijklmnopqrstuvwxyz ")
     factor = _MILLISECONDS.get(text[len(digits) :].strip() or "ms")
@@ -102,7 +102,7 @@ def milliseconds(text: str) -> int:
 
 
 def time_shown(text: str) -> str:
-    """As PostgreSQL: in the largest unit that leaves it whole."""
+    """Returns a time as PostgreSQL shows it: in the largest unit that leaves it whole."""
     number = milliseconds(text)
     if number == 0:
         return "0"
@@ -111,7 +111,7 @@ def time_shown(text: str) -> str:
 
 
 def amount(name: str, text: str) -> str:
-    """A number, which may have a unit of memory or of time."""
+    """Checks a number, which may have a unit of memory or of time."""
     found = re.fullmatch(r"\s*([+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)\s*(|[kMGT]?B|[um]?s|min|h|d)\s*", text)
     if found is None:
         raise InvalidParameterValue(f'invalid value for parameter "{name}": "{text}"')

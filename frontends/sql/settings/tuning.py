@@ -73,7 +73,7 @@ def _choice(name: str, choices: list[str]) -> Setting:
 
 
 def _always(name: str, value: str, meaning: str) -> Setting:
-    """A switch that cannot be turned."""
+    """Returns a switch that cannot be turned."""
     return Setting(value, lambda text: one_of(name, (value,), boolean(name, text)), meaning)
 
 

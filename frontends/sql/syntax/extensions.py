@@ -63,7 +63,8 @@ class ParserText(Struct):
 
 
 def without_ours(text: str) -> ParserText:
-    """SyntaxFailure and UndefinedParameter, whose position is a byte of the user's text."""
+    """Returns the text for the parser. Raises SyntaxFailure or UndefinedParameter, whose position is a byte of the
+    user's text."""
     data = text.encode()
     may_be_ours = _OURS.search(data.upper()) is not None or (b"." in data and _DEFINITION.match(data) is not None)
     has_colon = _COLON.search(data) is not None
@@ -78,7 +79,7 @@ def without_ours(text: str) -> ParserText:
 
 
 def _are_in_order(parameters: Collection[bytes]) -> bool:
-    """Whether they are $1, $2, ..., as drivers write them and as the parser is to see them."""
+    """Returns whether they are $1, $2, ..., as drivers write them and as the parser is to see them."""
     return list(parameters) == [b"$%d" % number for number in range(1, len(parameters) + 1)]
 
 
@@ -88,14 +89,14 @@ def _is_copy(data: bytes, tokens: list[tuple[int, int, int]]) -> bool:
 
 
 def placeholders(text: str) -> list[tuple[int, int, int | str]]:
-    """(first byte, end, index or name) of each parameter in the text of one statement."""
+    """Returns (first byte, end, index or name) of each parameter in the text of one statement."""
     editor = _Editor(text.encode(), sql_text.tokens(text))
     editor.run()
     return editor.placeholders
 
 
 def with_named_subscripts(text: str, names: Container[str]) -> str:
-    """`tags[:n]` is a slice, as in PostgreSQL, unless a parameter has that name. Then it becomes `tags[(:n)]`."""
+    """Turns `tags[:n]` into `tags[(:n)]` if a parameter has that name. Otherwise it stays a slice, as in PostgreSQL."""
     if not _OPEN_SLICE.search(text):
         return text
     data, tokens = text.encode(), sql_text.tokens(text)
@@ -149,7 +150,7 @@ class _Editor:
         self.parsed.moves.append((self._size, stop))
 
     def _location(self, written: int) -> int:
-        """Where a copied byte is in the parser's text."""
+        """Returns where a copied byte is in the parser's text."""
         parsed, start = next(move for move in reversed(self.parsed.moves) if move[1] <= written)
         return parsed + written - start
 
@@ -174,7 +175,7 @@ class _Editor:
         return index
 
     def _continued_text(self, start: int, stop: int) -> None:
-        """`start` and `stop` are those of the gap between two texts."""
+        """Takes comments out of the gap between two quoted texts, from `start` to `stop`."""
         gap = self.data[start:stop]
         if b"--" in gap and all(line.lstrip()[:2] in (b"", b"--") for line in gap.splitlines()):
             self._replace(start, stop, b"\n")
@@ -182,7 +183,7 @@ class _Editor:
     # ---------------------------------------------------------------- parameters
 
     def _parameter(self, start: int, stop: int, key: int | str | None) -> None:
-        """`key` None: the next parameter."""
+        """Replaces a parameter by its number. If `key` is None, it is the next parameter."""
         if key is None:
             key = len(self.numbers)
         if isinstance(key, int) and not 0 <= key < MAX_PARAMETERS:
@@ -199,7 +200,7 @@ class _Editor:
         return bisect_right(self.tokens, start, key=lambda token: token[1]) - 1
 
     def _question_marks(self, index: int) -> None:
-        """`?` is a parameter where a value is expected. The lexer makes one operator of `||?||`."""
+        """Replaces each `?` that stands where a value is expected. The lexer makes one operator of `||?||`."""
         _, at, stop = self.tokens[index]
         is_behind_operand = self._is_behind_operand(index)
         while at < stop:
@@ -212,7 +213,7 @@ class _Editor:
                 at, is_behind_operand = operator.end(), False
 
     def _colon(self, index: int, in_subscript: bool) -> int:
-        """:1 and :name, unless it is the colon of a slice."""
+        """Replaces :1 and :name, unless the colon is that of a slice."""
         kind, start, stop = self.tokens[index + 1]
         is_number = kind == sql_text.NUMBER
         if (
@@ -228,7 +229,7 @@ class _Editor:
         return index + 1
 
     def _is_named_operator(self, index: int) -> bool:
-        """Whether the token is the operator in OPERATOR(schema.?). No value stands there, and one follows."""
+        """Returns whether the token is the operator in OPERATOR(schema.?). No value stands there, and one follows."""
         return index > 3 and self.words[index - 1] == b"." and self.words[index - 4] == b"OPERATOR"
 
     def _is_behind_operand(self, index: int) -> bool:
@@ -267,7 +268,8 @@ class _Editor:
         return last
 
     def _end_of_timestamp(self, index: int) -> int:
-        """The last token of a value: [sign] constant, parameter, call or (...), with casts, and + or - another one."""
+        """Returns the last token of a value: [sign] constant, parameter, call or (...), with casts, and + or - another
+        one."""
         count = len(self.tokens)
         while index < count:
             while index < count and self.words[index] in (b"-", b"+"):
@@ -330,7 +332,7 @@ class _Editor:
         return index
 
     def _collection(self, index: int) -> int:
-        """CREATE COLLECTION c WITH (...) is CREATE TABLE c () WITH (...) to the parser."""
+        """Edits CREATE COLLECTION c WITH (...), which is CREATE TABLE c () WITH (...) to the parser."""
         self.parsed.is_collection = True
         _, start, stop = self.tokens[index]
         self._replace(start, stop, b"TABLE")
@@ -344,7 +346,7 @@ class _Editor:
         return last
 
     def _start_of_constraint(self, index: int) -> int:
-        """The first token of the constraint that ends at `index`."""
+        """Returns the first token of the constraint that ends at `index`."""
         depth = 0
         while index > 0:
             index -= 1
@@ -360,8 +362,8 @@ class _Editor:
         return index
 
     def _list_of_paths(self, index: int) -> int:
-        """(a.b, c): fields of documents, where PostgreSQL has only names of columns. Returns the last token; 0: the
-        list has no such fields."""
+        """Edits (a.b, c): fields of documents, where PostgreSQL has only names of columns. Returns the last token, or 0
+        if the list can have no such fields."""
         is_index = b"INDEX" in self.words[:3]
         if not is_index and self.words[index - 1] != b"KEY" and b"REFERENCES" not in self.words[index - 4 : index]:
             return 0
@@ -401,5 +403,5 @@ class _Editor:
 
 
 def end_of_timestamp(data: bytes, tokens: list[tuple[int, int, int]], first: int) -> int:
-    """The index of the last token of the timestamp that begins at `first`, behind AS OF SYSTEM TIME."""
+    """Returns the index of the last token of the timestamp that begins at `first`, behind AS OF SYSTEM TIME."""
     return _Editor(data, tokens)._end_of_timestamp(first)

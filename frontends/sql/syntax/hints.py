@@ -59,12 +59,12 @@ TYPES = {
 
 
 def instead(text: str) -> str:
-    """The hint for a statement that cannot be parsed; "" if no pattern is in it."""
+    """Returns the hint for a statement that cannot be parsed; "" if no pattern is in it."""
     return next((hint for pattern, hint in _SYNTAX if re.search(pattern, text, re.IGNORECASE)), "")
 
 
 def meant(name: str, known: Iterable[str]) -> str:
-    """The hint for an unknown name: the known one that is most like it."""
+    """Returns the hint for an unknown name: the known one that is most like it."""
     if isinstance(context.current().role, str):  # it might name what the role may not read
         return ""
     import difflib

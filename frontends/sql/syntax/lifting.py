@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import QueryError
@@ -33,6 +33,7 @@ from phantomdb.frontends.sql.syntax.parse import Statement, names_of
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
+Constant = int | Decimal | str | bool | None  # as sql_text reads it from a text
 TEXTS_MAX = 100  # of one template, by its fixed values
 LONG_LIST = 1000  # constants in a list that goes as one parameter
 _COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
@@ -64,20 +65,20 @@ class Template:
         self.parameter_count = 0 if liftable is None else liftable.parameter_count
         self._fixed = tuple(index for index in range(len(first)) if index not in free)
         self._watched = tuple(index for index in self._fixed if liftable is None or index in liftable.constants)
-        self._texts: Bounded[tuple[Any, ...], str] = Bounded(TEXTS_MAX)
+        self._texts: Bounded[tuple[str, ...], str] = Bounded(TEXTS_MAX)
 
-    def may_free(self, constants: Sequence[Any]) -> bool:
-        """Whether a constant that is not lifted, but might be, has a second value now."""
+    def may_free(self, constants: Sequence[Constant]) -> bool:
+        """Returns whether a constant that is not lifted, but might be, has a second value now."""
         return any(hash(constants[index]) != self._first[index] for index in self._watched)
 
-    def freed(self, constants: Sequence[Any], analyse: Callable[[], Liftable]) -> Template:
-        """The template in which such constants are parameters, too."""
+    def freed(self, constants: Sequence[Constant], analyse: Callable[[], Liftable]) -> Template:
+        """Returns the template in which such constants are parameters, too."""
         liftable = self._liftable or analyse()
         changed = {index for index in liftable.constants if hash(constants[index]) != self._first[index]}
         return Template(self._first, liftable, changed.union(self.free))
 
-    def text(self, original: str, constants: Sequence[Any]) -> str:
-        """The text with parameters, which follow its own. It is the same for the same fixed constants."""
+    def text(self, original: str, constants: Sequence[Constant]) -> str:
+        """Returns the text with parameters, which follow its own. It is the same for the same fixed constants."""
         key = tuple([str(constants[index]) for index in self._fixed])  # 1.0 equals 1.00
         text = self._texts.get(key)
         if text is None:
@@ -87,7 +88,7 @@ class Template:
         return text
 
     def original_position(self, original: str, text: str, position: int) -> int:
-        """The position in the original text of one in the text with parameters; characters from 1."""
+        """Returns the position in the original text of one in the text with parameters; characters from 1."""
         spans = sql_text.constants(original)
         return _original_position(original, [spans[index] for index in self.free], text, position)
 
@@ -98,7 +99,7 @@ class LongLists:
     SELECT word FROM t WHERE id IN (1, 2, ...)    ->    SELECT word FROM t WHERE id IN ($1)    [[1, 2, ...]]
     """
 
-    def __init__(self, original: str, lists: Sequence[tuple[int, int, list[Any]]]) -> None:
+    def __init__(self, original: str, lists: Sequence[tuple[int, int, list[Constant]]]) -> None:
         self._original, self._spans = original, [(start, stop) for start, stop, _ in lists]
         self.text, self.lists = _replaced(original, self._spans), [items for _, _, items in lists]
 
@@ -114,14 +115,14 @@ class LongLists:
 
 
 def long_lists(text: str) -> LongLists | None:
-    """None: it has no such lists."""
+    """Returns the statement with a parameter for each long list of constants, or None if it has no such lists."""
     lists = [item for item in sql_text.lists(text, LONG_LIST) if _has_one_class(item[2])]
     return LongLists(text, lists) if lists and len(sql_text.statements(text)) == 1 else None
 
 
-def with_parameter_lists(statement: Statement, parameters: Parameters) -> tuple[Statement, list[Any]] | None:
-    """The same for long lists of parameters, IN (?, ?, ...), as SQLAlchemy writes them: the statement with one
-    parameter for each list, and its values. None: it has no such lists."""
+def with_parameter_lists(statement: Statement, parameters: Parameters) -> tuple[Statement, list[object]] | None:
+    """Does what long_lists() does for long lists of parameters, IN (?, ?, ...), as SQLAlchemy writes them. Returns the
+    statement with one parameter for each list, and its values; or None if it has no such lists."""
     if len(parameters) < LONG_LIST or statement.word not in ("", "SELECT", "WITH", "UPDATE", "DELETE", "INSERT"):
         return None
     parameter_types(statement.parameters, *passed_types(parameters))  # each must have a value
@@ -134,13 +135,14 @@ def with_parameter_lists(statement: Statement, parameters: Parameters) -> tuple[
     return (statement.with_parameters(replaced, len(values)), values) if replaced else None
 
 
-def _has_one_class(items: Sequence[Any]) -> bool:
+def _has_one_class(items: Sequence[object]) -> bool:
     classes = set(map(type, items)) - {None.__class__}
     return len(classes) == 1 or classes == {int, Decimal}
 
 
 def liftable(statement: Statement, fixed_columns: Collection[str]) -> Liftable:
-    """`fixed_columns`: names of columns in conditions of partial indexes."""
+    """Finds the constants that may become parameters. `fixed_columns`: names of columns in conditions of partial
+    indexes."""
     if not statement.is_plain or set(statement.parameters) != set(range(len(statement.parameters))):
         return Liftable()
     locations = {location for location, _ in _free(statement.node, fixed_columns)}
@@ -149,8 +151,9 @@ def liftable(statement: Statement, fixed_columns: Collection[str]) -> Liftable:
     return Liftable(numbers, len(statement.parameters))
 
 
-def unified(rows: list[tuple[Any, ...]]) -> list[tuple[Any, ...]]:
-    """The rows, with Decimal for whole numbers in columns that have decimals, too: one class for each column."""
+def unified(rows: Sequence[tuple[Constant, ...]]) -> Sequence[tuple[Constant, ...]]:
+    """Returns the rows, with Decimal for whole numbers in columns that have decimals, too: one class for each
+    column."""
     columns = list(zip(*rows, strict=True))
     mixed = [number for number, column in enumerate(columns) if {int, Decimal} <= set(map(type, column))]
     for number in mixed:
@@ -159,7 +162,7 @@ def unified(rows: list[tuple[Any, ...]]) -> list[tuple[Any, ...]]:
 
 
 def _replaced(text: str, spans: Sequence[tuple[int, int]], first: int = 1) -> str:
-    """The text with $1, $2, ... in place of the spans."""
+    """Returns the text with $1, $2, ... in place of the spans."""
     data, pieces, copied = text.encode(), list[bytes](), 0
     for number, (start, stop) in enumerate(spans, first):
         pieces += [data[copied:start], b"$%d" % number]
@@ -168,7 +171,7 @@ def _replaced(text: str, spans: Sequence[tuple[int, int]], first: int = 1) -> st
 
 
 def _original_position(original: str, spans: Sequence[tuple[int, int]], text: str, position: int) -> int:
-    """The position in the original text of one in `text`, which _replaced() made; characters from 1."""
+    """Returns the position in the original text of one in `text`, which _replaced() made; characters from 1."""
     offset, longer = len(text[: position - 1].encode()), 0
     for number, (start, stop) in enumerate(spans, 1):
         begin = start - longer
@@ -186,7 +189,7 @@ def _original_position(original: str, spans: Sequence[tuple[int, int]], text: st
 
 
 def _free(node: pg.Node, fixed: Collection[str]) -> Iterator[tuple[int, pg.A_Const]]:
-    """(location, constant)"""
+    """Yields (location, constant)."""
     if "SelectStmt" in node:
         yield from _of_query(node["SelectStmt"], fixed)
     elif (body := node.get("InsertStmt") or node.get("UpdateStmt") or node.get("DeleteStmt")) is not None:
@@ -215,7 +218,7 @@ def _of_query(body: pg.SelectStmt, fixed: Collection[str]) -> Iterator[tuple[int
 
 
 def _of_rows(body: pg.SelectStmt | pg.ChangeStmt, fixed: Collection[str]) -> Iterator[tuple[int, pg.A_Const]]:
-    """Of the clauses that say which rows a statement is about: WITH, FROM and WHERE."""
+    """Yields the free constants of the clauses that say which rows a statement is about: WITH, FROM and WHERE."""
     for common in body.get("withClause", {}).get("ctes", ()):
         yield from _free(common["CommonTableExpr"]["ctequery"], fixed)
     for source in (*body.get("fromClause", ()), *body.get("usingClause", ())):
@@ -256,7 +259,8 @@ def _of_condition(node: pg.Node, fixed: Collection[str]) -> Iterator[tuple[int, 
 
 
 def _of_assigned(node: pg.Node) -> Iterator[tuple[int, pg.A_Const]]:
-    """SET a = 5; also a = a + 5 if the constant is a whole number, whose type does not depend on its value."""
+    """Yields the constant of SET a = 5; also that of a = a + 5 if it is a whole number, whose type does not depend on
+    its value."""
     yield from _constants([node])
     if "A_Expr" in node and node["A_Expr"]["kind"] == "AEXPR_OP" and "lexpr" in node["A_Expr"]:
         sides = node["A_Expr"]["lexpr"], node["A_Expr"]["rexpr"]
@@ -272,7 +276,8 @@ def _constants(nodes: Sequence[pg.Node]) -> Iterator[tuple[int, pg.A_Const]]:
 
 
 def _cast_text(cast: pg.TypeCast) -> pg.A_Const | None:
-    """The constant in '2024-03-01'::date, as drivers write values. In DATE '2024-03-01' no parameter could stand."""
+    """Returns the constant in '2024-03-01'::date, as drivers write values. In DATE '2024-03-01' no parameter could
+    stand."""
     constant = cast["arg"].get("A_Const", {})
     type_name = cast["typeName"]
     is_plain = names_of(type_name["names"])[-1] in _CAST_TYPES and not {"typmods", "arrayBounds"} & type_name.keys()

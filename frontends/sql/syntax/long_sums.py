@@ -26,8 +26,8 @@ _PLUS = ord("+")
 
 
 def grouped(text: str) -> tuple[str, list[int]] | None:
-    """(text with parentheses around the groups, bytes of UTF-8 at which they were inserted). None: it has no such
-    sum."""
+    """Returns (text with parentheses around the groups, bytes of UTF-8 at which they were inserted). Returns None if it
+    has no such sum."""
     if text.count("+") <= MOST_TERMS:
         return None
     data, tokens = text.encode(), sql_text.tokens(text)

@@ -16,7 +16,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeGuard, TypeVar
+from typing import TYPE_CHECKING, TypeGuard, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -36,6 +36,8 @@ from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_
 from phantomdb.frontends.sql.syntax.hints import instead
 
 if TYPE_CHECKING:
+    from decimal import Decimal
+
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 T = TypeVar("T")
@@ -154,7 +156,7 @@ def _is_node(item: object) -> TypeGuard[pg.Node]:
 
 
 def query_of(values: list[pg.Node], relation: pg.RangeVar | None = None) -> pg.Node:
-    """SELECT values [FROM relation]"""
+    """Returns SELECT values [FROM relation]."""
     select: pg.SelectStmt = {
         "targetList": [{"ResTarget": {"val": value}} for value in values],
         "limitOption": "LIMIT_OPTION_DEFAULT",
@@ -205,7 +207,7 @@ class Statement(Struct, dict=True):
         return trees[0]["stmt"]
 
     def require_syntax(self) -> None:
-        """SyntaxFailure and StatementTooComplex, as of `node`."""
+        """Raises SyntaxFailure or StatementTooComplex if `node` would."""
         if self.constant_rows is not None:
             with suppress(QueryError):  # the whole text gives it the right position
                 Statement(row_text(self.text)).require_syntax()
@@ -213,7 +215,7 @@ class Statement(Struct, dict=True):
         _ = self.node
 
     @cached_property
-    def constant_rows(self) -> list[tuple[Any, ...]] | None:
+    def constant_rows(self) -> list[tuple[int | Decimal | str | bool | None, ...]] | None:
         """The rows of an INSERT that ends with several rows of constants, which need not be parsed."""
         lifted = sql_text.lift(self.text) if self.word == "INSERT" else None
         return lifted[2] if lifted is not None and lifted[0].endswith(sql_text.ROWS) else None
@@ -224,7 +226,7 @@ class Statement(Struct, dict=True):
         return kind_of(self.node)
 
     def inner(self, node: pg.Node) -> Statement:
-        """A statement inside this one, as in EXPLAIN, with the text, locations and parameters of the whole."""
+        """Returns a statement inside this one, as in EXPLAIN, with the text, locations and parameters of the whole."""
         statement = Statement(self.text, self.start)
         statement.word, statement.node = kind_of(node).removesuffix("Stmt").upper(), node
         statement._parsed = self._parsed
@@ -254,7 +256,7 @@ class Statement(Struct, dict=True):
         return () if is_routine else written
 
     def parameter_lists(self) -> Iterator[tuple[int, int, list[int]]]:
-        """(start, stop, numbers) of each list behind IN that holds only parameters."""
+        """Yields (start, stop, numbers) of each list behind IN that holds only parameters."""
         data = self._parsed.text.encode()
         words = {start for kind, start, _ in sql_text.tokens(self._parsed.text) if kind == sql_text.WORD}
         for match in _PARAMETER_LIST.finditer(data):
@@ -262,8 +264,8 @@ class Statement(Struct, dict=True):
                 yield *match.span(1), [int(item.strip()[1:]) for item in match[1].split(b",")]
 
     def with_parameters(self, parts: Iterable[tuple[int, int, int]], count: int) -> Statement:
-        """The statement with a parameter in place of some parts, (start, stop, number) of each, and with `count`
-        parameters in their order. All locations stay."""
+        """Returns the statement with a parameter in place of some parts, (start, stop, number) of each, and with
+        `count` parameters in their order. All locations stay."""
         data = bytearray(self._parsed.text.encode())
         for start, stop, number in parts:
             data[start:stop] = (b"$%d" % number).ljust(stop - start)
@@ -277,7 +279,7 @@ class Statement(Struct, dict=True):
         return self._parsed.is_collection
 
     def is_enforced(self, location: int) -> bool:
-        """Whether the constraint at `location` is enforced; NOT ENFORCED turns that off."""
+        """Returns whether the constraint at `location` is enforced; NOT ENFORCED turns that off."""
         return location not in self._parsed.not_enforced
 
     @cached_property
@@ -313,7 +315,8 @@ class Statement(Struct, dict=True):
         ]
 
     def words(self, longer_than: int = 0) -> Iterator[str]:
-        """The words and quoted names of the parser's text, as far as they are needed; `longer_than`: in bytes."""
+        """Returns the words and quoted names of the parser's text, as far as they are needed; `longer_than`: in
+        bytes."""
         data = self._parsed.text.encode()
         return (
             data[start:stop].decode()
@@ -322,7 +325,7 @@ class Statement(Struct, dict=True):
         )
 
     def position(self, location: int | None) -> int | None:
-        """The position that a location in the parser's text has in the whole text: characters from 1."""
+        """Returns the position that a location in the parser's text has in the whole text: characters from 1."""
         if location is None:
             return None
         written = self._written(location)
@@ -336,14 +339,14 @@ class Statement(Struct, dict=True):
         return written + location - parsed
 
     def with_replaced(self, parts: Iterable[tuple[int, int, str]]) -> str:
-        """The user's text with some parts replaced: (start, stop, new text) of each, by locations."""
+        """Returns the user's text with some parts replaced: (start, stop, new text) of each, by locations."""
         data = self.text.encode()
         for start, stop, text in sorted(parts, reverse=True):
             data = data[: self._written(start)] + text.encode() + data[self._written(stop) :]
         return data.decode()
 
     def between(self, start: int, stop: int | None = None) -> str:
-        """The user's text between two locations."""
+        """Returns the user's text between two locations."""
         data = self.text.encode()
         return data[self._written(start) : None if stop is None else self._written(stop)].decode().strip()
 
@@ -375,7 +378,7 @@ class Statement(Struct, dict=True):
 
 
 def row_text(text: str) -> str:
-    """The text of an INSERT of constant rows, with one row of parameters in their place."""
+    """Returns the text of an INSERT of constant rows, with one row of parameters in their place."""
     tokens = sql_text.tokens(text)
     data = text.encode()
     values = next(number for number, (_, start, stop) in enumerate(tokens) if data[start:stop].upper() == b"VALUES")
@@ -391,7 +394,7 @@ def row_text(text: str) -> str:
 
 
 def split(text: str) -> list[Statement]:
-    """The statements of a text; a comment alone is not a statement."""
+    """Returns the statements of a text; a comment alone is not a statement."""
     if len(text) > MAX_TEXT_CHARACTERS:
         raise StatementTooComplex(f"a statement may have {MAX_TEXT_CHARACTERS} characters, not {len(text)}")
     if "\x00" in text:
@@ -408,7 +411,7 @@ def split(text: str) -> list[Statement]:
 
 
 def _cut(text: str, spans: list[tuple[int, int]]) -> list[Statement]:
-    """`spans` count bytes."""
+    """Returns the statements at `spans`, which count bytes."""
     data = text.encode()
     result, characters, counted = [], 0, 0
     for start, stop in spans:

@@ -73,8 +73,8 @@ _UNSUPPORTED = {"on_error", "default", "log_verbosity", "reject_limit"}
 
 
 def paths_of(text: str, parameters: Parameters) -> list[tuple[str, bool]]:
-    """(path, whether it is read) of each COPY of the text that names one and of each read_file(), in the order of their
-    use. Empty if no COPY names a path. May raise SyntaxFailure or FeatureNotSupported."""
+    """Returns (path, whether it is read) of each COPY of the text that names one and of each read_file(), in the order
+    of their use. Empty if no COPY names a path. May raise SyntaxFailure or FeatureNotSupported."""
     paths, has_copy = [], False
     for statement in split(text):
         read = paths_read_by(statement, parameters)
@@ -89,7 +89,8 @@ def paths_of(text: str, parameters: Parameters) -> list[tuple[str, bool]]:
 
 
 def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters: Parameters) -> Result:
-    """SyntaxFailure, FeatureNotSupported, InsufficientPrivilege, and what reading, writing and inserting raise."""
+    """Runs COPY. Raises SyntaxFailure, FeatureNotSupported, InsufficientPrivilege, and what reading, writing and
+    inserting raise."""
     if "is_program" in node:
         raise FeatureNotSupported("COPY with PROGRAM")
     file, parameters = _file(statement, node.get("filename"), parameters)
@@ -120,8 +121,8 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
 
 
 def stream_of(sql: BaseSqlSession, statement: Statement) -> tuple[bool, bool, int] | None:
-    """(whether it reads, whether it is binary, number of columns) of COPY FROM STDIN or TO STDOUT; None for another
-    COPY. Raises what is wrong with the statement before any data."""
+    """Returns (whether it reads, whether it is binary, number of columns) of COPY FROM STDIN or TO STDOUT; None for
+    another COPY. Raises what is wrong with the statement before any data."""
     node = statement.node["CopyStmt"]
     if "filename" in node:
         return None
@@ -149,7 +150,7 @@ def _load_nothing(sql: BaseSqlSession, statement: Statement, table: Table, colum
 
 
 def _stated(sql: BaseSqlSession, node: pg.CopyStmt) -> FileFormat:
-    """The format that the options state. A client's own data is in its encoding."""
+    """Returns the format that the options state. A client's own data is in its encoding."""
     options, is_read = node.get("options", []), "is_from" in node
     encoding = "UTF8" if "filename" in node else sql.session.settings.values.get("client_encoding", "UTF8")
     file_format = (
@@ -163,7 +164,7 @@ def _stated(sql: BaseSqlSession, node: pg.CopyStmt) -> FileFormat:
 
 
 def _target(sql: BaseSqlSession, node: pg.CopyStmt) -> tuple[Table | None, list[str]]:
-    """The table, unless there is a query, and the columns that are named."""
+    """Returns the table, unless there is a query, and the columns that are named."""
     columns = [text_of(item) for item in node.get("attlist", ())]
     if "query" in node:
         return None, columns
@@ -183,7 +184,8 @@ def _stored_names(table: Table) -> list[str]:
 
 
 def _source(statement: Statement, table: Table | None, columns: list[str], file_format: FileFormat) -> Statement:
-    """The query of COPY TO. PostgreSQL's formats go by position and have no generated columns, as in COPY FROM."""
+    """Returns the query of COPY TO. PostgreSQL's formats go by position and have no generated columns, as in COPY
+    FROM."""
     node = statement.node["CopyStmt"]
     if table is None:
         return statement.inner(node["query"])
@@ -199,7 +201,7 @@ def _source(statement: Statement, table: Table | None, columns: list[str], file_
 
 
 def _file(statement: Statement, name: str | None, parameters: Parameters) -> tuple[str | IO[bytes], Parameters]:
-    """(path or open file, the parameters with None in its place)"""
+    """Returns (path or open file, the parameters with None in its place)."""
     if name is None and not parameters:
         raise FeatureNotSupported("STDIN and STDOUT outside the shell; pass an open file as a parameter (FROM ?)")
     if name is not None and not name.startswith(MARK):
@@ -219,8 +221,8 @@ def _file(statement: Statement, name: str | None, parameters: Parameters) -> tup
     return file, others
 
 
-def check_file(file: Any) -> None:
-    """DatatypeMismatch: it is not an open binary file."""
+def check_file(file: object) -> None:
+    """Raises DatatypeMismatch unless `file` is an open binary file."""
     if not (hasattr(file, "read") or hasattr(file, "write")) or isinstance(file, io.TextIOBase):
         raise DatatypeMismatch(
             "COPY takes a path or an open binary file, not "
@@ -229,7 +231,8 @@ def check_file(file: Any) -> None:
 
 
 def _dialect_of(nodes: list[pg.Node]) -> Dialect | None:
-    """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
+    """Returns what the options say of a file whose format is detected (FORMAT auto and excel). Returns None if they
+    define the format."""
     from phantomdb.core.files.detection.source import Dialect
 
     kind = next(
@@ -309,7 +312,7 @@ def _load(
 
 
 def _types(table: Table, names: Sequence[str]) -> list[Type]:
-    """FeatureNotSupported: one is a field of a collection."""
+    """Returns the types of the columns. Raises FeatureNotSupported if one is a field of a collection."""
     columns = [table.column(name) or table.column(name.lower()) for name in names]
     if table.is_flexible or None in columns:
         raise FeatureNotSupported(f'this COPY needs declared columns of "{table.name}"')
@@ -319,7 +322,7 @@ def _types(table: Table, names: Sequence[str]) -> list[Type]:
 def _filtered(
     sql: BaseSqlSession, statement: Statement, table: Table, names: Sequence[str], batches: Iterator[Batch]
 ) -> Iterator[Batch]:
-    """The rows for which the statement's WHERE holds. It may name the columns that the file has."""
+    """Returns the rows for which the statement's WHERE holds. It may name the columns that the file has."""
     condition = statement.node["CopyStmt"].get("whereClause")
     if condition is None:
         return batches
@@ -386,7 +389,7 @@ def _format(nodes: list[pg.Node], is_read: bool, encoding: str) -> FileFormat:
 
 
 def _columns_of(node: pg.Node) -> tuple[str, ...]:
-    """The columns that an option names, or *."""
+    """Returns the columns that an option names, or *."""
     argument = node["DefElem"].get("arg", {})
     if "A_Star" in argument:
         return ("*",)

@@ -32,7 +32,8 @@ def kept_rows(
     types: Mapping[str, Type],
     batches: Iterator[Batch],
 ) -> Iterator[Batch]:
-    """`types`: of the columns of the batches. The errors of binding are raised at once."""
+    """Returns the batches with only the rows for which the condition holds. `types`: of the columns of the batches. The
+    errors of binding are raised at once."""
     queries = sql.binder(statement, ())
     with sql.binding(queries.names):
         bound = ExpressionBinder(queries, Columns.of(table).scope, WHERE).condition(condition, "WHERE")

@@ -62,7 +62,7 @@ class Cursor:
         return record(*self.columns)
 
     def fetch(self, numbers: range) -> list[Row]:
-        """The rows that move() has named."""
+        """Returns the rows that move() has named."""
         rows = [self._rows[number - 1] for number in numbers]
         return [row[:-1] for row in rows] if self.table else rows
 
@@ -77,7 +77,7 @@ class Cursor:
         }
 
     def outlives(self, is_committed: bool) -> bool:
-        """Whether the cursor stays open after the end of a transaction."""
+        """Returns whether the cursor stays open after the end of a transaction."""
         self._is_lasting = self._is_lasting or (self._is_held and is_committed)
         return self._is_lasting
 
@@ -100,7 +100,7 @@ class Cursor:
         return numbers
 
     def row_key(self) -> bytes | None:
-        """The key of the current row; None: the cursor is not on a row."""
+        """Returns the key of the current row, or None if the cursor is not on a row."""
         return cast(bytes, self._rows[self.position - 1][-1]) if 0 < self.position <= self.count else None
 
 
@@ -113,7 +113,7 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Re
 
 
 def _declare(sql: BaseSqlSession, statement: Statement, node: pg.DeclareCursorStmt, parameters: Parameters) -> Result:
-    """DECLARE name CURSOR FOR query. DuplicateCursor, NoActiveTransaction, and errors of the query."""
+    """Runs DECLARE name CURSOR FOR query. Raises DuplicateCursor, NoActiveTransaction, and errors of the query."""
     if node["options"] & _BINARY and not sql.configuration.converts_text:
         raise FeatureNotSupported("BINARY cursors outside PostgreSQL's protocol", position=location_of(node["query"]))
     declare(sql, node["portalname"], statement.inner(node["query"]), parameters, node["options"])
@@ -121,7 +121,7 @@ def _declare(sql: BaseSqlSession, statement: Statement, node: pg.DeclareCursorSt
 
 
 def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parameters, options: int = 0) -> Cursor:
-    """Opens a cursor. DuplicateCursor, NoActiveTransaction, and errors of the query."""
+    """Opens a cursor. Raises DuplicateCursor, NoActiveTransaction, and errors of the query."""
     session = sql.session
     if name in session.cursors:
         raise DuplicateCursor(f'cursor "{name}" already exists')
@@ -147,7 +147,8 @@ _OTHER_ROWS = frozenset("distinctClause groupClause havingClause valuesLists wit
 
 
 def with_row_keys(query: Statement) -> Statement | None:
-    """The query with the `ctid` of each row as its last column; None: its rows cannot be those of one table."""
+    """Returns the query with the `ctid` of each row as its last column, or None if its rows cannot be those of one
+    table."""
     body = query.node.get("SelectStmt", {})
     sources = body.get("fromClause", [])
     if len(sources) != 1 or "RangeVar" not in sources[0] or _OTHER_ROWS & body.keys() or "larg" in body:
@@ -159,13 +160,15 @@ def with_row_keys(query: Statement) -> Statement | None:
 
 
 def table_read_by(sql: BaseSqlSession, query: Statement) -> str:
-    """The name of the relation of a query that with_row_keys() accepts. Raises a QueryError if that is no table."""
+    """Returns the name of the relation of a query that with_row_keys() accepts. Raises a QueryError if that is no
+    table."""
     relation = query.node["SelectStmt"]["fromClause"][0]["RangeVar"]
     return sql.names().table(relation["relname"], relation.get("schemaname", "")).name
 
 
 def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) -> tuple[Statement, str]:
-    """The query with the `ctid` of each row, and the name of its table; "": its rows are not those of one table."""
+    """Returns the query with the `ctid` of each row, and the name of its table. If its rows are not those of one table,
+    it returns the query as it is, and ""."""
     if (keyed := with_row_keys(query)) is None:
         return query, ""
     try:
@@ -177,7 +180,8 @@ def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) ->
 
 
 def current_key(sql: BaseSqlSession, name: str, table: str) -> bytes:
-    """The key of the row that a cursor over the table is on. May raise UndefinedCursor or InvalidCursorState."""
+    """Returns the key of the row that a cursor over the table is on. May raise UndefinedCursor or
+    InvalidCursorState."""
     cursor = find(sql, name)
     if cursor.table != table:
         raise InvalidCursorState(f'cursor "{name}" is not a simply updatable scan of table "{table}"')
@@ -198,7 +202,7 @@ def cursor_and_table(statement: Statement) -> tuple[str, str]:
 
 
 def at_row(statement: Statement, key: pg.Node) -> Statement:
-    """An UPDATE or DELETE of the row whose key is the value of an expression."""
+    """Returns an UPDATE or DELETE of the row whose key is the value of an expression."""
     relation = _change(statement)["relation"]
     alias = relation.get("alias", {}).get("aliasname", relation["relname"])
     same: pg.Node = {
@@ -215,7 +219,7 @@ def at_row(statement: Statement, key: pg.Node) -> Statement:
 
 
 def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> tuple[Statement, Parameters]:
-    """UPDATE or DELETE ... WHERE CURRENT OF, by the key of the row. Raises as current_key()."""
+    """Returns UPDATE or DELETE ... WHERE CURRENT OF, by the key of the row. Raises as current_key()."""
     key = current_key(sql, *cursor_and_table(statement))
     keyed = at_row(statement, {"ParamRef": {"number": len(statement.parameters) + 1}})
     if isinstance(parameters, Mapping):
@@ -226,7 +230,7 @@ def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters
 
 
 def _fetch(sql: BaseSqlSession, node: pg.FetchStmt) -> Result:
-    """FETCH and MOVE. UndefinedCursor, CursorNotScrollable."""
+    """Runs FETCH and MOVE. Raises UndefinedCursor or CursorNotScrollable."""
     cursor = find(sql, node["portalname"])
     numbers = cursor.move(node["direction"], node.get("howMany", 0))
     if "ismove" in node:
@@ -235,7 +239,7 @@ def _fetch(sql: BaseSqlSession, node: pg.FetchStmt) -> Result:
 
 
 def _close(sql: BaseSqlSession, node: pg.ClosePortalStmt) -> Result:
-    """CLOSE name, CLOSE ALL"""
+    """Runs CLOSE name and CLOSE ALL."""
     if "portalname" not in node:
         sql.session.cursors.clear()
         return Result(tag="CLOSE CURSOR ALL")

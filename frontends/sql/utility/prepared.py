@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import DuplicateStatement, SyntaxFailure, UndefinedStatement
 from phantomdb.core.plans.builder import type_of_value
@@ -30,8 +30,8 @@ def run_prepare(sql: BaseSqlSession, statement: Statement, node: pg.PrepareStmt,
 
 def prepared_call(
     sql: BaseSqlSession, statement: Statement, node: pg.ExecuteStmt, parameters: Parameters
-) -> tuple[Statement, list[Any]]:
-    """The statement EXECUTE means, and its values."""
+) -> tuple[Statement, list[object]]:
+    """Returns the statement EXECUTE means, and its values."""
     name, arguments = node["name"], node.get("params", [])
     prepared = sql.prepared.get(name)
     if prepared is None:

@@ -53,7 +53,7 @@ _VACUUM_OPTIONS = _ANALYZE_OPTIONS | {
 
 
 def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
-    """Runs a statement, and raises its errors. FeatureNotSupported: it has no handler."""
+    """Runs a statement, and raises its errors. Raises FeatureNotSupported if it has no handler."""
     kind, fields = part(statement.node)
     handler = _HANDLERS.get(kind)
     if handler is None:
@@ -103,7 +103,7 @@ def _transaction(
 
 
 def _end(sql: BaseSqlSession, word: str, *, is_chained: bool) -> Result:
-    """COMMIT and ROLLBACK. Chained: the next transaction begins at once, with the same modes."""
+    """Runs COMMIT and ROLLBACK. Chained: the next transaction begins at once, with the same modes."""
     session = sql.session
     if not session.in_transaction:
         if is_chained:
@@ -137,7 +137,8 @@ def _set_constraints(
 
 
 def _constraints(sql: BaseSqlSession, relation: pg.RangeVar) -> list[tuple[int, str]]:
-    """(table, name) of the constraints with a name. UndefinedObject; WrongObjectType: one cannot be deferred."""
+    """Returns (table, name) of the constraints with a name. Raises UndefinedObject, or WrongObjectType if one cannot be
+    deferred."""
     names, name, position = sql.names(), relation["relname"], relation.get("location")
     matches = []
     for number in names.path(relation.get("schemaname", ""), position):
@@ -160,7 +161,7 @@ def _constraints(sql: BaseSqlSession, relation: pg.RangeVar) -> list[tuple[int, 
 
 
 def _lock(sql: BaseSqlSession, _statement: Statement, node: pg.LockStmt, _parameters: Parameters) -> Result:
-    """LOCK TABLE. It is no query, so it does not fix the transaction's snapshot."""
+    """Runs LOCK TABLE. It is no query, so it does not fix the transaction's snapshot."""
     from phantomdb.core.query.sessions.table_locks import lock_table
 
     def work(rows: RowTransaction) -> None:
@@ -203,7 +204,7 @@ def _discard(sql: BaseSqlSession, _statement: Statement, node: pg.DiscardStmt, _
 
 
 def _vacuum(sql: BaseSqlSession, _statement: Statement, node: pg.VacuumStmt, _parameters: Parameters) -> Result:
-    """VACUUM and ANALYZE of the tables named, or else of all of the database."""
+    """Runs VACUUM and ANALYZE of the tables named, or else of all of the database."""
     tag = "VACUUM" if "is_vacuumcmd" in node else "ANALYZE"
     is_vacuum = tag == "VACUUM"
     options = settings.options_of(node.get("options", []), _VACUUM_OPTIONS if is_vacuum else _ANALYZE_OPTIONS, tag)
@@ -225,7 +226,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: pg.VacuumStmt, _pa
 
 
 def _vacuumed(names: Names, item: pg.VacuumRelation) -> Table:
-    """The table of an item. ANALYZE always takes all columns, whichever are named."""
+    """Returns the table of an item. ANALYZE always takes all columns, whichever are named."""
     table = table_of(names, item["relation"])
     for name in map(text_of, item.get("va_cols", ())):
         if table.column(name) is None:
@@ -266,7 +267,7 @@ def _notification(sql: BaseSqlSession, statement: Statement, _node: object, _par
 
 
 def _do(sql: BaseSqlSession, statement: Statement, node: pg.DoStmt, _parameters: Parameters) -> Result:
-    """DO: runs a block, in a transaction of its own if none is open."""
+    """Runs DO, in a transaction of its own if none is open."""
     options = {item["DefElem"]["defname"]: item["DefElem"]["arg"]["String"]["sval"] for item in node["args"]}
     if options.get("language", "plpgsql") != "plpgsql":
         raise FeatureNotSupported(f"DO in LANGUAGE {options['language']} is not supported")
@@ -281,7 +282,7 @@ def _do(sql: BaseSqlSession, statement: Statement, node: pg.DoStmt, _parameters:
 
 
 def _call(sql: BaseSqlSession, statement: Statement, node: pg.CallStmt, parameters: Parameters) -> Result:
-    """A procedure, in a transaction of its own where there is none."""
+    """Runs CALL, in a transaction of its own if none is open."""
     from phantomdb.frontends.sql import texts
     from phantomdb.frontends.sql.routines.run import run_call
 

@@ -22,12 +22,13 @@ _PARTS = ("->", "#>")
 
 
 def keeps_text() -> bool:
-    """Whether the statement that is being bound may use the type json that keeps its text."""
+    """Returns whether the statement that is being bound may use the type json that keeps its text."""
     return not context.current().has_older_nodes
 
 
 def reads_text(builder: Builder, argument: plan.Expression) -> bool:
-    """Whether a function of json reads this argument as a text. A program's document has an order of keys to keep."""
+    """Returns whether a function of json reads this argument as a text. A program's document has an order of keys to
+    keep."""
     is_stored_document = argument.type.kind in (Kind.JSON, Kind.ANY) and not builder.is_programs_document(argument)
     return keeps_text() and not is_stored_document
 
@@ -74,7 +75,8 @@ def call(builder: Builder, name: str, arguments: Sequence[plan.Expression], posi
 
 
 def _as_written(builder: Builder, arrays: Sequence[plan.Expression], position: int | None) -> list[plan.Expression]:
-    """The arguments of json_object(). A quoted literal gets the dimensions that it has: one, or two if it is alone."""
+    """Returns the arguments of json_object(). A quoted literal gets the dimensions that it has: one, or two if it is
+    alone."""
     texts = values.array(TEXT)
     typed = [builder.cast(item, texts, position=position) if is_untyped(item) else item for item in arrays]
     too_deep = values.array(values.array(texts) if len(arrays) == 1 else texts)

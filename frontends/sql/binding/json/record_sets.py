@@ -43,7 +43,8 @@ def bind(
     definitions: list[pg.Node],
     position: int | None,
 ) -> tuple[plan.Project, NamedColumns]:
-    """The rows of the function, with the columns that are defined after it. FeatureNotSupported: it takes none."""
+    """Returns the rows of the function, with the columns that are defined after it. Raises FeatureNotSupported if it
+    takes none."""
     if function not in TYPING and builder.kind_of(function, len(arguments)) is None:
         raise UndefinedFunction(f"function {function} does not exist", position=position)
     if function not in TYPING or len(arguments) != 1:
@@ -66,8 +67,8 @@ def populated(
     definitions: list[pg.Node],
     position: int | None,
 ) -> tuple[plan.Project, NamedColumns]:
-    """The rows of the type of the first argument, whose fields fill in for members that are missing. If that type has
-    no name, the definitions give the columns."""
+    """Returns the rows of the type of the first argument, whose fields fill in for members that are missing. If that
+    type has no name, the definitions give the columns."""
     builder, defined = binder.builder, _defined(binder.queries.names, definitions)
     are_several = function in POPULATING_SEVERAL
     if _is_any_record(arguments[0]):
@@ -100,7 +101,7 @@ def _within_domains(catalog: Catalog, fields: list[plan.Expression], row: Compos
 
 
 def _is_any_record(node: pg.Node) -> bool:
-    """Whether it is NULL::record, which tells no fields."""
+    """Returns whether it is NULL::record, which tells no fields."""
     cast = node.get("TypeCast")
     return (
         cast is not None and name_of_type(cast["typeName"]) == "record" and "isnull" in cast["arg"].get("A_Const", ())
@@ -110,7 +111,7 @@ def _is_any_record(node: pg.Node) -> bool:
 def populated_value(
     binder: BaseExpressionBinder, function: str, arguments: list[pg.Node], position: int | None
 ) -> plan.Expression:
-    """The same in an expression: a row."""
+    """Binds jsonb_populate_record() and its like in an expression, where the value is a row."""
     if _is_any_record(arguments[0]):
         raise FeatureNotSupported(f"could not determine row type for result of {function}", position=position)
     builder, (base, source) = binder.builder, binder.bind_all(arguments)
@@ -123,7 +124,7 @@ def populated_value(
 
 
 def _document(builder: Builder, function: str, source: plan.Expression, position: int | None) -> plan.Expression:
-    """The argument as json or as jsonb, whichever the function reads."""
+    """Returns the argument as json or as jsonb, whichever the function reads."""
     reads_text = function.startswith("json_") and json_calls.reads_text(builder, source)
     return builder.cast(source, JSON_TEXT if reads_text else JSON, position=position)
 
@@ -172,8 +173,8 @@ def _members(
 def _typed(
     builder: Builder, part: plan.Expression, text: plan.Expression, type_: Type, base: plan.Expression | None = None
 ) -> plan.Expression:
-    """A part of a document as a value of the type. `text`: the part as ->> gives it. `base`: a row whose fields fill in
-    for missing members."""
+    """Returns a part of a document as a value of the type. `text`: the part as ->> gives it. `base`: a row whose fields
+    fill in for missing members."""
     is_null = plan.Call(BOOL, "is null", (text,))
     if type_.is_json:
         return plan.Case(type_, ((is_null, plan.Literal(type_, None)),), builder.cast(part, type_))

@@ -51,7 +51,7 @@ Options: TypeAlias = "Mapping[str, pg.DefElem]"
 
 
 def bind_create_aggregate(ddl: DdlContext, node: pg.DefineStmt) -> None:
-    """DefineStmt of an aggregate."""
+    """Binds CREATE AGGREGATE."""
     only(ddl, node, "kind", "defnames", "args", "definition", "oldstyle", "replace")
     name, options = QualifiedName.joined(ddl.names, names_of(node["defnames"])), _options(ddl, node)
     for required in ("stype", "sfunc"):
@@ -104,7 +104,7 @@ def _options(ddl: DdlContext, node: pg.DefineStmt) -> Options:
 
 
 def _parameters(node: pg.DefineStmt, options: Options) -> Sequence[pg.Node]:
-    """Those in the parentheses after the name, or BASETYPE of the old syntax."""
+    """Returns the parameters in the parentheses after the name, or BASETYPE of the old syntax."""
     if ("oldstyle" in node) is not ("basetype" in options):
         raise InvalidFunctionDefinition("an aggregate needs either a list of input types or basetype")
     if "oldstyle" not in node:
@@ -129,7 +129,7 @@ def _path(option: pg.DefElem) -> list[str]:
 
 
 def _transition(ddl: DdlContext, options: Options, prefix: str, declared: Sequence[Type]) -> tuple[Transition, Type]:
-    """The options that begin with `prefix`, and the type of the result."""
+    """Returns the transition that the options with `prefix` define, and the type of the result."""
     own = {name: options[prefix + name] for name in (*_OF_TRANSITION, "invfunc") if prefix + name in options}
     state, domain = declared_type(ddl.names, _type_name(own["stype"]))
     state = without_parameters(state)
@@ -178,7 +178,7 @@ def _call(ddl: DdlContext, option: pg.DefElem, types: Sequence[Type]) -> Bound:
 
 
 def _step(ddl: DdlContext, option: pg.DefElem, types: Sequence[Type]) -> Bound:
-    """A function that takes the state first, and returns the next state."""
+    """Binds a function that takes the state first, and returns the next state."""
     bound = _call(ddl, option, types)
     if not same_shape(bound.value.type, _probe(types[0])):
         raise DatatypeMismatch(f"return type of {option['defname']} {'.'.join(_path(option))} is not {types[0]}")
@@ -187,7 +187,7 @@ def _step(ddl: DdlContext, option: pg.DefElem, types: Sequence[Type]) -> Bound:
 
 @cache
 def _probes() -> dict[str, Type]:
-    """By the name of the polymorphic type."""
+    """Returns the probes by the names of the polymorphic types."""
     probes: dict[str, Type] = {}
     for number, family in enumerate(dict.fromkeys(POLYMORPHIC_FAMILIES.values()), 1):
         element = enumerated(Enumeration(-number, 0, family.elements[0]))
@@ -204,5 +204,5 @@ def _probe(type_: Type) -> Type:
 
 
 def _declared(type_: Type) -> Type:
-    """The inverse of _probe()."""
+    """Returns the polymorphic type that a probe stands in for: the inverse of _probe()."""
     return next((polymorphic(name) for name, probe in _probes().items() if probe == type_), type_)

@@ -16,7 +16,7 @@ from phantomdb.core.errors.statements import NullValueNotAllowed
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import TEXT, Type
+from phantomdb.core.values import TEXT, Type, Value
 from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
@@ -25,13 +25,13 @@ from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.syntax.parse import Statement
 
 CACHED_FOLDS = 256
-Row = tuple[Any, ...]
+Row = tuple[Value, ...]
 
 
 class _State(NamedTuple):
     """`row_count`: the rows that are in `value`."""
 
-    value: Any
+    value: Value
     row_count: int = 0
 
 
@@ -57,7 +57,8 @@ class _Fold:
         return _State(None if text is None else caster(TEXT, self._types[0])(text))
 
     def add(self, state: _State, rows: Sequence[Row]) -> _State:
-        """A strict function skips rows with a NULL. Without an initial value it begins with the first other row."""
+        """Returns the state after the rows. A strict function skips rows with a NULL. Without an initial value it
+        begins with the first other row."""
         (value, count), (step, is_strict) = state, self._step
         for row in rows:
             if is_strict and any(argument is None for argument in row):
@@ -72,7 +73,8 @@ class _Fold:
         return _State(value, count)
 
     def remove(self, state: _State, row: Row) -> _State | None:
-        """None: the aggregate has no inverse function, or that gives up."""
+        """Returns the state without the row, or None if the aggregate has no inverse function or that function gives
+        up."""
         if self._inverse is None:
             return None
         if self._inverse.is_strict and any(argument is None for argument in row):
@@ -82,7 +84,7 @@ class _Fold:
         value = self._inverse.evaluate((state.value, *row))
         return None if value is None else _State(value, state.row_count - 1)
 
-    def result(self, state: _State) -> Any:
+    def result(self, state: _State) -> object:
         if self._final is None or (self._final.is_strict and state.value is None):
             return state.value
         return self._final.evaluate((state.value, *[None] * (len(self._of_final) - 1)))
@@ -102,7 +104,7 @@ class _Folds(Bounded[Hashable, _Fold]):
 
 def fold(
     sql: BaseSqlSession, function: Function, arguments: Sequence[Any], attempt: Attempt | None
-) -> tuple[_State | None, Any]:
+) -> tuple[_State | None, object]:
     """Does one action of the class _Fold of core/functions/routines.py. Returns the new state, and what the action
     gives. Raises the errors of the aggregate's functions."""
     if attempt is not None:

@@ -66,8 +66,8 @@ class Bound(NamedTuple):
 
 
 def support_named(queries: BaseQueryBinder, path: Sequence[str], values: list[plan.Expression]) -> Bound:
-    """The call of the function that CREATE AGGREGATE names. Raises UndefinedFunction, and DatatypeMismatch if the
-    function needs its arguments converted or returns a set."""
+    """Returns the call of the function that CREATE AGGREGATE names. Raises UndefinedFunction, and DatatypeMismatch if
+    the function needs its arguments converted or returns a set."""
     bound = _of_user(queries, functions_named(queries.names, path), values)
     if bound is None and is_reached(queries.names, path):
         bound = _built_in(queries, path[-1], values)
@@ -77,7 +77,7 @@ def support_named(queries: BaseQueryBinder, path: Sequence[str], values: list[pl
 
 
 def call_of(queries: BaseQueryBinder, support: Support, values: list[plan.Expression]) -> Bound:
-    """The call of a function that an aggregate has stored. Raises as support_named()."""
+    """Returns the call of a function that an aggregate has stored. Raises as support_named()."""
     function = queries.names.catalog.get(support.function)
     if isinstance(function, Function):
         bound = _of_user(queries, [function], values)
@@ -130,7 +130,7 @@ def _require_unconverted(name: str, values: Sequence[plan.Expression], taken: Se
 
 @cache
 def _expressions() -> dict[str, Function]:
-    """The functions of PostgreSQL that are expressions here. Each has the type of its expression."""
+    """Returns the functions of PostgreSQL that are expressions here. Each has the type of its expression."""
     found: dict[str, Function] = {}
 
     def define(name: str, types: Sequence[Type], text: str, *, is_strict: bool = True) -> None:
