@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
-from phantomdb.core.errors.statements import DuplicateColumn, QueryError
+from phantomdb.core.errors.statements import DuplicateColumn, FeatureNotSupported, QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
 from phantomdb.core.plans.rewrite import walk
@@ -168,5 +168,10 @@ def _has_numerics(value: plan.Expression) -> bool:
 
 def path_of(target: pg.ResTarget | pg.IndexElem, alias: str) -> Path:
     """Returns the path of a field that SET or INSERT names; the name of the collection may come first."""
-    names = (target["name"], *(text_of(step) for step in target.get("indirection", ())))
+    steps = target.get("indirection", ())
+    if any("String" not in step for step in steps):
+        raise FeatureNotSupported(
+            "a field of a collection takes no subscript here; assign the whole field", position=target.get("location")
+        )
+    names = (target["name"], *map(text_of, steps))
     return names[1:] if len(names) > 1 and names[0] == alias else names

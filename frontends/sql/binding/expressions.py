@@ -244,7 +244,7 @@ class ExpressionBinder(BaseExpressionBinder):
             "like_escape",
             "similar_to_escape",
         ):
-            patterns = pattern["FuncCall"]["args"]
+            patterns = pattern["FuncCall"].get("args", [])
         call = self.builder.call(
             _MATCHES[body["kind"]], self.bind_all([body["lexpr"], *patterns]), body.get("location")
         )

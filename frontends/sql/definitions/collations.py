@@ -41,10 +41,18 @@ def bind_define(ddl: DdlContext, node: pg.DefineStmt) -> None:
         return
     settings = options(node.get("definition", []))
     if list(settings) == ["from"]:
-        like = ddl.names.collation(settings["from"]["arg"]["List"]["items"])
+        like = ddl.names.collation(_name_in(settings["from"]))
     else:
         like = _described(settings)
     ddl.add(lambda catalog: create_collation(catalog, replace(like, schema=schema, name=name.name, comment="")))
+
+
+def _name_in(option: pg.DefElem) -> list[pg.Node]:
+    """Returns the parts of the name behind FROM, or behind `from =`, where it may be a word or a text."""
+    value = option.get("arg", {})
+    if "List" in value:
+        return value["List"]["items"]
+    return value["TypeName"]["names"] if "TypeName" in value else [{"String": {"sval": option_text(option)}}]
 
 
 def _described(settings: dict[str, pg.DefElem]) -> Collation:

@@ -32,7 +32,13 @@ from phantomdb.core.catalog.names import index_columns as index_column_names
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, IndexColumn, Table
 from phantomdb.core.catalog.system.expressions import string_text
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import QueryError, UndefinedColumn, UndefinedObject, WrongObjectType
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    QueryError,
+    UndefinedColumn,
+    UndefinedObject,
+    WrongObjectType,
+)
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.indexes.formats import check_index
 from phantomdb.core.indexes.registry import checked_options, has_index_method
@@ -79,6 +85,8 @@ def bind_create_index(ddl: DdlContext, node: pg.IndexStmt) -> None:
     ddl.require_owner(table)
     if not has_index_method(method):
         raise UndefinedObject(f'access method "{method}" does not exist')
+    if any("name" not in item["IndexElem"] for item in node.get("indexIncludingParams", ())):
+        raise FeatureNotSupported("expressions are not supported in included columns")
     is_unique = "unique" in node
     settings = options(node.get("options", []))
     of_method = checked_options(method, {name: option_text(option) for name, option in settings.items()})

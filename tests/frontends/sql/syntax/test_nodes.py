@@ -21,6 +21,7 @@ from phantomdb.frontends.sql.routines import statements as plpgsql
 from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.syntax.parse import names_of, split
 from phantomdb.frontends.sql.utility import statements as utility
+from tests.support.sql.database import ITEMS, sql_database
 from tests.support.sql.syntax_nodes import STUB, stub
 
 FRONTEND = STUB.parents[1]
@@ -155,3 +156,20 @@ def test_only_is_given_fields_of_the_node_that_it_checks() -> None:
                     assert named <= SQL.fields[types[node]].keys(), function.name
                     checked += 1
     assert checked > 30
+
+
+@pytest.mark.parametrize(
+    ("text", "sqlstate"),
+    [
+        ("UPDATE c SET a[1] = 2", "0A000"),
+        ("INSERT INTO c (_id, a[1]) VALUES (2, 2)", "0A000"),
+        ("CREATE INDEX ON item (id) INCLUDE ((id + 1))", "0A000"),
+        ("CREATE COLLATION x (from = missing)", "42704"),
+        ("CREATE COLLATION x (from = 'missing')", "42704"),
+        ("SELECT 'a' LIKE like_escape()", "42883"),
+    ],
+)
+def test_a_node_of_an_unusual_kind_gives_an_error_of_sql(text: str, sqlstate: str) -> None:
+    with sql_database(f"{ITEMS} CREATE COLLECTION c") as sql, pytest.raises(QueryError) as raised:
+        sql.execute(text)
+    assert raised.value.sqlstate == sqlstate
