@@ -529,16 +529,13 @@ class Backend:
         if tag in ("COMMIT", "ROLLBACK") and not self._session.in_transaction:
             self._portals.clear()
         self._output.encoding = self._sql.encoding
-        self._output.texts(
-            b"C",
-            f"INSERT 0 {count}"
-            if tag == "INSERT"
-            else f"{tag} {max(count, 0)}"
-            if tag in _COUNTED
-            else "START TRANSACTION"
-            if statement.word == "START"
-            else tag,
-        )
+        if tag == "INSERT":
+            tag = f"INSERT 0 {count}"
+        elif tag in _COUNTED:
+            tag = f"{tag} {max(count, 0)}"
+        elif statement.word == "START":
+            tag = "START TRANSACTION"
+        self._output.texts(b"C", tag)
 
     # ---------------------------------------------------------------- COPY
 

@@ -76,9 +76,8 @@ class FastCalls(FastQueries):
         if prepared.constants:  # it gets a plan of its own if it comes again
             return
         known = prepared.known.get(key)
-        if (known is not None and known.source is description and known.epoch == self.epoch) or (
-            description.parameters is not prepared.types or self._sql.encoding != "utf-8"
-        ):
+        is_learned = known is not None and known.source is description and known.epoch == self.epoch
+        if is_learned or description.parameters is not prepared.types or self._sql.encoding != "utf-8":
             return
         shortcut = self._control(description.statement, tag) or self._sql.shortcut(description)
         if shortcut is not None:

@@ -102,6 +102,11 @@ class ChangeBinder:
         """Whether the guard adds the conditions of the view, with the rights of its owner."""
         return self.queries.names.keeps_views or self._user is not None
 
+    @property
+    def _target_has_partitions(self) -> bool:
+        """For a partitioned table: whether the statement names that table, or a partition that is divided further."""
+        return self._view is None or bool(self._view.view.partition and self._view.view.partition.partitioning)
+
     def _updatable(self, view: View, position: int | None) -> UpdatableView:
         """Returns the view as one whose rows can be changed. The subqueries in the columns of a role's view become part
         of the statement, but read no more than that role may."""
@@ -452,11 +457,8 @@ class ChangeBinder:
             item.plan, key = shown.plan, next(iter(self._old), key)
         if self._view is not None and not self._is_guarded:
             item.plan = self._view.restricted(item.plan, scan)
-        if (
-            not body["relation"].get("inh")
-            and table.partitioning is not None
-            and (self._view is None or (self._view.view.partition and self._view.view.partition.partitioning))
-        ):
+        is_only = not body["relation"].get("inh")
+        if is_only and table.partitioning is not None and self._target_has_partitions:
             item.plan = plan.Filter(item.plan, plan.FALSE)  # ONLY: its rows are those of its partitions
         item = FromBinder(self.queries, None, body).beside(item, others)
         if "whereClause" in body:

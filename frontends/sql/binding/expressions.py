@@ -149,11 +149,7 @@ class ExpressionBinder(BaseExpressionBinder):
             if operator == "+":
                 return self.bind(right)
             return self.builder.call(_PREFIXES.get(operator, operator), [self.bind(right)], position)
-        if (
-            left is None
-            and operator in _ESCAPED
-            and names_of(right.get("FuncCall", {}).get("funcname", []))[-1:] == [_ESCAPED[operator][1]]
-        ):  # as dumps write LIKE ... ESCAPE and SIMILAR TO
+        if left is None and _is_escaped_match(operator, right):
             return self._match(body | {"kind": _ESCAPED[operator][0]})
         if left is None:
             if (
@@ -180,11 +176,9 @@ class ExpressionBinder(BaseExpressionBinder):
             return self._under_quantifier(operator, value, items, word == "any", body.get("location"))
         if is_untyped(items):
             items = self.builder.cast(items, array(self.builder.resolve_type(value).type))
-        if (
-            (items.type.element or items.type).element is not None
-            and value.type.element is None
-            and not (isinstance(value, plan.Literal) and str(value.value).startswith("{"))
-        ):
+        has_dimensions = (items.type.element or items.type).element is not None
+        is_written_as_array = isinstance(value, plan.Literal) and str(value.value).startswith("{")
+        if has_dimensions and value.type.element is None and not is_written_as_array:
             items = self.builder.call("all elements", [items])
         if is_untyped(value) and items.type.element is not None:
             value = self.builder.cast(value, items.type.element)
@@ -284,12 +278,8 @@ class ExpressionBinder(BaseExpressionBinder):
             inside = self.rows.among(operand, items)
         else:
             value, *others = self.bind(operand), *self.bind_all(items)
-            if (
-                len(others) == 1
-                and isinstance(others[0], plan.Parameter)
-                and others[0].type.kind is Kind.ARRAY
-                and (value.type.kind is not Kind.ARRAY)
-            ):
+            is_passed_list = isinstance(others[0], plan.Parameter) and others[0].type.kind is Kind.ARRAY
+            if len(others) == 1 and is_passed_list and value.type.kind is not Kind.ARRAY:
                 inside = self._in_list(value, others[0], position)
             elif isinstance(value, plan.Column) and value.type.composite is not None and all(map(is_untyped, others)):
                 inside = plan.Call(BOOL, "in", tuple(self.builder.unify([value, *others], "IN", position)))
@@ -312,7 +302,7 @@ class ExpressionBinder(BaseExpressionBinder):
             return items
         return [self.builder.cast(item, REAL, is_explicit=False) if item in fixed else item for item in items]
 
-    def _in_list(self, value: plan.Expression, items: plan.Parameter, position: int | None) -> plan.Expression:
+    def _in_list(self, value: plan.Expression, items: plan.Expression, position: int | None) -> plan.Expression:
         """Binds x IN (?) with a list. Texts in it are read as values of x's type, like literals in a statement."""
         values: plan.Expression = items
         is_for_real = value.type == REAL and items.type.element is not None and items.type.element.kind in _EXACT
@@ -506,6 +496,13 @@ class ExpressionBinder(BaseExpressionBinder):
             rows = plan.Subquery(array(bound.columns[0].type), plan.SubqueryKind.ARRAY, bound.plan, bound.columns)
             return rectangular(self.builder, rows)
         return plan.Subquery(bound.columns[0].type, plan.SubqueryKind.SCALAR, bound.plan, bound.columns)
+
+
+def _is_escaped_match(operator: str, pattern: pg.Node) -> bool:
+    """Returns whether an operator is LIKE ... ESCAPE or SIMILAR TO, as dumps write them."""
+    if operator not in _ESCAPED or "FuncCall" not in pattern:
+        return False
+    return names_of(pattern["FuncCall"]["funcname"])[-1] == _ESCAPED[operator][1]
 
 
 def _converts_each(array_node: pg.Node, element: Type) -> bool:

@@ -221,6 +221,10 @@ def _altered_relation(statement: pg.Node) -> tuple[pg.ObjectType, list[str]]:
     return what, path[:-1] if what in ("OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER") else path
 
 
+def _has_partitioned_tables(catalog: Catalog) -> bool:
+    return any(isinstance(item, Table) and item.partitioning for item in catalog.objects.values())
+
+
 def _named_partition(names: Names, statement: pg.Node) -> int | None:
     """Returns the id of the partition that the statement alters, or one of whose parts it alters."""
     what, path = _altered_relation(statement)
@@ -228,9 +232,7 @@ def _named_partition(names: Names, statement: pg.Node) -> int | None:
         return None
     if what == "OBJECT_INDEX":
         _, index = names.catalog.find_index(names.path(path[-2]), path[-1]) or (None, None)
-        if index is None and any(
-            isinstance(item, Table) and item.partitioning for item in names.catalog.objects.values()
-        ):
+        if index is None and _has_partitioned_tables(names.catalog):
             with suppress(UndefinedTable):  # it is stored in the root's schema, and shown in its own
                 index = _index(names, QualifiedName(path[-2], path[-1])).index
         return None if index is None else index.partition
@@ -308,12 +310,9 @@ def in_step(before: Catalog, change: Change) -> Change:
     """Passes on to its partitions what a step has altered in a partitioned table."""
     for number in list(change.catalog.objects.differences(before.objects)):
         old, new = before.get(number), change.catalog.get(number)
-        if (
-            new is None
-            and (partition := partition_of(before, number))
-            and change.catalog.get(partition.root)
-            and (not any(isinstance(item, TransferRows) for item in change.work))
-        ):
+        dropped = partition_of(before, number) if new is None else None
+        keeps_root = dropped is not None and change.catalog.get(dropped.root) is not None
+        if keeps_root and not any(isinstance(item, TransferRows) for item in change.work):
             raise DependentObjects(
                 f'this would drop the partition "{before.relation(number).name}" without its rows; '
                 "drop the partition, or the column that is concerned, first"

@@ -176,10 +176,9 @@ def with_parameters(ddl: DdlContext, function: Function, nodes: Sequence[pg.Node
         type_, domain = declared_type(ddl.names, body["argType"], is_of_aggregate=function.language == "internal")
         if type_ == RECORD and mode != "o" and function.language == "sql":
             raise InvalidFunctionDefinition("SQL functions cannot have arguments of type record")
-        if name and (
-            (mode != "o" and any(other.name == name for other in passed))
-            or (mode in "ob" and any(other[0] == name for other in outputs))
-        ):
+        repeats_input = mode != "o" and any(other.name == name for other in passed)
+        repeats_output = mode in "ob" and any(other[0] == name for other in outputs)
+        if name and (repeats_input or repeats_output):
             raise InvalidFunctionDefinition(f'parameter name "{name}" used more than once')
         if mode in "ob":
             outputs.append((name or f"column{len(outputs) + 1}", type_, domain))
@@ -232,18 +231,23 @@ def with_generic_types(function: Function) -> Function:
     return replace(function, is_generic=any(is_polymorphic(type_) or type_ == RECORD for type_ in declared + results))
 
 
+def _is_type_of_outputs(names: Names, function: Function, returned: pg.TypeName) -> bool:
+    """Returns whether RETURNS names the type that the OUT parameters make: that of the only one, or else record."""
+    name = name_of_type(returned)
+    if len(function.columns) > 1:
+        return name == "record"
+    if name == "void":
+        return False
+    declared, _ = declared_type(names, returned)
+    return current_type(declared, names.catalog) == current_type(function.columns[0][1], names.catalog)
+
+
 def _with_result(names: Names, function: Function, returned: pg.TypeName | None) -> Function:
     if function.is_procedure:
         return function
     is_set, name = bool(returned and returned.get("setof")), "" if returned is None else name_of_type(returned)
     if function.columns:
-        if returned is not None and (
-            name != "record"
-            if len(function.columns) > 1
-            else name == "void"
-            or current_type(declared_type(names, returned)[0], names.catalog)
-            != current_type(function.columns[0][1], names.catalog)
-        ):
+        if returned is not None and not _is_type_of_outputs(names, function, returned):
             wanted = "record" if len(function.columns) > 1 else function.columns[0][1]
             raise InvalidFunctionDefinition(f"function result type must be {wanted} because of OUT parameters")
         return replace(function, result=function.columns[0][1], is_set=is_set)

@@ -188,7 +188,7 @@ class Statement(Struct, dict=True):
 
     @cached_property
     def node(self) -> pg.Node:
-        """SyntaxFailure and StatementTooComplex, with the position in the whole text."""
+        """The syntax tree. Raises SyntaxFailure or StatementTooComplex, with the position in the whole text."""
         import pgparse
 
         grouped = long_sums.grouped(self._parsed.text)
