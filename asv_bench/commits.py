@@ -29,7 +29,7 @@ from scaling import INSERT, TEXT, Cluster, Session, started
 
 import phantomdb
 from phantomdb.client.cluster import ask, nodes_at
-from phantomdb.client.routes import tree_function
+from phantomdb.client.routes import hash_slot_function
 from phantomdb.core.errors import PhantomError
 
 UPDATE = "UPDATE {} SET value = ? WHERE id = ?"
@@ -42,7 +42,7 @@ def keys_by_group(cluster: Cluster, count: int) -> list[list[str]]:
     """So many keys of each group."""
     columns, _ = [Session(cluster.leader) for _ in range(2)][1].ask("route", INSERT, ["", TEXT])[2]
     groups = len(ask(nodes_at(cluster.leader), "status")["spread"]["groups"])
-    tree, found = tree_function(columns), defaultdict[int, list[str]](list)
+    tree, found = hash_slot_function(columns), defaultdict[int, list[str]](list)
     for key in map(str, range(40 * groups * count)):
         found[tree([key]) * groups // 32].append(key)
     return [keys[:count] for _, keys in sorted(found.items())]

@@ -32,7 +32,7 @@ from typing import Any
 
 import phantomdb
 from phantomdb.client.cluster import ask, nodes_at
-from phantomdb.client.routes import tree_function
+from phantomdb.client.routes import hash_slot_function
 from phantomdb.core.errors import PhantomError
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.servers import host_of
@@ -72,7 +72,7 @@ class Load:
 
     def __init__(self, leader: str, clients: int) -> None:
         columns, self._leaders = [Session(leader) for _ in range(2)][1].ask("route", INSERT, ["", TEXT])[2]
-        self._tree = tree_function(columns) if self._leaders else lambda _: 0
+        self._tree = hash_slot_function(columns) if self._leaders else lambda _: 0
         self._leaders = self._leaders or [leader]
         self._clients, self._poller = clients, select.epoll()
         with ThreadPoolExecutor(32) as threads:

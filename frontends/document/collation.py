@@ -11,12 +11,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextvars import ContextVar, Token
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from phantomdb.frontends.document.errors import BadValue
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.document.values import Document
 
 T = TypeVar("T")
 SIMPLE = "simple"  # MongoDB's name for none
@@ -88,13 +85,13 @@ def _defaults(language: str) -> dict[str, object]:
     return {name: own.get(name, default) for name, (_, _, default) in _OPTIONS.items()}
 
 
-def document_of(locale: str) -> Document:
+def document_of(locale: str) -> dict[str, Any]:
     """The inverse of locale_of(), with every option."""
     if not locale:
         return {"locale": SIMPLE}
     language, _, rest = locale.partition("@")
     keywords = dict(keyword.partition("=")[::2] for keyword in rest.split(";"))
-    document: Document = {"locale": language, **_defaults(language)}
+    document: dict[str, Any] = {"locale": language, **_defaults(language)}
     if "collation" in keywords:
         document["locale"] += f"@collation={keywords['collation']}"
     for name, (keyword, words, _) in _OPTIONS.items():

@@ -92,7 +92,7 @@ def locale_for(collation: CollationArgument, documents: Documents | None) -> str
     return locale if locale is not None else "" if documents is None else documents.table.locale
 
 
-def _compiled(projection: Any) -> Projection | None:
+def _compiled(projection: Mapping[str, object] | Iterable[str] | None) -> Projection | None:
     return compile_projection(projection if projection is None or isinstance(projection, Mapping) else list(projection))
 
 

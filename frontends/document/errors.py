@@ -7,14 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import TYPE_CHECKING, ClassVar, ParamSpec, TypeVar
+from typing import Any, ClassVar, ParamSpec, TypeVar
 
 from pymongo import errors as _pymongo
 
 from phantomdb.core.errors import PhantomError
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.document.values import Document
 
 
 class DocumentError(PhantomError, _pymongo.OperationFailure):
@@ -25,7 +22,7 @@ class DocumentError(PhantomError, _pymongo.OperationFailure):
     phantom_code: ClassVar[str] = "document_error"
     advice = "the call cannot be carried out"
 
-    def __init__(self, message: str | None = None, details: Document | None = None) -> None:
+    def __init__(self, message: str | None = None, details: dict[str, Any] | None = None) -> None:
         text = message or self.advice
         _pymongo.OperationFailure.__init__(
             self,

@@ -12,7 +12,7 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, InvalidRegex
 
 
-def truncated(value: Any) -> int | None:
+def truncated(value: object) -> int | None:
     """A number without its fraction; None: the value is not a finite number, or needs more than 64 bits."""
     if not values.is_number(value):
         return None

@@ -1,4 +1,4 @@
-"""Collections that a cluster spreads over its groups: shard_key=, shardCollection and unshardCollection."""
+"""Collections that a cluster shards over its groups: shard_key=, shardCollection and unshardCollection."""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ class Descending:
     __hash__ = None  # type: ignore[assignment]
 
 
-def direction(value: Any) -> int:
+def direction(value: object) -> int:
     """Returns the direction of a sort, 1 or -1. Raises MongoDB's errors for any other value."""
     if isinstance(value, Mapping):
         if "$meta" in value:

@@ -171,9 +171,9 @@ class GraphqlSession:
     def execute(
         self,
         text: str | None,
-        variables: Mapping[str, Any] | None = None,
+        variables: Mapping[str, object] | None = None,
         operation_name: str | None = None,
-        extensions: Mapping[str, Any] | None = None,
+        extensions: Mapping[str, object] | None = None,
     ) -> GraphqlResult:
         """Runs an operation. The result has the errors of the request, of its fields and of the schema. Without a text,
         `extensions` names a persisted one: {"persistedQuery": {"sha256Hash": ...}}."""
@@ -255,7 +255,7 @@ class GraphqlSession:
             except (PhantomError, GraphQLError, MemoryError) as error:
                 return _response(None, [field_error(error, (), ())])
 
-    def _subscribe(self, text: str, operation_name: str | None, variables: Mapping[str, Any]) -> GraphqlSubscription:
+    def _subscribe(self, text: str, operation_name: str | None, variables: Mapping[str, object]) -> GraphqlSubscription:
         own = GraphqlSession(self.session.another())
         own.limits, own.session.settings.statement_timeout_s = self.limits, self.limits.timeout_s
 
@@ -498,7 +498,7 @@ def _response_of(compiled: CompiledOperation, values: list[Any], extensions: dic
     )
 
 
-def _pushed_response(compiled: CompiledOperation, value: Any) -> GraphqlResult:
+def _pushed_response(compiled: CompiledOperation, value: object) -> GraphqlResult:
     """A result of a subscription."""
     return _response_of(compiled, [value], None)
 

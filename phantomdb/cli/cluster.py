@@ -58,7 +58,7 @@ def status(
     if as_json:
         print_json(cluster)
         return
-    spread = cluster.get("spread")  # older servers have none
+    sharding = cluster.get("spread")  # older servers have none
     has_zones = any(node.get("zone") for node in cluster["nodes"])
     print_table(
         "",
@@ -69,7 +69,7 @@ def status(
             "role",
             "answers",
             "behind",
-            *(["groups>", "leads>", "their bytes>", "requests/s>"] if spread else []),
+            *(["groups>", "leads>", "their bytes>", "requests/s>"] if sharding else []),
         ],
         [
             [
@@ -79,7 +79,7 @@ def status(
                 node["role"],
                 _answers(node),
                 _behind(node),
-                *(_share(node["node"], spread) if spread else []),
+                *(_share(node["node"], sharding) if sharding else []),
             ]
             for node in cluster["nodes"]
         ],
@@ -91,15 +91,15 @@ def status(
     typer.echo(_verdict(cluster))
     if all((node["format"] or 0) > cluster["format"] for node in cluster["nodes"]):
         typer.echo(f"They use format {cluster['format']}, and all read a newer one: see phantomdb cluster finalize.")
-    if spread:
-        _print_groups(spread, [node["node"] for node in cluster["nodes"]])
+    if sharding:
+        _print_groups(sharding, [node["node"] for node in cluster["nodes"]])
     for zone in sorted({node["zone"] for node in cluster["nodes"] if node.get("zone")}):
         if stopped := _stopped_without(zone, cluster):
             typer.echo(f"The loss of zone {zone} would stop {stopped}.")
 
 
-def _held(node: int, spread: ShardingStatus) -> list[ReplicaStatus]:
-    return [replica for group in spread["groups"] for replica in group["replicas"] if replica["node"] == node]
+def _held(node: int, sharding: ShardingStatus) -> list[ReplicaStatus]:
+    return [replica for group in sharding["groups"] for replica in group["replicas"] if replica["node"] == node]
 
 
 def _stopped_without(zone: str, cluster: ClusterStatus) -> str:
@@ -119,10 +119,10 @@ def _stopped_without(zone: str, cluster: ClusterStatus) -> str:
     return f"group{'s' if len(groups) > 1 else ''} {', '.join(groups)}" if groups else ""
 
 
-def _share(node: int, spread: ShardingStatus) -> list[str]:
+def _share(node: int, sharding: ShardingStatus) -> list[str]:
     from phantomdb.cli.output import size
 
-    held = _held(node, spread)
+    held = _held(node, sharding)
     return [
         str(len(held)),
         str(sum(replica["role"] == "leader" for replica in held)),
@@ -131,12 +131,12 @@ def _share(node: int, spread: ShardingStatus) -> list[str]:
     ]
 
 
-def _print_groups(spread: ShardingStatus, members: list[int]) -> None:
+def _print_groups(sharding: ShardingStatus, members: list[int]) -> None:
     from phantomdb.cli.output import print_table, size
 
-    numbers = sorted({*members, *(replica["node"] for group in spread["groups"] for replica in group["replicas"])})
+    numbers = sorted({*members, *(replica["node"] for group in sharding["groups"] for replica in group["replicas"])})
     rows = []
-    for group in spread["groups"]:
+    for group in sharding["groups"]:
         replicas = group["replicas"]
         marks = {
             replica["node"]: REPLICA_PROBLEMS.get(replica["problem"] or "") or REPLICA_MARKS[replica["role"]]
@@ -152,10 +152,10 @@ def _print_groups(spread: ShardingStatus, members: list[int]) -> None:
         )
     typer.echo()
     print_table("", ["group", "bytes>", "requests/s>", *(f"node {number}" for number in numbers)], rows)
-    typer.echo(_sharding_verdict(spread))
-    balance = spread["balance"]
+    typer.echo(_sharding_verdict(sharding))
+    balance = sharding["balance"]
     for node in balance["draining"]:
-        held = len(_held(node, spread))
+        held = len(_held(node, sharding))
         typer.echo(
             f"Node {node} is being drained; groups left: {held}."
             if held
@@ -191,11 +191,11 @@ def _split_text(split: SplitStatus) -> str:
     )
 
 
-def _sharding_verdict(spread: ShardingStatus) -> str:
-    survives = spread["survives"]
-    if spread["phase"] != "spread":
+def _sharding_verdict(sharding: ShardingStatus) -> str:
+    survives = sharding["survives"]
+    if sharding["phase"] != "spread":
         return "The tables are being spread: phantomdb cluster spread shows how far that is."
-    if stopped := [str(group["group"]) for group in spread["groups"] if group["leader"] is None]:
+    if stopped := [str(group["group"]) for group in sharding["groups"] if group["leader"] is None]:
         return (
             f"No leader in group{'s' if len(stopped) > 1 else ''} {', '.join(stopped)}: the rows there are out of "
             "reach until most of their nodes answer. All other rows go on."
@@ -204,7 +204,7 @@ def _sharding_verdict(spread: ShardingStatus) -> str:
         return "Commits to spread tables wait."
     if survives == 0:
         return "Spread tables survive no further failure."
-    return f"Spread tables have {spread['copies']} replicas, and survive the failure of {_nodes(survives)}."
+    return f"Spread tables have {sharding['copies']} replicas, and survive the failure of {_nodes(survives)}."
 
 
 def _nodes(count: int) -> str:
@@ -284,9 +284,9 @@ def drain(
 
     The cluster finishes by itself, also if this command is interrupted; run it again to see how far it is."""
 
-    def left(spread: ShardingStatus) -> int:
-        held = len(_held(node, spread))
-        if held and node not in spread["balance"]["draining"]:
+    def left(sharding: ShardingStatus) -> int:
+        held = len(_held(node, sharding))
+        if held and node not in sharding["balance"]["draining"]:
             _fail(f"The drain of node {node} was cancelled.")
         return held
 
@@ -307,8 +307,8 @@ def move(
 ) -> None:
     """Move one replica of a group. Unless balancing is paused, the cluster may move it back."""
 
-    def left(spread: ShardingStatus) -> int:
-        roles = {replica["node"]: replica["role"] for replica in _group(group, spread)["replicas"]}
+    def left(sharding: ShardingStatus) -> int:
+        roles = {replica["node"]: replica["role"] for replica in _group(group, sharding)["replicas"]}
         if target not in roles:
             _fail(f"The move was given up, since node {target} went silent or is being drained.")
         return roles[target] == "joining" or roles.get(source) == "leaving"
@@ -340,7 +340,7 @@ def balance(
     """Wait until groups have split and their bytes and leaders have evened out by themselves; or change that."""
     _ask(url, "balance", pause, replace_after_s)
     if pause is None and replace_after_s is None:
-        found = _follow(url, lambda spread: spread["balance"]["steps"] or not spread["balance"]["is_at_rest"])
+        found = _follow(url, lambda sharding: sharding["balance"]["steps"] or not sharding["balance"]["is_at_rest"])
         assert found is not None  # the server has refused the question above unless tables are sharded
         if any(len(group["replicas"]) < found["copies"] for group in found["groups"]):
             _fail(f"Some groups have fewer than {found['copies']} replicas, and no node is free to take one.")
@@ -357,13 +357,13 @@ def balance(
         )
 
 
-def _group(number: int, spread: ShardingStatus) -> GroupStatus:
-    return next(group for group in spread["groups"] if group["group"] == number)
+def _group(number: int, sharding: ShardingStatus) -> GroupStatus:
+    return next(group for group in sharding["groups"] if group["group"] == number)
 
 
-def _say_placed(text: str, spread: ShardingStatus | None) -> None:
+def _say_placed(text: str, sharding: ShardingStatus | None) -> None:
     typer.echo(text)
-    if spread and not spread["balance"]["is_paused"]:
+    if sharding and not sharding["balance"]["is_paused"]:
         typer.echo("The cluster may change that to even out, unless you run phantomdb cluster balance --pause.")
 
 
@@ -380,18 +380,18 @@ def _follow(url: str, left: Callable[[ShardingStatus], int]) -> ShardingStatus |
     most, told = 0, set[str]()
     with step_progress() as report:
         for cluster in statuses(url, PATIENCE_S):
-            spread = cluster["spread"]
-            if not spread or not (steps := left(spread)):
+            sharding = cluster["spread"]
+            if not sharding or not (steps := left(sharding)):
                 break
             most = max(most, steps)
-            texts = [*map(_move_text, spread["balance"]["moves"]), *map(_split_text, spread["balance"]["splits"])]
+            texts = [*map(_move_text, sharding["balance"]["moves"]), *map(_split_text, sharding["balance"]["splits"])]
             report("; ".join(texts[:2]) or "waiting", most - steps, most)
-            for reason in spread["balance"]["waits"]:
+            for reason in sharding["balance"]["waits"]:
                 if reason not in told:
                     told.add(reason)
                     typer.echo(f"It waits: {reason}.", err=True)
             time.sleep(2 * PAUSE_S)
-    return spread
+    return sharding
 
 
 @nodes.command()
@@ -413,18 +413,18 @@ def remove(url: Url, node: Node) -> None:
         if not has_node(before) or has_node(ask(target, "status")):
             raise
     typer.echo(f"node {node} does not belong to the cluster any more")
-    if spread := before.get("spread"):
-        _warn_after_removal(node, len(before["nodes"]) - 1, spread)
+    if sharding := before.get("spread"):
+        _warn_after_removal(node, len(before["nodes"]) - 1, sharding)
 
 
-def _warn_after_removal(node: int, left: int, spread: ShardingStatus) -> None:
-    if left < spread["copies"]:
+def _warn_after_removal(node: int, left: int, sharding: ShardingStatus) -> None:
+    if left < sharding["copies"]:
         typer.echo(
-            f"Each group should have {spread['copies']} replicas, and the cluster is down to {_nodes(left)}: "
+            f"Each group should have {sharding['copies']} replicas, and the cluster is down to {_nodes(left)}: "
             "let another join.",
             err=True,
         )
-    elif _held(node, spread) or spread["balance"]["moves"]:
+    elif _held(node, sharding) or sharding["balance"]["moves"]:
         typer.echo(
             "Some groups lack a replica until it is copied: let phantomdb cluster balance return before you "
             "stop or remove another node.",
@@ -455,8 +455,8 @@ def transfer(
     if node is None:
         raise typer.BadParameter("name the node that should lead the group", param_hint="NODE")
 
-    def left(spread: ShardingStatus) -> int:
-        found = _group(group, spread)
+    def left(sharding: ShardingStatus) -> int:
+        found = _group(group, sharding)
         if node not in (found["leader"], found["planned_leader"]):
             _fail(
                 f"The cluster gives the group to node {found['planned_leader']} to even out: run phantomdb cluster "

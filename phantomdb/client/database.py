@@ -10,7 +10,7 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Self, TypeVar, cast
 
 from phantomdb.client import api
 from phantomdb.client.api import INSTEAD
@@ -129,7 +129,9 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         timestamp: int = self._source.run(value_of, "timestamp")
         return timestamp
 
-    def session(self, *, role: AnyRole | None = None, claims: Mapping[str, Any] | str | None = None) -> RemoteDatabase:
+    def session(
+        self, *, role: AnyRole | None = None, claims: Mapping[str, object] | str | None = None
+    ) -> RemoteDatabase:
         """The same database with the rights of `role` and these claims, like Database.session(); close it. The key must
         be the admin's, or that of a member of the role."""
         return RemoteDatabase(self._pool.target.acting(role, claims))

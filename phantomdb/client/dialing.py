@@ -4,7 +4,8 @@ Silence alone proves nothing, since the statement or the network may be slow. So
 
     quiet for 0.5 s --> PING --> no PONG for 0.5 s --> the other servers: "hello" --> it is deposed or down: go there
 
-A follower sends the client to its leader, unless tables are spread or the client says that it cannot reach that leader.
+A follower sends the client to its leader, unless tables are sharded or the client says that it cannot reach that
+leader.
 
 docs/reference/protocol.md has the rule, under "Silence and slowness".
 """

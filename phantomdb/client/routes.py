@@ -1,7 +1,7 @@
-"""In a cluster with spread tables, a statement about one row goes straight to the node that leads the row's group.
+"""In a cluster with sharded tables, a statement about one row goes straight to the node that leads the row's group.
 
-    "route" --> which parameters are hashed, and the node of each tree
-    parameters --> key --> MurmurHash3 --> tree --> a connection of that node's pool
+    "route" --> which parameters are hashed, and the node of each hash slot
+    parameters --> key --> MurmurHash3 --> hash slot --> a connection of that node's pool
 
 Only a session that holds nothing is served so, and only with statements that leave nothing in it. Any node gives the
 same answer, so what is known here may be outdated.
@@ -42,12 +42,12 @@ class Pool(Protocol):
 
 
 class _Route:
-    """`tree` is None if the subject has no route."""
+    """`hash_slot` is None if the subject has no route."""
 
-    __slots__ = ("lasts_s", "tree", "until_s")
+    __slots__ = ("hash_slot", "lasts_s", "until_s")
 
-    def __init__(self, tree: Callable[[Sequence[Any]], int] | None, lasts_s: float) -> None:
-        self.tree, self.lasts_s, self.until_s = tree, lasts_s, time.monotonic() + lasts_s
+    def __init__(self, hash_slot: Callable[[Sequence[Any]], int] | None, lasts_s: float) -> None:
+        self.hash_slot, self.lasts_s, self.until_s = hash_slot, lasts_s, time.monotonic() + lasts_s
 
 
 class Routes:
@@ -56,9 +56,9 @@ class Routes:
 
     def __init__(self, target: Target, new_pool: Callable[[Target, Routes], Pool]) -> None:
         self._target, self._new_pool = target, new_pool
-        self.are_used = False  # a server has said that tables are spread
+        self.are_used = False  # a server has said that tables are sharded
         self.pools: dict[str, Pool] = {}  # by the address of their node
-        self._leaders: Sequence[str | None] = ()  # by tree; empty: they are to be asked for
+        self._leaders: Sequence[str | None] = ()  # by hash slot; empty: they are to be asked for
         self._routes: dict[Subject, _Route] = {}
         self._avoided_until: dict[str, float] = {}
 
@@ -101,14 +101,14 @@ class Routes:
         if not (home.session.is_plain and home.is_open) or home.has_unanswered:
             return None
         route, leaders, now_s = self._routes.get(subject), self._leaders, time.monotonic()
-        if route is None or now_s > route.until_s or (route.tree is not None and not leaders):
+        if route is None or now_s > route.until_s or (route.hash_slot is not None and not leaders):
             if isinstance(subject, str) and subject not in home.statements:
                 return None  # a server has the route once it has run the text
             route, leaders = await self._ask(home, subject, values, route)
-        if route.tree is None or not leaders:
+        if route.hash_slot is None or not leaders:
             return None
         try:
-            address = leaders[route.tree(values)]
+            address = leaders[route.hash_slot(values)]
         except (TypeError, ValueError, LookupError, OverflowError):  # the server converts it, or says what is wrong
             return None
         return None if address in (None, home.address) or self._avoided_until.get(address or "", 0) > now_s else address
@@ -124,7 +124,7 @@ class Routes:
         if columns is None:  # a statement may need a few runs to become fast
             route = _Route(None, FIRST_S if before is None else min(2 * before.lasts_s, FRESH_S))
         else:
-            route = _Route(tree_function(columns), FRESH_S if all(leaders) else ELECTION_S)
+            route = _Route(hash_slot_function(columns), FRESH_S if all(leaders) else ELECTION_S)
         if len(self._routes) >= ROUTES_MAX:
             self._routes.clear()
         self._routes[subject], self._leaders = route, leaders
@@ -149,7 +149,7 @@ class Routes:
         self.pools[address].target.servers.go_to(address)
 
 
-def tree_function(columns: Sequence[Sequence[int]]) -> Callable[[Sequence[Any]], int]:
+def hash_slot_function(columns: Sequence[Sequence[int]]) -> Callable[[Sequence[Any]], int]:
     from mmh3 import hash64
 
     from phantomdb.core._ext.values.key_tuple import KeyCodec

@@ -26,7 +26,7 @@ class Source:
         """Runs operation(connection, ...) in the connection's turn; returns as Driver.finish() does."""
         raise NotImplementedError
 
-    def run(self, operation: Operation, /, *arguments: Any, **named: Any) -> Any:
+    def run(self, operation: Operation, /, *arguments: object, **named: object) -> Any:
         return self.apply(operation, arguments, named)
 
 

@@ -32,7 +32,7 @@ class State(IntFlag):
     # Version 2, inside a transaction:
     HOLDS_AFTER_END = 8  # it has locks or prepared statements that even a rollback leaves
     HOLDS_AFTER_COMMIT = 16  # a commit may leave temporary objects, cursors or changed settings
-    NEW_ROUTES = 32  # not of the session: tables have been spread, or groups have other leaders
+    NEW_ROUTES = 32  # not of the session: tables have been sharded, or groups have other leaders
 
 
 STATES = tuple(map(State, range(32)))  # by their numbers: calling an enum takes ten times as long

@@ -67,7 +67,7 @@ class _GreenletDriver(AsyncioDriver):
 class _InLoop:
     """Runs the calls of a connection whose driver awaits."""
 
-    def run(self, call: Callable[..., T], *arguments: Any) -> T:
+    def run(self, call: Callable[..., T], *arguments: object) -> T:
         return call(*arguments)
 
     def terminate(self, connection: Any) -> None:
@@ -84,7 +84,7 @@ class _InThread:
         self._executor = ThreadPoolExecutor(1, "phantomdb-connection")
         self.connection: dbapi.Connection | None = None  # to interrupt when the task is cancelled
 
-    def run(self, call: Callable[..., T], *arguments: Any) -> T:
+    def run(self, call: Callable[..., T], *arguments: object) -> T:
         """The call's result. SQLAlchemy's greenlet waits for it; the event loop does not."""
         waiting = asyncio.get_running_loop().run_in_executor(self._executor, call, *arguments)
         try:
@@ -122,7 +122,7 @@ class _Connection(AdaptedConnection):
     def __init__(self, connection: dbapi.Connection, runner: _InLoop | _InThread) -> None:
         self._connection, self._runner = connection, runner
 
-    def run(self, call: Callable[..., T], *arguments: Any) -> T:
+    def run(self, call: Callable[..., T], *arguments: object) -> T:
         return self._runner.run(call, *arguments)
 
     def cursor(self, is_streaming: bool = False) -> _Cursor:

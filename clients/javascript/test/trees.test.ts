@@ -13,10 +13,10 @@ from decimal import Decimal
 from uuid import UUID
 from bson import ObjectId
 import phantomdb.client.documents
-from phantomdb.client.routes import tree_function
+from phantomdb.client.routes import hash_slot_function
 for line in sys.stdin:
     kind, value = eval(line)
-    print(*[tree_function([(0, kind), (1, 2)])([value, salt]) for salt in range(4)])`;
+    print(*[hash_slot_function([(0, kind), (1, 2)])([value, salt]) for salt in range(4)])`;
 
 const integers = [0n, -16n, -17n, 221n, 222n, 255n, 256n, -256n, -257n, 2n ** 53n, 2n ** 63n - 1n, -(2n ** 63n)];
 const texts = ["", "a", "\x01é", "a\0b", "𝄞 and more than sixteen bytes"];

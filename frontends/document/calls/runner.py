@@ -22,9 +22,11 @@ from phantomdb.frontends.document.storage.opening import documents_of, documents
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.transactions import Transaction
@@ -63,7 +65,7 @@ class Reading:
 
     __slots__ = ("_documents", "_snapshot")
 
-    def __init__(self, documents: Documents | None, snapshot: Any) -> None:
+    def __init__(self, documents: Documents | None, snapshot: KeyTransaction | TransactionCore | None) -> None:
         self._documents, self._snapshot = documents, snapshot
 
     def __enter__(self) -> Documents | None:
@@ -92,7 +94,7 @@ class CollectionRunner:
         run a pipeline instead."""
         core = self.session(transaction)
         rows, fast = core.transaction_state.rows, self.fast
-        snapshot: Any = None
+        snapshot: KeyTransaction | TransactionCore | None = None
         documents: Documents
         if rows is None and fast is not None and (plain := fast.snapshot(core)) is not None:
             documents, snapshot = PlainDocuments(plain, core.engine, fast.documents), plain

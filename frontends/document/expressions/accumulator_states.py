@@ -165,7 +165,7 @@ class Deviation:
     def __init__(self, is_sample: bool) -> None:
         self.is_sample, self.count, self.mean, self.squares = is_sample, 0, 0.0, 0.0
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if not values.is_number(value):
             return
         number = float(values.number_of(value))

@@ -43,7 +43,7 @@ class Compile(Protocol):
         """A compiler that knows these variables, too."""
 
 
-Special = Callable[[Any, Compile], Evaluate]
+Special = Callable[[object, Compile], Evaluate]
 
 
 class Operator(Struct, frozen=True):
@@ -261,7 +261,7 @@ def need_list(value: object, name: str, number: int) -> list[Any]:
     return value if isinstance(value, list) else list(value)
 
 
-def need_whole(value: Any, name: str, number: int) -> int:
+def need_whole(value: object, name: str, number: int) -> int:
     """A number that is whole, whatever its class."""
     if values.is_number(value):
         plain_number = values.number_of(value)

@@ -239,7 +239,7 @@ def _offset_minutes(when: datetime.datetime) -> int:
     return 0 if offset is None else int(offset.total_seconds()) // 60
 
 
-def format_timestamptz(when: datetime.datetime, pattern: str, name: str) -> str:
+def format_date(when: datetime.datetime, pattern: str, name: str) -> str:
     def write(match: re.Match[str]) -> str:
         writer = _WRITERS.get(match[1])
         if writer is None:
@@ -260,9 +260,7 @@ def date_to_string(arguments: NamedArguments) -> object:
     pattern = arguments.get("format", "%Y-%m-%dT%H:%M:%S.%L" + ("Z" if zone is MISSING else ""))
     if is_null(pattern) or is_null(arguments.get("timezone", "")):
         return None
-    return format_timestamptz(
-        local(datetime_of(arguments["date"], name), zone, name), need_text(pattern, name, 18533), name
-    )
+    return format_date(local(datetime_of(arguments["date"], name), zone, name), need_text(pattern, name, 18533), name)
 
 
 _READERS = {

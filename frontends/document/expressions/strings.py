@@ -11,6 +11,7 @@ from typing import Any
 from bson import Code
 
 from phantomdb.core.functions.text.expressions import Expression as RegularExpression
+from phantomdb.core.functions.text.expressions import TimeLimit
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     CHECK,
@@ -214,11 +215,11 @@ def _pattern(regex: Any, options: Any, name: str) -> RegularExpression | None:
 
 def _regex(
     name: str, otherwise: Callable[[], object]
-) -> Callable[[Callable[[RegularExpression, str, object], object]], None]:
+) -> Callable[[Callable[[RegularExpression, str, TimeLimit | None], object]], None]:
     """Declares an operator by a function of regular expression, text and time limit. `otherwise`: the result if one of
     the first two is null."""
 
-    def decorate(function: Callable[[RegularExpression, str, object], object]) -> None:
+    def decorate(function: Callable[[RegularExpression, str, TimeLimit | None], object]) -> None:
         def compile_(argument: object, compile_expression: Compile) -> Evaluate:
             parts = compile_named(name, argument, ("input", "regex"), ("options",), compile_expression)
             used: tuple[object, RegularExpression | None] = (MISSING, None)  # mostly the same for all documents
@@ -249,16 +250,16 @@ def _match_document(match: Any) -> Document:
 
 
 @_regex("$regexMatch", bool)
-def regex_match(expression: RegularExpression, text: str, limit: Any) -> bool:
+def regex_match(expression: RegularExpression, text: str, limit: TimeLimit | None) -> bool:
     return expression.search(text, limit) is not None
 
 
 @_regex("$regexFind", type(None))
-def regex_find(expression: RegularExpression, text: str, limit: Any) -> Document | None:
+def regex_find(expression: RegularExpression, text: str, limit: TimeLimit | None) -> Document | None:
     match = expression.search(text, limit)
     return None if match is None else _match_document(match)
 
 
 @_regex("$regexFindAll", list)
-def regex_find_all(expression: RegularExpression, text: str, limit: Any) -> list[Document]:
+def regex_find_all(expression: RegularExpression, text: str, limit: TimeLimit | None) -> list[Document]:
     return [_match_document(match) for match in expression.matches(text, limit=limit)]

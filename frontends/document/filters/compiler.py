@@ -443,7 +443,7 @@ class _Reader:
         return ("bits", path, how, tuple(positions))
 
 
-_Method = Callable[[_Reader, Path, Any, int], Tree]
+_Method = Callable[[_Reader, Path, object, int], Tree]
 _OPERATORS: dict[str, _Method] = {
     **{
         f"${name}": cast(_Method, lambda reader, path, value, _, name=name: reader.compare(name, path, value))

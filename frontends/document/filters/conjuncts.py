@@ -27,7 +27,7 @@ _RANGES = {"$lt": "lt", "$lte": "lte", "$gt": "gt", "$gte": "gte"}
 _MIRRORED = {"$eq": "$eq", "$lt": "$gt", "$lte": "$gte", "$gt": "$lt", "$gte": "$lte"}
 _NEGATED = {"$lt": "$gte", "$lte": "$gt", "$gt": "$lte", "$gte": "$lt"}
 # The least value of a type. A range from there on has the whole type, since ranges have one class of values.
-_LEAST: dict[Any, object] = {
+_LEAST: dict[object, object] = {
     **dict.fromkeys(("string", 2), ""),
     **dict.fromkeys(("bool", 8), False),
     **dict.fromkeys(("objectId", 7), ObjectId(bytes(12))),

@@ -17,7 +17,7 @@ from phantomdb.frontends.document.errors import FailedToParse, TypeMismatch, of_
 from phantomdb.frontends.document.operands import TYPE_NUMBERS, compile_pattern, type_mask, whole
 from phantomdb.frontends.document.values import Document, order_key
 
-Test = Callable[[Any], bool]
+Test = Callable[[object], bool]
 
 _JSON_TYPES = {
     "object": "object",

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -28,7 +27,7 @@ from phantomdb.frontends.document.planning.values import (
     value_at,
 )
 
-Compile = Callable[["Expressions", Any], Value]
+Compile = Callable[["Expressions", object], Value]
 OPERATORS: dict[str, Compile] = {}
 MOST_TERMS = 3000  # of an expression in a plan
 

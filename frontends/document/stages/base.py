@@ -80,7 +80,7 @@ class Context(Struct, dict=True):
         return self.find
 
 
-CompileStage = Callable[[Any, Context], Stage]
+CompileStage = Callable[[object, Context], Stage]
 STAGES: dict[str, CompileStage] = {}
 UNSUPPORTED = (
     "$changeStream",

@@ -61,9 +61,7 @@ SCHEMA_FIELD = "phantomdb"  # in the extensions of each field of the schema
 WHOLE_ROW = -1  # in place of the index of a column: the row itself
 
 Fields = dict[str, list[FieldNode]]  # by response key
-Arguments = Mapping[
-    str, Any
-]  # the arguments of a field, or the members of an input object, as graphql-core has coerced them
+Arguments = Mapping[str, Any]  # of a field, or the members of an input object, as graphql-core has coerced them
 
 
 class Run(Struct):

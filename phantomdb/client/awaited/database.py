@@ -182,7 +182,9 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         timestamp: Awaitable[int] = self._source.run(value_of, "timestamp")
         return timestamp
 
-    def session(self, *, role: AnyRole | None = None, claims: Mapping[str, Any] | str | None = None) -> AsyncDatabase:
+    def session(
+        self, *, role: AnyRole | None = None, claims: Mapping[str, object] | str | None = None
+    ) -> AsyncDatabase:
         """async with db.session(role="member", claims={...}) as user: as for phantomdb.connect()."""
         return AsyncDatabase(self._pool.target.acting(role, claims))
 

@@ -2,7 +2,7 @@
 
 calls at a follower --> one tick for all --> the loop's thread runs them --> a change goes to the coordinator
                                                                         '--> what needs more goes to the pool
-a change of a spread table --> runs on what the node has --> a tick --> its commit validates all that it has read
+a change of a sharded table --> runs on what the node has --> a tick --> its commit validates all that it has read
 """
 
 from __future__ import annotations

@@ -418,7 +418,7 @@ class Calls(SessionCalls):
         return answer
 
     def call_route(self, text: str, parameters: list[Any]) -> Answer:
-        """For a statement that has run: [its hashed parameters or nil, the node of each tree]."""
+        """Tells the route of a statement that has run: [its hashed parameters or nil, the node of each hash slot]."""
         return self._routed(routes.of_statement(self._frontend("sql"), text, parameters))
 
     def call_collection_route(self, name: str) -> Answer:

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import TypeVar
 
 from phantomdb.protocol.values import packed
 
+T = TypeVar("T")
 PAGE_BYTES = 8 << 20
 SAMPLES = 8  # items of a page that are encoded to estimate its size
 
 
-def paged(take: Callable[[int], list[Any]], count: int) -> tuple[list[Any], Iterator[list[Any]] | None]:
+def paged(take: Callable[[int], list[T]], count: int) -> tuple[list[T], Iterator[list[T]] | None]:
     """The first page, and the others if there may be any. `take` gives at most so many of the next items."""
     items = take(count)
     if len(items) < count and _fitting(items) >= len(items):
@@ -20,14 +21,14 @@ def paged(take: Callable[[int], list[Any]], count: int) -> tuple[list[Any], Iter
     return next(pages), pages
 
 
-def _pages(items: list[object], take: Callable[[int], list[object]], count: int) -> Iterator[list[object]]:
+def _pages(items: list[T], take: Callable[[int], list[T]], count: int) -> Iterator[list[T]]:
     while items:
         size = _fitting(items)
         yield from (items[start : start + size] for start in range(0, len(items), size))
         items = take(count)
 
 
-def _fitting(items: list[object]) -> int:
+def _fitting(items: list[T]) -> int:
     """How many items like these a page takes."""
     if len(items) <= SAMPLES:
         return SAMPLES

@@ -1,7 +1,7 @@
 """Whether a client's calls may run at this node, and the term with which its session ends.
 
 hello has                  a follower
-"unreachable": [...]       keeps the client if tables are spread, or if its leader is among these addresses
+"unreachable": [...]       keeps the client if tables are sharded, or if its leader is among these addresses
 "read": "nearest"          keeps it, and goes on answering when the leader changes, unless the session holds a lock
 neither                    sends it to the leader
 """
@@ -92,7 +92,7 @@ class Placement:
             self.bind()
 
     def has_new_routes(self) -> bool:
-        """Whether tables are spread, and this node leads other groups than at the last call of this method."""
+        """Whether tables are sharded, and this node leads other groups than at the last call of this method."""
         member = None if self._host is None else self._host.member
         if member is None or not member.is_sharded or member.leadership_changes == self._changes_told:
             return False

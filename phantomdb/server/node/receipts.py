@@ -8,8 +8,8 @@ with the same session and resends its unanswered calls; a call that has a receip
     deferred     most calls make one transaction; it is committed once the answer is known, together with it
     immediate    a call that makes several, or begins or ends one itself, leaves receipts without an answer
 
-A transaction that writes only to spread tables puts its receipt beside one of its rows, so that it needs no further
-group:  s|S|tree.
+A transaction that writes only to sharded tables puts its receipt beside one of its rows, so that it needs no further
+group:  s|S|hash slot.
 """
 
 from __future__ import annotations
@@ -57,11 +57,11 @@ class Receipts:
         if not 0 < window <= WINDOW_MAX:
             raise InvalidArgument(f"a session has a window of 1 to {WINDOW_MAX} calls")
         self._database, self._session, self._identity, self._window = database, session, identity, window
-        root, *spread = keyspaces(database)
+        root, *sharded = keyspaces(database)
         self._fence_key = None if database.store.replica is None else fence_key(identity)
         self._fence = fence or (self._fence_key and root.get(self._fence_key))
         rows = [root.get(self._key(slot)) for slot in range(window)]
-        rows += [row for keys in spread if fence for _, row in keys.scan(identity, fence_key(identity))]
+        rows += [row for keys in sharded if fence for _, row in keys.scan(identity, fence_key(identity))]
         self._answers: dict[int, Wire | None] = {
             number: answer if answer is None else tuple(answer)
             for row in rows
@@ -176,10 +176,10 @@ class Receipts:
             if getattr(transaction, "is_pessimistic", False):  # a claim on a key that was read only forbids deleting it
                 root.cover(self._fence_key, self._fence_key + b"\0", True)
         key, row = self._key(self._number), _row(self._number, int(clock.unix_s()), answer)
-        if (tree := core.written_tree()) < 0:
+        if (hash_slot := core.written_tree()) < 0:
             root.put(key, row)
         else:
-            TransactionKeySpace(core, SHARDED_PREFIX).put(key + bytes((tree,)), row)
+            TransactionKeySpace(core, SHARDED_PREFIX).put(key + bytes((hash_slot,)), row)
 
     @property
     def session_state(self) -> tuple[bytes, int, dict[int, Wire | None], bytes | None, bytes | None]:

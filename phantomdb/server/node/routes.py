@@ -35,7 +35,7 @@ def of_collection(session: Session, name: str) -> Route | None:
 
 
 def leaders(member: Member) -> list[str | None]:
-    """For each tree, the address of its group's leader, as far as this node knows."""
+    """Returns for each hash slot the address of its group's leader, as far as this node knows."""
     owners, locations = member.groups.map.owners, member.identity.locations
     addresses = {group: getattr(locations.get(member.groups.leader(group)), "client", None) for group in set(owners)}
     return [addresses[group] for group in owners]
