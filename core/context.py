@@ -125,7 +125,7 @@ class Configuration(Protocol):
 
 
 class StatementContext(Struct, frozen=True):
-    """One statement's view of its session. Moments are in UTC."""
+    """One statement's view of its session. Timestamps are in UTC."""
 
     now: datetime.datetime = field(default_factory=utc_now)  # start of the transaction
     statement_started: datetime.datetime | None = None  # None: the same as `now`

@@ -54,7 +54,7 @@ class KeyValue(Resource, KeySpace):
         self._use = use  # keeps the database open while this object lives
 
     def snapshot(self, as_of: AsOf = None) -> Snapshot:
-        """A read-only view of the keys as they are now, or as of an earlier moment inside the retention window."""
+        """A read-only view of the keys as they are now, or as of an earlier time inside the retention window."""
         timestamp = timestamp_of(as_of)
         if timestamp and not isinstance(as_of, int):
             self._use.instance.store.check_moment(timestamp)
@@ -239,7 +239,7 @@ class Database(Resource):
         *,
         schema: str | None = None,
         create: bool = False,
-        **form: Unpack[DialectArguments],
+        **dialect: Unpack[DialectArguments],
     ) -> int:
         """Adds rows to a table and returns their number. All become visible at once, or none does. Like COPY, it
         runs in this thread's session and its open transaction, and finds `table` as they do, unless `schema` is given.
@@ -255,12 +255,12 @@ class Database(Resource):
         if isinstance(data, str | os.PathLike):
             from phantomdb.core.files.importing import Importer, Quiet, load_job, loaded_rows
 
-            job = load_job(table, os.fspath(data), columns, schema or "", create, form)
+            job = load_job(table, os.fspath(data), columns, schema or "", create, dialect)
             return loaded_rows(Importer(self.frontend("sql"), job, Quiet).run())
         from phantomdb.core.files.arguments import check_load
         from phantomdb.core.files.loading.load import load
 
-        check_load(columns, form, is_file=False)
+        check_load(columns, dialect, is_file=False)
         execute = self.sql if create else None
         return load(self._thread_session(), table, data, columns, schema=schema or "", execute=execute)
 
@@ -326,7 +326,7 @@ class Database(Resource):
         """Current statistics: levels, amplification, memory, counters."""
         result = self.store.stats()
         upkeep = self._instance.parts().get("upkeep")
-        result.update(NO_UPKEEP if upkeep is None else upkeep.figures())
+        result.update(NO_UPKEEP if upkeep is None else upkeep.statistics())
         if "copies" in self._instance.parts() or self.store.has_column_copies:
             result.update(self.queries.copies.metrics())
         else:
@@ -372,7 +372,7 @@ class Database(Resource):
         self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
     ) -> Database:
         """An independent database with all that is committed here, in memory or in the new folder `path`. The two share
-        their table files, so the cost hardly depends on the size (docs/guides/copies.md). `as_of` is a moment within
+        their table files, so the cost hardly depends on the size (docs/guides/copies.md). `as_of` is a timestamp within
         `retention_s`. The copy has this database's options, except for those given."""
         from phantomdb.core.storage.copying import copy_to_memory
 

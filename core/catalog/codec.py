@@ -156,8 +156,8 @@ def _tagged(value: object, depth: int) -> object:
         return mapping
     if type(value) is plan.ProjectSet:
         return _tagged(as_stored(value), depth)
-    if known := _tags().get(kind):
-        return _tagged_fields(value, _shape(known), depth - 1)
+    if cached := _tags().get(kind):
+        return _tagged_fields(value, _shape(cached), depth - 1)
     if scalar := _SCALARS.get(kind):
         return _tagged_items(scalar[0], scalar[1](value), depth)
     if isinstance(value, Enum) and kind.__name__ in _enums():
@@ -250,12 +250,12 @@ def _unpack_items(kind: type[tuple[object, ...] | list[object]], packed: list[An
 
 
 def _unpack_member(
-    kind: Callable[[object], object], known: dict[object, object], packed: list[Any], _depth: int
+    kind: Callable[[object], object], cached: dict[object, object], packed: list[Any], _depth: int
 ) -> object:
     _, value = packed
-    member = known.get(value)
+    member = cached.get(value)
     if member is None:
-        member = known[value] = kind(value)
+        member = cached[value] = kind(value)
     return member
 
 

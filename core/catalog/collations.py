@@ -27,10 +27,10 @@ def locale_of_system(name: str) -> str | None:
     """ICU's locale for the name that an operating system uses: "" for code points, None if there is none."""
     if (match := _OF_SYSTEMS.fullmatch(name)) is None:
         return None
-    return "" if match[1] in ("C", "POSIX") else _known(match[1].replace("_", "-"))
+    return "" if match[1] in ("C", "POSIX") else _available_locale(match[1].replace("_", "-"))
 
 
-def _known(locale: str) -> str | None:
+def _available_locale(locale: str) -> str | None:
     from phantomdb.core.types.collators import is_known_locale  # ICU takes long to load
 
     return locale if is_known_locale(locale) else None
@@ -41,7 +41,7 @@ def built_in_collation(name: str) -> Collation | None:
     if name in oids.COLLATIONS:
         locale: str | None = ""
     elif name.endswith(_OF_ICU):
-        locale = _known(name.removesuffix(_OF_ICU))
+        locale = _available_locale(name.removesuffix(_OF_ICU))
     else:
         locale = "und" if name == "unicode" else locale_of_system(name)
     return None if locale is None else Collation(0, 0, name, locale)

@@ -445,7 +445,7 @@ def set_validity(catalog: Catalog, table: int, name: str, is_valid: bool) -> Cat
 
 
 def set_expiry(catalog: Catalog, table: int, index: str, ttl_s: float | None) -> Catalog:
-    """Rows expire `ttl_s` after the moment in the column of the index; None: they never expire. UndefinedObject,
+    """Rows expire `ttl_s` after the timestamp in the column of the index; None: they never expire. UndefinedObject,
     InvalidDefinition."""
     of = catalog.table(table)
     definition = of.index(index)

@@ -137,8 +137,8 @@ def install_extension(catalog: Catalog, database: Database, name: str, schema: i
     for type_ in EXTENSIONS[name].types:
         if catalog.find_object(TYPE_CLASSES, [schema], type_) is not None:
             raise DuplicateObject(f'type "{type_}" already exists; rename it, or give the extension another schema')
-    known = catalog.extensions(database.id).get(name)
-    extension = known or Extension(catalog.new_id(), database.id, schema, name, EXTENSIONS[name].summary)
+    existing = catalog.extensions(database.id).get(name)
+    extension = existing or Extension(catalog.new_id(), database.id, schema, name, EXTENSIONS[name].summary)
     catalog = note_extension(catalog, database.id, name, is_noted=False).catalog
     return Change(catalog.with_object(replace(extension, schema=schema)), created=extension.id)
 
@@ -203,7 +203,7 @@ def _in_order(constraints: Iterable[ConstraintDefinition]) -> list[ConstraintDef
     """Primary key, unique keys, checks, then foreign keys, which may need the keys. A key without a name is left out if
     it repeats an earlier one."""
     ordered: list[ConstraintDefinition] = []
-    for item in sorted(constraints, key=_rank):
+    for item in sorted(constraints, key=_creation_order):
         if not (
             isinstance(item, KeyDefinition)
             and not item.name
@@ -218,7 +218,7 @@ def _in_order(constraints: Iterable[ConstraintDefinition]) -> list[ConstraintDef
     return ordered
 
 
-def _rank(item: ConstraintDefinition) -> int:
+def _creation_order(item: ConstraintDefinition) -> int:
     if isinstance(item, KeyDefinition):
         return 0 if item.is_primary else 1
     return 2 if isinstance(item, CheckDefinition) else 3

@@ -94,7 +94,7 @@ _FIELDS_5 = {
     "plan.Update": frozenset({"old"}),
     "plan.Delete": frozenset({"old"}),
 }
-_RELEASED_FORMS = RESERVED - {"money", "jsonpath", "json"} | {
+_RELEASED_TYPE_NAMES = RESERVED - {"money", "jsonpath", "json"} | {
     "",
     "record",
     "void",
@@ -174,7 +174,7 @@ def _is_before_statement(stored: dict[str, Any]) -> bool:
 
 
 def _newer_type(stored: dict[str, Any]) -> str | None:
-    if stored.get("form", "") not in _RELEASED_FORMS:
+    if stored.get("form", "") not in _RELEASED_TYPE_NAMES:
         return f"type {stored['form']}"
     has_fields = "precision" in stored and stored["kind"][1] == Kind.INTERVAL
     return "interval with fields" if has_fields else None

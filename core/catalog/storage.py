@@ -1,4 +1,4 @@
-"""The catalog in the store: loaded as of any moment, saved by a transaction, kept in memory while it is the newest.
+"""The catalog in the store: loaded as of any timestamp, saved by a transaction, kept in memory while it is the newest.
 
     transaction        snapshot s ........................................ commit
     catalog.at         version row of now = the one in memory, which was there at s or before?   -> the one in memory
@@ -213,7 +213,7 @@ def _keys_of(item: CatalogObject | None) -> set[ForeignKey]:
 class _Newest(Struct, frozen=True):
     row: bytes | None  # the version row
     catalog: Catalog
-    since_ts: int  # from this moment on the catalog is valid, as long as the row does not change
+    since_ts: int  # from this timestamp on the catalog is valid, as long as the row does not change
 
 
 class CatalogCache:
@@ -239,7 +239,7 @@ class CatalogCache:
             # The transaction is older than the retention window, so nobody else may read its snapshot any more. Reading
             # through the transaction counts as a read, so it will not commit after a catalog change that came in
             # between.
-            return self._known(TransactionKeySpace(transaction.core, CATALOG_PREFIX))
+            return self._cached_or_loaded(TransactionKeySpace(transaction.core, CATALOG_PREFIX))
 
     def unchanged(self) -> Catalog | None:
         """The newest catalog, found without a transaction. None: it has changed since one has last asked."""
@@ -249,7 +249,7 @@ class CatalogCache:
     def _with_own_changes(self, transaction: KeyTransaction) -> Catalog:
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         if not transaction._draft_key or (draft := keys.get(transaction._draft_key)) is None:
-            return self._known(keys)
+            return self._cached_or_loaded(keys)
         stored, start, own = load_version(keys), _version_of(draft[:VERSION_BYTES]), _version_of(draft[VERSION_BYTES:])
         version = own if stored == start else joined_version(stored, own)
         catalog = self._recent.get(version)
@@ -275,7 +275,7 @@ class CatalogCache:
     def as_of(self, timestamp: int) -> Catalog:
         """The committed catalog as of a commit timestamp (0: now). May raise SnapshotTooOld."""
         with self._keys.snapshot_at(timestamp) as snapshot:
-            row, catalog, timestamp = snapshot.get(VERSION_KEY), self._known(snapshot), snapshot.timestamp
+            row, catalog, timestamp = snapshot.get(VERSION_KEY), self._cached_or_loaded(snapshot), snapshot.timestamp
         now = self._keys.get(VERSION_KEY)
         with self._mutex:
             if row == self._newest.row:
@@ -289,7 +289,7 @@ class CatalogCache:
         if not (timestamp := self._store.engine.visible_timestamp):
             return self._newest.catalog
         with self._keys.snapshot_at(timestamp) as snapshot:
-            return self._known(snapshot)
+            return self._cached_or_loaded(snapshot)
 
     def learn_from(self, original: CatalogCache) -> None:
         """Spares the copy of a database the loading of the catalog, if it has the version that the original has."""
@@ -302,12 +302,12 @@ class CatalogCache:
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         before = self.at(transaction)
         has_descriptions = self._store.allowed_format() >= FORMAT_OF_ROLES
-        known: dict[int, tuple[CatalogObject, bytes]] = {}  # the check and save() want the same objects
+        cached: dict[int, tuple[CatalogObject, bytes]] = {}  # the check and save() want the same objects
 
         def encoded(item: CatalogObject) -> bytes:
-            if item.id not in known or known[item.id][0] is not item:
-                known[item.id] = item, encode(item if has_descriptions else without_descriptions(item))
-            return known[item.id][1]
+            if item.id not in cached or cached[item.id][0] is not item:
+                cached[item.id] = item, encode(item if has_descriptions else without_descriptions(item))
+            return cached[item.id][1]
 
         self._require_format(before, catalog, encoded)
         if (
@@ -363,7 +363,7 @@ class CatalogCache:
     def save_shown_fields(self, table: int, fields: dict[str, Any]) -> None:
         self._keys.put(shown_fields_key(table), encode(fields))
 
-    def _known(self, reader: Reader) -> Catalog:
+    def _cached_or_loaded(self, reader: Reader) -> Catalog:
         version = load_version(reader)
         newest = self._newest.catalog
         catalog = newest if newest.version == version else self._recent.get(version)

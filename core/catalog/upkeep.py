@@ -8,7 +8,7 @@ from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after
 
-# The figures that core/tables/upkeep.py reports, for databases where it does not run.
+# The statistics that core/tables/upkeep.py reports, for databases where it does not run.
 NO_UPKEEP: dict[str, Any] = {
     "index_builds": [],
     "expired_rows_removed": 0,

@@ -63,9 +63,9 @@ def option_of_load(name: str, value: str) -> str:
 
 def check_load(columns: object, options: Mapping[str, Any], *, is_file: bool) -> None:
     """Raises InvalidArgument for arguments of load() that no source, or no frame, would obey."""
-    known = DialectArguments.__annotations__
-    if unknown := options.keys() - known.keys():
-        has = ", ".join(["columns", "schema", "create", *(known if is_file else ())])
+    accepted = DialectArguments.__annotations__
+    if unknown := options.keys() - accepted.keys():
+        has = ", ".join(["columns", "schema", "create", *(accepted if is_file else ())])
         raise InvalidArgument(f"load() has no option {min(unknown)}; it has {has}")
     if isinstance(columns, str):
         raise InvalidArgument(f"columns is a list of names: [{columns!r}]")

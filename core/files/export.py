@@ -82,18 +82,18 @@ def write(result: RowStream, file: IO[bytes], form: FileFormat, report: Report |
         raise CharacterNotInRepertoire(f"a character cannot be written in {form.encoding}") from None
 
 
-def write_named(sql: Any, what: str, file: IO[bytes], form: FileFormat, report: Report | None = None) -> int:
+def write_named(sql: Any, what: str, file: IO[bytes], file_format: FileFormat, report: Report | None = None) -> int:
     """As write(), of a table, a collection or a query as the command line names it. `sql`: a SQL session."""
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.files.names import as_collection, find, name_of, selection
 
-    match = find(sql.session, name_of(sql.session, what)) if form.kind == "jsonl" else None
+    match = find(sql.session, name_of(sql.session, what)) if file_format.kind == "jsonl" else None
     if match is not None and isinstance(match[1], Table) and match[1].is_flexible:
         from phantomdb.core.files.documents import export_documents
 
         with as_collection(sql.session, match[0]) as name:
             return export_documents(sql.session, name, file, report)
-    count: int = sql.stream(selection(sql, what), lambda rows: write(rows, file, form, report))
+    count: int = sql.stream(selection(sql, what), lambda rows: write(rows, file, file_format, report))
     return count
 
 
@@ -109,8 +109,8 @@ def _batches(result: RowStream, report: Report) -> Iterator[list[tuple[Any, ...]
         report(count)
 
 
-def _texts(types: Sequence[Type], form: FileFormat) -> list[Callable[[Any], str]]:
-    return [_bool_text if type_.kind is Kind.BOOL else writer(type_, form.styles) for type_ in types]
+def _texts(types: Sequence[Type], file_format: FileFormat) -> list[Callable[[Any], str]]:
+    return [_bool_text if type_.kind is Kind.BOOL else writer(type_, file_format.styles) for type_ in types]
 
 
 def _bool_text(value: Any) -> str:
@@ -120,18 +120,18 @@ def _bool_text(value: Any) -> str:
 _TEXT_ESCAPES = {"\\": "\\\\", "\b": "\\b", "\f": "\\f", "\n": "\\n", "\r": "\\r", "\t": "\\t", "\v": "\\v"}
 
 
-def _write_text(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
-    escapes = str.maketrans({form.delimiter: "\\" + form.delimiter, **_TEXT_ESCAPES})
-    encode = codecs.getincrementalencoder(form.encoding)().encode  # it writes a byte order mark once
-    writers = _texts(result.types, form)
+def _write_text(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
+    escapes = str.maketrans({file_format.delimiter: "\\" + file_format.delimiter, **_TEXT_ESCAPES})
+    encode = codecs.getincrementalencoder(file_format.encoding)().encode  # it writes a byte order mark once
+    writers = _texts(result.types, file_format)
     count = 0
-    if form.has_header:
-        file.write(encode(form.delimiter.join(name.translate(escapes) for name in result.names) + "\n"))
+    if file_format.has_header:
+        file.write(encode(file_format.delimiter.join(name.translate(escapes) for name in result.names) + "\n"))
     for rows in _batches(result, report):
         lines = [
-            form.delimiter.join(
+            file_format.delimiter.join(
                 [
-                    form.null if value is None else write(value).translate(escapes)
+                    file_format.null if value is None else write(value).translate(escapes)
                     for value, write in zip(row, writers, strict=True)
                 ]
             )
@@ -149,10 +149,10 @@ def _put_lines(file: IO[bytes], lines: list[str], encode: Callable[[str], bytes]
         file.write(encode("\n".join(lines) + "\n"))
 
 
-def _write_binary(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
+def _write_binary(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
     from phantomdb.core.files.formats.binary import HEADER, TRAILER, row_writer
 
-    write, put = row_writer(result.types, form.encoding), getattr(file, "write_rows", file.writelines)
+    write, put = row_writer(result.types, file_format.encoding), getattr(file, "write_rows", file.writelines)
     count, header = 0, HEADER  # clients expect it together with the first row
     for rows in _batches(result, report):
         put([header + write(rows[0]), *map(write, rows[1:])])
@@ -166,32 +166,36 @@ def _write_binary(result: RowStream, file: IO[bytes], form: FileFormat, report: 
 _FORMULA = re.compile(r"[=+@\t\r]|-(?!\d+(\.\d+)?(e[+-]?\d+)?$)", re.ASCII | re.IGNORECASE)
 
 
-def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
-    quote, special = form.quote, {form.delimiter, form.quote, "\n", "\r"}
-    encode = codecs.getincrementalencoder(form.encoding)().encode  # it writes a byte order mark once
+def _write_csv(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
+    quote, special = file_format.quote, {file_format.delimiter, file_format.quote, "\n", "\r"}
+    encode = codecs.getincrementalencoder(file_format.encoding)().encode  # it writes a byte order mark once
 
-    escape = form.escape if form.has_escapes else quote
+    escape = file_format.escape if file_format.has_escapes else quote
     escapes = str.maketrans({quote: escape + quote, escape: escape + escape})
-    if unknown := set(form.force_quote) - {"*", *result.names}:
+    if unknown := set(file_format.force_quote) - {"*", *result.names}:
         raise UndefinedColumn(f'FORCE_QUOTE column "{min(unknown)}" not referenced by COPY')
-    forced = [not {name, "*"}.isdisjoint(form.force_quote) for name in result.names]
+    forced = [not {name, "*"}.isdisjoint(file_format.force_quote) for name in result.names]
 
     def field(text: str, is_forced: bool = False) -> str:
-        if form.is_for_people and _FORMULA.match(text):
+        if file_format.is_for_people and _FORMULA.match(text):
             text = "'" + text
-        if is_forced or text == form.null or text in ("\\.", "\\N") or not special.isdisjoint(text):
-            return quote + (text.translate(escapes) if form.has_escapes else text.replace(quote, quote + quote)) + quote
+        if is_forced or text == file_format.null or text in ("\\.", "\\N") or not special.isdisjoint(text):
+            return (
+                quote
+                + (text.translate(escapes) if file_format.has_escapes else text.replace(quote, quote + quote))
+                + quote
+            )
         return text
 
-    writers = _texts(result.types, form)
+    writers = _texts(result.types, file_format)
     count = 0
-    if form.has_header:
-        file.write(encode(form.delimiter.join(map(field, result.names)) + "\n"))
+    if file_format.has_header:
+        file.write(encode(file_format.delimiter.join(map(field, result.names)) + "\n"))
     for rows in _batches(result, report):
         lines = [
-            form.delimiter.join(
+            file_format.delimiter.join(
                 [
-                    form.null if value is None else field(write(value), is_forced)
+                    file_format.null if value is None else field(write(value), is_forced)
                     for value, write, is_forced in zip(row, writers, forced, strict=True)
                 ]
             )
@@ -202,7 +206,7 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
     return count
 
 
-def _write_json_lines(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
+def _write_json_lines(result: RowStream, file: IO[bytes], _format: FileFormat, report: Report) -> int:
     plain = {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.JSON, Kind.ANY, Kind.TEXT, Kind.ARRAY}
     is_plain = [type_.kind in plain and not type_.needs_format for type_ in result.types]
     writers = [
@@ -229,19 +233,19 @@ def _json_text(type_: Type, value: Any) -> str:
     return write_json(document_of(value, type_) if type_.needs_format else to_text(value, type_))
 
 
-def _write_parquet(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
+def _write_parquet(result: RowStream, file: IO[bytes], _format: FileFormat, report: Report) -> int:
     from pyarrow import parquet
 
     return _write_arrow_data(result, "Parquet", lambda schema: parquet.ParquetWriter(file, schema), report)
 
 
-def _write_arrow(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
+def _write_arrow(result: RowStream, file: IO[bytes], _format: FileFormat, report: Report) -> int:
     import pyarrow as pa
 
     return _write_arrow_data(result, "Arrow", lambda schema: pa.ipc.new_file(file, schema), report)
 
 
-def _write_arrow_stream(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
+def _write_arrow_stream(result: RowStream, file: IO[bytes], _format: FileFormat, report: Report) -> int:
     import pyarrow as pa
 
     return _write_arrow_data(result, "Arrow", lambda schema: pa.ipc.new_stream(file, schema), report)
@@ -268,7 +272,7 @@ def _write_arrow_data(result: RowStream, kind: str, opened_for: Callable[[pa.Sch
     return count
 
 
-def _write_excel(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
+def _write_excel(result: RowStream, file: IO[bytes], _format: FileFormat, report: Report) -> int:
     from phantomdb.core.files.formats.workbooks import write_sheet
 
     return write_sheet(result.names, result.types, _batches(result, report), file)

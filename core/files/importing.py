@@ -104,7 +104,7 @@ class Import(Struct):
     """One import, as the command line specifies it."""
 
     path: str  # of the file
-    form: Dialect
+    form: Dialect  # named as in released calls and in the clients' protocol
     name: Name
     mode: str | None = None  # create, append, replace; None: create, unless the table exists
     columns: Sequence[str] = ()  # of the table, in the order of the file's fields
@@ -139,14 +139,14 @@ class FileGuess(UserWarning):
 
 
 def load_job(
-    table: str, path: str, columns: Sequence[str] | None, schema: str, create: bool, form: Mapping[str, Any]
+    table: str, path: str, columns: Sequence[str] | None, schema: str, create: bool, dialect: Mapping[str, Any]
 ) -> Import:
     """What load() asks of an import. May raise InvalidArgument."""
-    check_load(columns, form, is_file=True)
-    if form.get("header") in ("yes", "no"):  # as the notes of earlier releases spelled it
-        form = {**form, "header": form["header"] == "yes"}
+    check_load(columns, dialect, is_file=True)
+    if dialect.get("header") in ("yes", "no"):  # as the notes of earlier releases spelled it
+        dialect = {**dialect, "header": dialect["header"] == "yes"}
     mode = "add" if create else "append"
-    return Import(path, Dialect(**form), Name(schema, table), mode, columns or (), file_name=path, caller="load")
+    return Import(path, Dialect(**dialect), Name(schema, table), mode, columns or (), file_name=path, caller="load")
 
 
 def loaded_rows(done: Done) -> int:

@@ -111,11 +111,11 @@ def _locate(first: int, row: int) -> str:
     return f"row {first + row}"
 
 
-def file_frame(file: str | IO[bytes], name: str, form: Dialect, folder: str | None) -> Frame:
+def file_frame(file: str | IO[bytes], name: str, dialect: Dialect, folder: str | None) -> Frame:
     """A file whose format is detected. It is read in full for its types, unless it states them, and then by each scan.
     `folder`: for temporary files, which last as long as the frame. Raises the errors of an import."""
     with ExitStack() as stack:
-        source = stack.enter_context(opened_source(file, form, name=name, option=_option, folder=folder))
+        source = stack.enter_context(opened_source(file, dialect, name=name, option=_option, folder=folder))
         if not source.names:
             raise BadFileFormat(f"{name} is empty: no columns can be found in it")
         types = source.look(lambda _bytes: check())

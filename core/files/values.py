@@ -329,7 +329,7 @@ def plain_array(column: Any) -> pa.Array:
         return column.cast(pa.string())
     if pa.types.is_large_binary(kind) or pa.types.is_binary_view(kind) or pa.types.is_fixed_size_binary(kind):
         return column.cast(pa.binary())
-    # nanoseconds are cut, as from the moment's text
+    # nanoseconds are cut, as from the timestamp's text
     if pa.types.is_timestamp(kind) and kind.unit == "ns":
         counts = column.cast(pa.int64())
         is_early = pc.less(counts, 0).cast(pa.int64())  # Arrow divides towards zero

@@ -208,15 +208,15 @@ def _sum_type(types: Sequence[Type]) -> Type:
     return NUMERIC if type_.precision is None else decimal(min(type_.precision + 19, 1000), type_.scale or 0)
 
 
-def _numeric_sum_form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str:
+def _numeric_sum_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str:
     text = f"sum({DISTINCT}{arguments[0]}{ORDER}){TAIL}"
     return f"CAST({text} AS {duckdb_type(result)})" if types[0].kind is Kind.INT or types[0].precision else text
 
 
-def _finite_form(name: str, type_name: str) -> DuckDBSql:
-    """DuckDB's form, which raises where a sum of finite floats became infinite."""
+def _finite_sql(name: str, type_name: str) -> DuckDBSql:
+    """DuckDB's SQL, which raises where a sum of finite floats became infinite."""
 
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         total = f"{name}({DISTINCT}{arguments[0]}{ORDER}){TAIL}"
         was_infinite = f"(TRUE/*for FALSE*/ AND bool_or(isinf({arguments[0]})){TAIL})"  # vector/narrowing.py
         # DuckDB computes equal aggregates once. once() would add half a millisecond to its planning.
@@ -226,11 +226,11 @@ def _finite_form(name: str, type_name: str) -> DuckDBSql:
             f"ELSE CAST({total} AS {type_name}) END"
         )
 
-    return form
+    return to_sql
 
 
-def _interval_sum_form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
-    """DuckDB's form, which sums each part of the intervals; so it does not hold for DISTINCT."""
+def _interval_sum_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+    """DuckDB's SQL, which sums each part of the intervals; so it does not hold for DISTINCT."""
     span = arguments[0]
     minutes = f"date_part('hour', {span}) * 60 + date_part('minute', {span})"
     parts = [
@@ -254,7 +254,7 @@ def _interval_sum_form(arguments: Sequence[str], _types: Sequence[Type], _result
     return EACH + once(parts, check)
 
 
-def _average_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str:
+def _average_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str:
     total, count = (f"{name}({DISTINCT}{arguments[0]}){TAIL}" for name in ("sum", "count"))
     return f"{DIVIDE}(CAST({total} AS {duckdb_type(sum_type(types[0]))}), {count})"
 
@@ -294,7 +294,7 @@ aggregate(
     (BIGINT,),
     decimal(38),
     NumericSum,
-    _numeric_sum_form,
+    _numeric_sum_sql,
     "sum, exact",
     operation=Operation.SUM,
     can_continue=True,
@@ -304,27 +304,25 @@ aggregate(
     (NUMERIC,),
     _sum_type,
     NumericSum,
-    _numeric_sum_form,
+    _numeric_sum_sql,
     "sum, exact",
     digits=Digits.OF_FIRST,
     operation=Operation.SUM,
     can_continue=True,
 )
-aggregate(
-    "sum", (REAL,), REAL, RealSum, _finite_form("sum", "FLOAT"), "sum", operation=Operation.SUM, can_continue=True
-)
+aggregate("sum", (REAL,), REAL, RealSum, _finite_sql("sum", "FLOAT"), "sum", operation=Operation.SUM, can_continue=True)
 aggregate(
     "sum",
     (DOUBLE,),
     DOUBLE,
     DoubleSum,
-    _finite_form("sum", "DOUBLE"),
+    _finite_sql("sum", "DOUBLE"),
     "sum",
     operation=Operation.SUM,
     can_continue=True,
 )
 aggregate(
-    "sum", (INTERVAL,), INTERVAL, IntervalSum, _interval_sum_form, "sum", operation=Operation.SUM, can_continue=True
+    "sum", (INTERVAL,), INTERVAL, IntervalSum, _interval_sum_sql, "sum", operation=Operation.SUM, can_continue=True
 )
 for _type in INTEGERS:
     aggregate(
@@ -332,7 +330,7 @@ for _type in INTEGERS:
         (_type,),
         NUMERIC,
         NumericAverage,
-        _average_form,
+        _average_sql,
         "sum divided by count, as numerics are divided",
         digits=Digits.ROUNDED,
         operation=Operation.AVERAGE,
@@ -343,7 +341,7 @@ aggregate(
     (NUMERIC,),
     NUMERIC,
     NumericAverage,
-    _average_form,
+    _average_sql,
     "sum divided by count, as numerics are divided",
     digits=Digits.ROUNDED,
     operation=Operation.AVERAGE,
@@ -354,7 +352,7 @@ aggregate(
     (REAL,),
     DOUBLE,
     FloatAverage,
-    _finite_form("avg", "DOUBLE"),
+    _finite_sql("avg", "DOUBLE"),
     "average",
     operation=Operation.AVERAGE,
     can_continue=True,
@@ -364,7 +362,7 @@ aggregate(
     (DOUBLE,),
     DOUBLE,
     FloatAverage,
-    _finite_form("avg", "DOUBLE"),
+    _finite_sql("avg", "DOUBLE"),
     "average",
     operation=Operation.AVERAGE,
     can_continue=True,
@@ -419,13 +417,13 @@ class FirstValue:
         return self.values[0] if self.values else None
 
 
-def _extreme_form(name: str) -> DuckDBSql:
-    def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _extreme_sql(name: str) -> DuckDBSql:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if types[0].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY) or types[0].is_padded or types[0].has_key:
             return None
         return f"{name}({arguments[0]}){TAIL}"
 
-    return form
+    return to_sql
 
 
 def minimum(types: Sequence[Type]) -> Extreme:
@@ -451,7 +449,7 @@ aggregate(
     (Like.ELEMENT,),
     _extreme_type,
     minimum,
-    _extreme_form("min"),
+    _extreme_sql("min"),
     "the least",
     takes_types=True,
     digits=Digits.OF_FIRST,
@@ -464,7 +462,7 @@ aggregate(
     (Like.ELEMENT,),
     _extreme_type,
     maximum,
-    _extreme_form("max"),
+    _extreme_sql("max"),
     "the greatest",
     takes_types=True,
     digits=Digits.OF_FIRST,
@@ -595,14 +593,14 @@ class JsonObject:
         return self.pairs if self.count else None
 
 
-def _string_form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
+def _string_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
     if not (arguments[1].startswith("'") and arguments[1].endswith("'")):
         return None  # DuckDB wants one delimiter
     return f"string_agg({DISTINCT}{arguments[0]}, {arguments[1]}{ORDER}){TAIL}"
 
 
 aggregate(
-    "string_agg", (TEXT, TEXT), TEXT, lambda: StringAggregate(""), _string_form, "the values joined by a delimiter"
+    "string_agg", (TEXT, TEXT), TEXT, lambda: StringAggregate(""), _string_sql, "the values joined by a delimiter"
 )
 aggregate("string_agg", (BYTES, BYTES), BYTES, lambda: StringAggregate(b""), None, "the values joined by a delimiter")
 aggregate(

@@ -70,7 +70,7 @@ def _length(types: Sequence[Type], items: list[Any], dimension: int) -> int | No
     return sizes[dimension - 1] if 1 <= dimension <= len(sizes) else None
 
 
-def _length_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _length_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     if _is_nested(types[0]):
         return None
     return f"CASE WHEN {arguments[1]} = 1 THEN CAST(nullif(len({arguments[0]}), 0) AS INTEGER) END"
@@ -92,13 +92,13 @@ def _item_count(types: Sequence[Type], items: list[Any]) -> int:
     return sum(1 for _ in flat(items, types[0]))
 
 
-def _count_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _count_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     return None if _is_nested(types[0]) else f"CAST(len({arguments[0]}) AS INTEGER)"
 
 
-scalar("array_length", (Like.ARRAY, INT), INT, _length, _length_form, "the length of a dimension", takes_types=True)
+scalar("array_length", (Like.ARRAY, INT), INT, _length, _length_sql, "the length of a dimension", takes_types=True)
 scalar(
-    "array_upper", (Like.ARRAY, INT), INT, _length, _length_form, "the last subscript of a dimension", takes_types=True
+    "array_upper", (Like.ARRAY, INT), INT, _length, _length_sql, "the last subscript of a dimension", takes_types=True
 )
 scalar(
     "array_lower",
@@ -111,7 +111,7 @@ scalar(
 )
 scalar("array_dims", (Like.ARRAY,), TEXT, _dimensions, None, "the dimensions as text", takes_types=True)
 scalar("array_ndims", (Like.ARRAY,), INT, _dimension_count, None, "the number of dimensions", takes_types=True)
-scalar("cardinality", (Like.ARRAY,), INT, _item_count, _count_form, "the number of elements", takes_types=True)
+scalar("cardinality", (Like.ARRAY,), INT, _item_count, _count_sql, "the number of elements", takes_types=True)
 
 
 # ---- made and joined
@@ -176,18 +176,18 @@ def _concatenate(types: Sequence[Type], a: list[Any] | None, b: list[Any] | None
     return a + b
 
 
-def _flat_form(text: str) -> DuckDBSql:
-    """DuckDB's form for arrays of one dimension; DuckDB has no dimensions to check."""
+def _flat_sql(text: str) -> DuckDBSql:
+    """DuckDB's SQL for arrays of one dimension; DuckDB has no dimensions to check."""
 
-    def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if any(_is_nested(type_) for type_ in types):
             return None
         return text.format(*arguments)
 
-    return form
+    return to_sql
 
 
-def _construct_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _construct_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     return None if not types or types[0].kind is Kind.ARRAY else f"[{', '.join(arguments)}]"
 
 
@@ -220,7 +220,7 @@ scalar(
     (Like.ELEMENT,),
     Like.ARRAY,
     _construct,
-    _construct_form,
+    _construct_sql,
     "ARRAY[...]",
     is_strict=False,
     takes_types=True,
@@ -235,7 +235,7 @@ for _name in ("array_cat", "||"):
         (Like.ARRAY, Like.ARRAY),
         Like.ARRAY,
         _concatenate,
-        _flat_form("CASE WHEN {0} IS NOT NULL OR {1} IS NOT NULL THEN list_concat({0}, {1}) END"),
+        _flat_sql("CASE WHEN {0} IS NOT NULL OR {1} IS NOT NULL THEN list_concat({0}, {1}) END"),
         "the two arrays joined",
         is_strict=False,
         takes_types=True,
@@ -246,7 +246,7 @@ for _name in ("array_append", "||"):
         (Like.ARRAY, Like.ELEMENT),
         Like.ARRAY,
         _append,
-        _flat_form("list_append(coalesce({0}, []), {1})"),
+        _flat_sql("list_append(coalesce({0}, []), {1})"),
         "the array with an element added at the end",
         is_strict=False,
         takes_types=True,
@@ -257,7 +257,7 @@ for _name in ("array_prepend", "||"):
         (Like.ELEMENT, Like.ARRAY),
         Like.ARRAY,
         _prepend,
-        _flat_form("list_prepend({0}, coalesce({1}, []))"),
+        _flat_sql("list_prepend({0}, coalesce({1}, []))"),
         "the array with an element added at the start",
         is_strict=False,
         takes_types=True,
@@ -291,7 +291,7 @@ def _subscript(items: list[Any], index: int) -> Any:
     return items[index - 1] if 1 <= index <= len(items) else None
 
 
-def _subscript_form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+def _subscript_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
     return once(arguments, lambda names: f"CASE WHEN {names[1]} > 0 THEN {names[0]}[{names[1]}] END")
 
 
@@ -344,7 +344,7 @@ scalar(
     (Like.ARRAY, INT),
     _element_type,
     _subscript,
-    _subscript_form,
+    _subscript_sql,
     "array[n]",
     is_internal=True,
     shown_as="{0}[{1}]",
@@ -577,7 +577,7 @@ def _quantified(operator: str, *, is_any: bool) -> Callable[..., bool | None]:
     return python
 
 
-def _equal_any_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _equal_any_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     if (
         _is_nested(types[1])
         or types[0].kind in (Kind.JSON, Kind.ANY)
@@ -597,8 +597,8 @@ def _equal_any_form(arguments: Sequence[str], types: Sequence[Type], _result: Ty
     )
 
 
-def _different_all_form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
-    there = _equal_any_form(arguments, types, result)
+def _different_all_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+    there = _equal_any_sql(arguments, types, result)
     return None if there is None else f"(NOT {there})"
 
 
@@ -608,7 +608,7 @@ for _operator in ("=", "<>", "<", "<=", ">", ">="):
         (Like.ELEMENT, Like.ARRAY),
         BOOL,
         _quantified(_operator, is_any=True),
-        _equal_any_form if _operator == "=" else None,
+        _equal_any_sql if _operator == "=" else None,
         "true for at least one element",
         is_strict=False,
         takes_types=True,
@@ -620,7 +620,7 @@ for _operator in ("=", "<>", "<", "<=", ">", ">="):
         (Like.ELEMENT, Like.ARRAY),
         BOOL,
         _quantified(_operator, is_any=False),
-        _different_all_form if _operator == "<>" else None,
+        _different_all_sql if _operator == "<>" else None,
         "true for all elements",
         is_strict=False,
         takes_types=True,

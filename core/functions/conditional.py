@@ -55,25 +55,25 @@ def _is_ordered_alike(types: Sequence[Type]) -> bool:
 
 
 def _call(name: str) -> Any:
-    def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         return f"{name}({', '.join(arguments)})" if _is_ordered_alike(types) else None
 
-    return form
+    return to_sql
 
 
-def _coalesce_form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+def _coalesce_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
     return f"coalesce({', '.join(arguments)})"
 
 
-def _count_form(test: str) -> Any:
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+def _count_sql(test: str) -> Any:
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return "(" + " + ".join(f"CAST(({argument}) {test} AS INTEGER)" for argument in arguments) + ")"
 
-    return form
+    return to_sql
 
 
-for _name, _python, _form, _summary, _takes_types in (
-    ("coalesce", _coalesce, _coalesce_form, "the first argument that is not NULL", False),
+for _name, _python, _duckdb_sql, _summary, _takes_types in (
+    ("coalesce", _coalesce, _coalesce_sql, "the first argument that is not NULL", False),
     ("greatest", _greatest, _call("greatest"), "the greatest argument, ignoring NULLs", True),
     ("least", _least, _call("least"), "the least argument, ignoring NULLs", True),
 ):
@@ -84,7 +84,7 @@ for _name, _python, _form, _summary, _takes_types in (
             (Like.ELEMENT, Like.ELEMENT),
             Like.ELEMENT,
             _python,
-            _form,
+            _duckdb_sql,
             is_variadic=True,
             is_strict=False,
             takes_types=_takes_types,
@@ -149,7 +149,7 @@ register(
         (Like.ANY, Like.ANY),
         INT,
         lambda *values: sum(value is None for value in values),
-        _count_form("IS NULL"),
+        _count_sql("IS NULL"),
         is_variadic=True,
         is_strict=False,
         summary="the number of arguments that are NULL",
@@ -162,7 +162,7 @@ register(
         (Like.ANY, Like.ANY),
         INT,
         lambda *values: sum(value is not None for value in values),
-        _count_form("IS NOT NULL"),
+        _count_sql("IS NOT NULL"),
         is_variadic=True,
         is_strict=False,
         summary="the number of arguments that are not NULL",

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.functions.duckdb_sql import IS_UTC, LOCAL, PYTHON, fast, local, moment, once
+from phantomdb.core.functions.duckdb_sql import IS_UTC, LOCAL, PYTHON, fast, local, once, timestamptz_of
 from phantomdb.core.values import JSON_TEXT, TEXT, Kind, Type
 from phantomdb.core.values.casts import caster, keeps_values
 from phantomdb.core.values.json_text import START
@@ -136,9 +136,9 @@ def _zone_cast(sql: str, source: Type, target: Type) -> str | None:
         case Kind.TIMESTAMPTZ, (Kind.DATE | Kind.TIME):
             return f"CAST({local(sql)} AS {duckdb_type(target)})"
         case Kind.TIMESTAMP, Kind.TIMESTAMPTZ:
-            return moment(sql)
+            return timestamptz_of(sql)
         case Kind.DATE, Kind.TIMESTAMPTZ:
-            return moment(f"CAST({sql} AS TIMESTAMP)")
+            return timestamptz_of(f"CAST({sql} AS TIMESTAMP)")
         case Kind.TIMESTAMPTZ, Kind.TEXT:
             return once(
                 [sql],

@@ -1,22 +1,22 @@
-"""Helpers that write DuckDB's forms of our functions.
+"""Helpers that write the SQL by which DuckDB computes our functions.
 
 Most of DuckDB's functions give our result for nearly all values and differ at the edges: DuckDB returns Infinity where
-we raise, or folds letters differently. Such a form computes the value in DuckDB and calls the definition, the Python
-function, only where a condition says that the two may differ:
+we raise, or folds letters differently. The SQL for such a function computes the value in DuckDB, and calls the
+definition, the Python function, only where a condition says that the two may differ:
 
     CASE WHEN (isfinite(a * b)) IS NOT FALSE THEN a * b ELSE PYTHON(a, b) END
 
-An argument that a form names more than once is still computed once: a lambda binds it, unless it is just a column or a
+An argument that the SQL names more than once is still computed once: a lambda binds it, unless it is just a column or a
 constant.
 
-Forms contain marks that vector/functions.py fills in: PYTHON, the name under which DuckDB knows the definition; DIVIDE,
-that of an average's division; VARIANCE, that of variance_of_sums(); in aggregates and windows DISTINCT and ORDER for
-the text before and after the arguments, NULLS for IGNORE NULLS, and TAIL for FILTER and OVER after each call. Templates
-write them {python}, {divide}, {distinct}, {order}, {nulls}, {tail}, and so on.
+The SQL contains marks that vector/functions.py fills in: PYTHON, the name under which DuckDB knows the definition;
+DIVIDE, that of an average's division; VARIANCE, that of variance_of_sums(); in aggregates and windows DISTINCT and
+ORDER for the text before and after the arguments, NULLS for IGNORE NULLS, and TAIL for FILTER and OVER after each call.
+Templates write them {python}, {divide}, {distinct}, {order}, {nulls}, {tail}, and so on.
 
-Forms that depend on the session's time zone use local() and moment(), which convert a moment to what the clock shows,
-and back; IS_UTC is TRUE where both are the same. These marks are filled in for each statement. An aggregate's form with
-the mark EACH does not hold for DISTINCT.
+SQL that depends on the session's time zone uses local() and timestamptz_of(), which convert a timestamptz to local
+time and back; IS_UTC is TRUE where both are the same. These marks are filled in for each statement. An aggregate's SQL
+with the mark EACH does not hold for DISTINCT.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ PYTHON, DIVIDE, VARIANCE, DISTINCT, ORDER, NULLS, TAIL, EACH = (
 # LOCAL and TIMESTAMPTZ_OF begin a call and need its closing parenthesis. Both give microseconds since
 # 1970: LOCAL those of the local time of a timestamptz, TIMESTAMPTZ_OF those of the timestamptz of a local time.
 LOCAL, TIMESTAMPTZ_OF, IS_UTC, LOCAL_IN, TIMESTAMPTZ_IN = (
-    f"\0{name}\0" for name in ("local", "moment", "is utc", "local in", "moment in")
+    f"\0{name}\0" for name in ("local", "timestamptz of", "is utc", "local in", "timestamptz in")
 )
 # An argument of this length, or with a call in it, is bound to a name instead of written twice.
 _REPEATABLE_CHARACTERS = 60
@@ -50,10 +50,10 @@ def once(arguments: Sequence[str], body: Callable[[Sequence[str]], str]) -> str:
 
 
 def fast(condition: str, value: str) -> Callable[[Sequence[str], Sequence[Type], Type], str]:
-    """A form that gives `value` where `condition` is true or NULL, and calls the definition elsewhere. Both name the
+    """SQL that gives `value` where `condition` is true or NULL, and calls the definition elsewhere. Both name the
     arguments {0}, {1}, ...; the condition names the value {value}."""
 
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         def body(names: Sequence[str]) -> str:
             computed = value.format(*names)
             test = condition.format(*names, value=computed)
@@ -61,22 +61,22 @@ def fast(condition: str, value: str) -> Callable[[Sequence[str], Sequence[Type],
 
         return once(arguments, body)
 
-    return form
+    return to_sql
 
 
-def local(moment: str) -> str:
-    """SQL for what the session's clock shows at a timestamp with time zone."""
-    return f"make_timestamp({LOCAL}{moment}))"
+def local(timestamp: str) -> str:
+    """SQL for the local time of a timestamptz in the session's zone."""
+    return f"make_timestamp({LOCAL}{timestamp}))"
 
 
-def moment(local_time: str) -> str:
-    """SQL for the moment at which the session's clock shows a timestamp."""
+def timestamptz_of(local_time: str) -> str:
+    """SQL for the timestamptz that a local time means in the session's zone."""
     return f"make_timestamptz({TIMESTAMPTZ_OF}{local_time}))"
 
 
-def without_zone(moment: str) -> str:
-    """SQL for what a clock in UTC shows at a moment."""
-    return f"make_timestamp(epoch_us({moment}))"
+def without_zone(timestamp: str) -> str:
+    """SQL for the local time of a timestamptz in UTC."""
+    return f"make_timestamp(epoch_us({timestamp}))"
 
 
 _TEXT_LITERAL = pattern(r"'((?:[^']|'')*)'")
@@ -111,5 +111,5 @@ def template(text: str, arguments: Sequence[str]) -> str:
         tail=TAIL,
         each=EACH,
         local_in=LOCAL_IN,
-        moment_in=TIMESTAMPTZ_IN,
+        timestamptz_in=TIMESTAMPTZ_IN,
     )

@@ -58,7 +58,7 @@ def _is_known_to_duckdb(type_: Type) -> bool:
 
 
 def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], str | None]:
-    def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if not all(
             _is_known_to_duckdb(type_ if symbol in ("<", "<=", ">", ">=") else type_.for_equality) for type_ in types
         ):
@@ -74,7 +74,7 @@ def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], s
             )
         return f"({left} {symbol} {right})"
 
-    return form
+    return to_sql
 
 
 def _scalar(
@@ -129,13 +129,13 @@ _scalar(
     operation=Operation.OR,
 )
 _scalar("not", (BOOL,), operator.not_, "(NOT {0})", summary="the opposite", operation=Operation.NOT)
-for _name, _test, _form, _operation in (
+for _name, _test, _duckdb_sql, _operation in (
     ("is null", lambda value: value is None, "({0} IS NULL)", Operation.IS_NULL),
     ("is not null", lambda value: value is not None, "({0} IS NOT NULL)", Operation.IS_NOT_NULL),
 ):
     _summary = f"whether the value {_name.removesuffix('null')}NULL"
-    _scalar(_name, (Like.ANY,), _test, _form, is_strict=False, summary=_summary, operation=_operation)
-for _name, _test, _form in (
+    _scalar(_name, (Like.ANY,), _test, _duckdb_sql, is_strict=False, summary=_summary, operation=_operation)
+for _name, _test, _duckdb_sql in (
     ("is true", lambda value: value is True, "({0} IS NOT DISTINCT FROM TRUE)"),
     ("is not true", lambda value: value is not True, "({0} IS DISTINCT FROM TRUE)"),
     ("is false", lambda value: value is False, "({0} IS NOT DISTINCT FROM FALSE)"),
@@ -145,7 +145,7 @@ for _name, _test, _form in (
 ):
     _summary = "a test whose result is never NULL"
     _operation = {"is true": Operation.IS_TRUE, "is false": Operation.IS_FALSE}.get(_name, Operation.OTHER)
-    _scalar(_name, (BOOL,), _test, _form, is_strict=False, summary=_summary, operation=_operation)
+    _scalar(_name, (BOOL,), _test, _duckdb_sql, is_strict=False, summary=_summary, operation=_operation)
 
 
 def _differ(types: Sequence[Type], left: Any, right: Any) -> bool:
@@ -193,7 +193,7 @@ def _in(types: Sequence[Type], value: Any, *others: Any) -> bool | None:
     return None if None in others else False
 
 
-def _in_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _in_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     if len(arguments) == 1:
         return "FALSE"
     if not all(_is_known_to_duckdb(type_.for_equality) for type_ in types):
@@ -214,7 +214,7 @@ def _between_symmetric(types: Sequence[Type], value: Any, low: Any, high: Any) -
     return _or(_between(types, value, low, high), _between(types, value, high, low))
 
 
-def _between_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _between_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     if not all(_is_known_to_duckdb(type_) for type_ in types):
         return None
     if any(type_.is_padded for type_ in types):
@@ -222,18 +222,18 @@ def _between_form(arguments: Sequence[str], types: Sequence[Type], _result: Type
     return f"({arguments[0]} BETWEEN {arguments[1]} AND {arguments[2]})"
 
 
-def _symmetric_form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
-    if (there := _between_form(arguments, types, result)) is None:
+def _symmetric_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+    if (there := _between_sql(arguments, types, result)) is None:
         return None
     value, low, high = arguments
-    return f"({there} OR {_between_form((value, high, low), types, result)})"
+    return f"({there} OR {_between_sql((value, high, low), types, result)})"
 
 
 _scalar(
     "in",
     (Like.ELEMENT, Like.ELEMENT),
     _in,
-    _in_form,
+    _in_sql,
     is_strict=False,
     is_variadic=True,
     takes_types=True,
@@ -244,7 +244,7 @@ _scalar(
     "between",
     (Like.ELEMENT, Like.ELEMENT, Like.ELEMENT),
     _between,
-    _between_form,
+    _between_sql,
     is_strict=False,
     takes_types=True,
     summary="whether the first argument is between the other two",
@@ -254,7 +254,7 @@ _scalar(
     "between symmetric",
     (Like.ELEMENT, Like.ELEMENT, Like.ELEMENT),
     _between_symmetric,
-    _symmetric_form,
+    _symmetric_sql,
     is_strict=False,
     takes_types=True,
     summary="whether the first argument is between the other two, in either order",

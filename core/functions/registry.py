@@ -1,4 +1,4 @@
-"""The registry of functions and operators. Each is defined once, in Python, optionally with DuckDB's form of it.
+"""The registry of functions and operators. Each is defined once, in Python, optionally with DuckDB's SQL for it.
 
     name, argument types  --resolve()-->  Overload, with the type to which each argument is converted
 
@@ -79,9 +79,9 @@ class Derived(PublicStruct, frozen=True):
 
 
 Pattern = Type | Like | Derived
-# The duckdb form: a template with {0}, {1}, ... for the arguments (already in parentheses where needed; `{{` for a
-# brace), or a function of (arguments as SQL text, their types, result type) -> SQL text; None: no form for these types.
-# duckdb_sql.py has helpers and the marks that forms may contain; vector/functions.py fills them in.
+# How DuckDB computes a function: a template with {0}, {1}, ... for the arguments (already in parentheses where needed;
+# `{{` for a brace), or a function of (arguments as SQL text, their types, result type) that returns SQL, or None if
+# there is none for these types. duckdb_sql.py has helpers, and the marks that vector/functions.py fills in.
 DuckDBSql = str | Callable[[Sequence[str], Sequence[Type], Type], str | None]
 
 
@@ -322,7 +322,7 @@ def resolve(
         _RESOLUTIONS.put(key, (candidates, best))
         return best
     shown = ["unknown" if u else str(coercion.without_parameters(t)) for t, u in zip(types, free, strict=True)]
-    if name in _FORMS:  # these parts of the language take values of one type
+    if name in _OF_ONE_TYPE:  # these parts of the language take values of one type
         raise DatatypeMismatch(
             f"{name.upper()} types {' and '.join(dict.fromkeys(shown))} cannot be matched", position=position
         )
@@ -349,7 +349,7 @@ def _best_fit(
     return min(fits, key=lambda fit: fit[0])[1] if fits else None  # min() takes the first of equal costs
 
 
-_FORMS = {"coalesce", "greatest", "least"}
+_OF_ONE_TYPE = {"coalesce", "greatest", "least"}
 # PostgreSQL's operator for each word of the language, as its messages name it.
 _SYMBOLS = {
     "negate": "-",
@@ -403,8 +403,8 @@ def _hint(name: str) -> str:
         return ""
     import difflib
 
-    known = sorted({*_OVERLOADS, *_waiting()})
-    near = difflib.get_close_matches(name, filter(str.isidentifier, known), 1, 0.8)
+    names = sorted({*_OVERLOADS, *_waiting()})
+    near = difflib.get_close_matches(name, filter(str.isidentifier, names), 1, 0.8)
     return f"; did you mean {near[0]}()?" if near else ""
 
 
@@ -431,7 +431,7 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
                 return None
             target = Type(Kind.ARRAY, element=element)
         elif isinstance(pattern, Derived):
-            derived = pattern.of([known for known, is_untyped in zip(types, free, strict=True) if not is_untyped])
+            derived = pattern.of([typed for typed, is_untyped in zip(types, free, strict=True) if not is_untyped])
             if derived is None:
                 return None
             target = derived

@@ -7,29 +7,29 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.functions.registry import Like, scalar
-from phantomdb.core.types.keys import part_key as rank_of
+from phantomdb.core.types.keys import part_key
 from phantomdb.core.values import BOOL, BYTES, INET, TEXT, Type, array
 from phantomdb.core.values.casts import cast, to_text
 
 _SIZE_BYTES = 4
 
 
-def _rank(types: Sequence[Type], value: Any) -> bytes:
-    return rank_of(types[0])(value)
+def _sort_key(types: Sequence[Type], value: Any) -> bytes:
+    return part_key(types[0])(value)
 
 
-def _ranks(types: Sequence[Type], items: list[Any]) -> list[bytes | None]:
+def _sort_keys(types: Sequence[Type], items: list[Any]) -> list[bytes | None]:
     assert types[0].element is not None
-    rank = rank_of(types[0].element)
-    return [None if item is None else rank(item) for item in items]
+    key = part_key(types[0].element)
+    return [None if item is None else key(item) for item in items]
 
 
-def _rank_and_text(types: Sequence[Type], value: Any) -> bytes:
+def _key_and_text(types: Sequence[Type], value: Any) -> bytes:
     text = to_text(value, types[0]).encode()
-    return _rank(types, value) + text + len(text).to_bytes(_SIZE_BYTES, "big")
+    return _sort_key(types, value) + text + len(text).to_bytes(_SIZE_BYTES, "big")
 
 
-def _ranked_value(types: Sequence[Type], data: bytes | None, _null: None) -> Any:
+def _value_of_key(types: Sequence[Type], data: bytes | None, _null: None) -> Any:
     if data is None:
         return None
     size = int.from_bytes(data[-_SIZE_BYTES:], "big")
@@ -38,7 +38,7 @@ def _ranked_value(types: Sequence[Type], data: bytes | None, _null: None) -> Any
 
 def _sorted(types: Sequence[Type], items: list[Any], is_descending: bool, nulls_first: bool) -> list[Any]:
     assert types[0].element is not None
-    values = sorted([item for item in items if item is not None], key=rank_of(types[0].element), reverse=is_descending)
+    values = sorted([item for item in items if item is not None], key=part_key(types[0].element), reverse=is_descending)
     nulls = [None] * (len(items) - len(values))
     return nulls + values if nulls_first else values + nulls
 
@@ -57,7 +57,7 @@ scalar(
     "value rank",
     (Like.ANY,),
     BYTES,
-    _rank,
+    _sort_key,
     None,
     "the sort key of a row or an array",
     takes_types=True,
@@ -67,7 +67,7 @@ scalar(
     "element ranks",
     (Like.ANY,),
     array(BYTES),
-    _ranks,
+    _sort_keys,
     None,
     "the sort keys of an array's elements",
     takes_types=True,
@@ -77,7 +77,7 @@ scalar(
     "rank and text",
     (Like.ANY,),
     BYTES,
-    _rank_and_text,
+    _key_and_text,
     None,
     "a sort key from which the value can be read back",
     takes_types=True,
@@ -87,7 +87,7 @@ scalar(
     "ranked value",
     (BYTES, Like.ELEMENT),
     Like.ELEMENT,
-    _ranked_value,
+    _value_of_key,
     None,
     "the value in such a sort key, of the second argument's type",
     is_strict=False,
@@ -98,7 +98,7 @@ scalar(
     "address rank",
     (INET,),
     TEXT,
-    lambda text: f"{rank_of(INET)(text).hex()} {text}",
+    lambda text: f"{part_key(INET)(text).hex()} {text}",
     None,
     "the sort key of an address",
     is_internal=True,

@@ -67,10 +67,10 @@ def variance_of_sums(
     return state.result()
 
 
-def _exact_form(is_sample: bool, is_deviation: bool) -> DuckDBSql:
+def _exact_sql(is_sample: bool, is_deviation: bool) -> DuckDBSql:
     """DuckDB sums the values and their squares, where the type tells that these fit."""
 
-    def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         (value,), (type_,) = arguments, types
         digits, scale = len(str(1 << type_.bits - 1)) if type_.kind is Kind.INT else type_.precision, type_.scale or 0
         if digits is None or not 0 <= scale <= digits <= SQUARED_DIGITS:
@@ -81,7 +81,7 @@ def _exact_form(is_sample: bool, is_deviation: bool) -> DuckDBSql:
             f"CAST(sum({wide} * {wide}){TAIL} AS VARCHAR), {scale}, {is_sample}, {is_deviation})"
         )
 
-    return form
+    return to_sql
 
 
 def _with_square(squares: float, square: float, value: float, total: float) -> float:
@@ -137,8 +137,8 @@ def _variance(is_sample: bool, is_deviation: bool) -> Callable[[Moments], float 
     return finish
 
 
-def _finite_form(name: str) -> DuckDBSql:
-    """DuckDB's form, which raises NumericValueOutOfRange where a float overflows. A window would give infinity."""
+def _finite_sql(name: str) -> DuckDBSql:
+    """DuckDB's SQL, which raises NumericValueOutOfRange where a float overflows. A window would give infinity."""
     value = f"{name}({{distinct}}{{0}}){{tail}}"
     overflow = "error('phantomdb[numeric_value_out_of_range] value out of range: overflow')"
     total = "sum({distinct}{0}){tail}"
@@ -160,7 +160,7 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
             (_type,),
             NUMERIC,
             lambda _s=_is_sample, _d=_is_deviation: NumericVariance(_s, _d),
-            None if _type == BIGINT else _exact_form(_is_sample, _is_deviation),
+            None if _type == BIGINT else _exact_sql(_is_sample, _is_deviation),
             _summary,
             digits=Digits.ROUNDED,
         )
@@ -169,7 +169,7 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
         (DOUBLE,),
         DOUBLE,
         lambda _s=_is_sample, _d=_is_deviation: Moments(_variance(_s, _d)),
-        _finite_form(_duckdb),
+        _finite_sql(_duckdb),
         _summary,
     )
 
@@ -300,8 +300,8 @@ class Mode:
 _FRACTION = pattern(r"CAST\('(\d+(?:\.\d+)?(?:e-\d+)?)' AS DOUBLE\)")
 
 
-def _percentile_form(name: str) -> DuckDBSql:
-    def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _percentile_sql(name: str) -> DuckDBSql:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if types[1].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) or types[1].is_padded:
             return None
         if types[1].has_key:  # DuckDB would give the key by which it sorts
@@ -311,7 +311,7 @@ def _percentile_form(name: str) -> DuckDBSql:
             return None
         return f"{name}({arguments[0]}) WITHIN GROUP ({ORDER}){TAIL}"
 
-    return form
+    return to_sql
 
 
 aggregate(
@@ -319,7 +319,7 @@ aggregate(
     (DOUBLE, DOUBLE),
     DOUBLE,
     ContinuousPercentile,
-    _percentile_form("percentile_cont"),
+    _percentile_sql("percentile_cont"),
     "the value at a fraction of the sorted values, interpolated between two",
     operation=Operation.INTERPOLATED_PERCENTILE,
 )
@@ -355,7 +355,7 @@ aggregate(
     (DOUBLE, Like.ELEMENT),
     lambda types: types[1],
     DiscretePercentile,
-    _percentile_form("percentile_disc"),
+    _percentile_sql("percentile_disc"),
     "the first value at or after a fraction of the sorted values",
 )
 aggregate(

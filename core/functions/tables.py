@@ -1,6 +1,6 @@
 """Functions that return rows: series, the elements of arrays, the pieces of texts. json/ has those for JSON.
 
-`python` returns an iterable of values, or of tuples if the overload has columns. DuckDB's form is a list, which the
+`python` returns an iterable of values, or of tuples if the overload has columns. DuckDB's SQL is a list, which the
 vector executor unnests.
 """
 
@@ -61,7 +61,7 @@ def _integers(start: int, stop: int, step: int = 1) -> Iterable[int]:
     return range(start, stop + (1 if step > 0 else -1), step)
 
 
-def _integers_form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+def _integers_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
     if len(arguments) == 3 and not _NOT_ZERO.fullmatch(arguments[2]):
         return None
     wide = ", ".join(f"CAST({argument} AS BIGINT)" for argument in arguments)
@@ -83,18 +83,18 @@ def _steps(start: Any, stop: Any, following: Callable[[Any], Any], *, is_up: boo
         yield value
         try:
             value = following(value)
-        except DatetimeOutOfRange:  # beyond the last possible moment, and so beyond `stop`
+        except DatetimeOutOfRange:  # beyond the last possible timestamp, and so beyond `stop`
             return
 
 
-def _moments(add: Callable[[datetime, Interval], datetime]) -> Callable[..., Iterable[datetime]]:
+def _timestamps(add: Callable[[datetime, Interval], datetime]) -> Callable[..., Iterable[datetime]]:
     def python(start: datetime, stop: datetime, step: Interval) -> Iterable[datetime]:
         length = interval_key(step)
         if length == 0:
             raise _zero_step()
 
-        def following(moment: datetime) -> datetime:
-            if (later := add(moment, step)) == moment:  # infinity, or months and days that cancel out
+        def following(timestamp: datetime) -> datetime:
+            if (later := add(timestamp, step)) == timestamp:  # infinity, or months and days that cancel out
                 raise InvalidParameterValue("the series would never end: a step leaves its value as it is")
             return later
 
@@ -109,7 +109,7 @@ for _type in (INT, BIGINT):
         (_type, _type, _type),
         _type,
         _integers,
-        _integers_form,
+        _integers_sql,
         "numbers from the first to the second, by steps of the third",
         optional=1,
         operation=Operation.SERIES,
@@ -128,18 +128,18 @@ _table(
     "generate_series",
     (TIMESTAMP, TIMESTAMP, INTERVAL),
     TIMESTAMP,
-    _moments(arithmetic.add),
+    _timestamps(arithmetic.add),
     None,
-    "moments from the first to the second, by steps of an interval",
+    "timestamps from the first to the second, by steps of an interval",
     operation=Operation.SERIES,
 )
 _table(
     "generate_series",
     (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL),
     TIMESTAMPTZ,
-    _moments(arithmetic.add_to_timestamptz),
+    _timestamps(arithmetic.add_to_timestamptz),
     None,
-    "moments from the first to the second, by steps of an interval in the session's zone",
+    "timestamps from the first to the second, by steps of an interval in the session's zone",
     volatility=Volatility.STABLE,
     operation=Operation.SERIES,
 )
@@ -152,7 +152,7 @@ def _unnest(types: Sequence[Type], items: list[Any]) -> Iterable[Any]:
     return flat(items, types[0])
 
 
-def _unnest_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str:
+def _unnest_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str:
     text, element = arguments[0], types[0].element
     while element is not None and element.element is not None:
         text, element = f"flatten({text})", element.element
@@ -180,7 +180,7 @@ _table(
     (Like.ARRAY,),
     lambda types: base_type(types[0]),
     _unnest,
-    _unnest_form,
+    _unnest_sql,
     "a row for each element",
     takes_types=True,
 )

@@ -123,23 +123,23 @@ def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[Any]:
     return values
 
 
-def _checked(form: str, code: str, message: str) -> DuckDBSql:
-    """A form that raises `code` unless the count, which is the last argument, is above 0."""
+def _checked(template: str, code: str, message: str) -> DuckDBSql:
+    """SQL that raises `code` unless the count, which is the last argument, is above 0."""
 
     def checked(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         count = arguments[-1]
         if not count.isdigit() or int(count) == 0:
             count = f"CASE WHEN {count} <= 0 THEN error('phantomdb[{code}] {message}') ELSE {count} END"
-        return form.format(*arguments[:-1], count=count, nulls=NULLS, tail=TAIL)
+        return template.format(*arguments[:-1], count=count, nulls=NULLS, tail=TAIL)
 
     return checked
 
 
-def _shifted_form(name: str) -> DuckDBSql:
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+def _shifted_sql(name: str) -> DuckDBSql:
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return f"{name}({', '.join(arguments)}{NULLS}){TAIL}"
 
-    return form
+    return to_sql
 
 
 _window(
@@ -178,7 +178,7 @@ for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
         (Like.ELEMENT,),
         Like.ELEMENT,
         _shifted(_sign),
-        _shifted_form(_name),
+        _shifted_sql(_name),
         f"the value of the row {_where}",
         operation=Operation.NEIGHBOUR,
     )
@@ -187,7 +187,7 @@ for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
         (Like.ELEMENT, INT),
         lambda types: types[0],
         _shifted(_sign),
-        _shifted_form(_name),
+        _shifted_sql(_name),
         f"the value n rows {_where}",
         operation=Operation.NEIGHBOUR,
     )
@@ -196,7 +196,7 @@ for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
         (Like.ELEMENT, INT, Like.ELEMENT),
         Like.ELEMENT,
         _shifted(_sign),
-        _shifted_form(_name),
+        _shifted_sql(_name),
         f"the value n rows {_where}, or the default",
         operation=Operation.NEIGHBOUR,
     )

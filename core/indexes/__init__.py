@@ -8,5 +8,5 @@ text/           the methods for tsvectors and for BM25
 layout.py       the entries of one index, as keys and values of the store; keys.py encodes them
 access.py       a way to read a table, which a method offers to the planner
 conditions.py   the conditions of a query that are about the parts of an index; terms.py, those for ordered keys
-formats.py      how an index records the form of its entries
+formats.py      how an index records the format of its entries
 """

@@ -45,8 +45,8 @@ def conditions_on(
         for side, operator, arguments in readings:
             if not is_stored(side, sources) or not all(is_fixed(argument, sources) for argument in arguments):
                 continue
-            forms = stored_expression(side, sources), stored_expression(widened(side), sources)
-            yield from (Condition(at, operator, arguments, whole) for at, part in enumerate(parts) if part in forms)
+            stored = stored_expression(side, sources), stored_expression(widened(side), sources)
+            yield from (Condition(at, operator, arguments, whole) for at, part in enumerate(parts) if part in stored)
 
 
 def affirmed(condition: plan.Expression) -> plan.Expression:

@@ -83,8 +83,8 @@ def check_index(index: Index, table: Table) -> list[str]:
     notices = [notice for part in index.columns if (notice := check_operator_class(index.method, part, table))]
     kept = current(index, table)
     if kept.is_ordered and kept.method != "btree":
-        form = "has no entries" if kept.predicate is _NO_ROWS else "is an ordered one"
-        notices.append(f"there is no access method {index.method} for such an index here: the index {form}")
+        instead = "has no entries" if kept.predicate is _NO_ROWS else "is an ordered one"
+        notices.append(f"there is no access method {index.method} for such an index here: the index {instead}")
     return notices
 
 

@@ -50,7 +50,7 @@ class Premises:
         return {number for part in parts if self._decision(part) is False for number in facts(part).columns}
 
     @cached_property
-    def _forms(self) -> list[tuple[plan.Expression, plan.Expression]]:
+    def _stored_conditions(self) -> list[tuple[plan.Expression, plan.Expression]]:
         sources = self._sources
         return [(one, stored_expression(one, sources)) for one in self._conditions if is_stored(one, sources)]
 
@@ -58,9 +58,15 @@ class Premises:
         """The condition that is the same as the part; else whether one implies it."""
         if (decision := self._decided.get(part)) is None:
             columns = facts(part).columns
-            related = [(one, form) for one, form in self._forms if not columns.isdisjoint(facts(form).columns)]
-            same = next((one for one, form in related if form == part), None)
-            decision = self._decided[part] = any(_implies(form, part) for _, form in related) if same is None else same
+            related = [
+                (one, stored)
+                for one, stored in self._stored_conditions
+                if not columns.isdisjoint(facts(stored).columns)
+            ]
+            same = next((one for one, stored in related if stored == part), None)
+            decision = self._decided[part] = (
+                any(_implies(stored, part) for _, stored in related) if same is None else same
+            )
         return decision
 
 

@@ -39,7 +39,7 @@ def range_access(
 ) -> Access:
     """The range that a key with these parts gives: that of an ordered index, or with `index` None the primary key.
     `conditions`: those of the request that the index's predicate does not guarantee."""
-    table, key_terms, known = request.table, request.terms, request.statistics
+    table, key_terms, statistics = request.table, request.terms, request.statistics
     access = Access(index, skipped=skipped)
     is_multi_key = index is not None and index.is_multi_key
     used: list[KeyTerm] = []
@@ -60,8 +60,8 @@ def range_access(
         if same is not None:
             access.equal.append(same.value)
             used.append(same)
-            fraction *= fraction_of(same, known.column)
-            access.is_guessed |= is_dominated(same, known.column)
+            fraction *= fraction_of(same, statistics.column)
+            access.is_guessed |= is_dominated(same, statistics.column)
             continue
         for term in about:
             bound = Bound(term.value, len(term.operator) == 2)
@@ -81,8 +81,8 @@ def range_access(
                 continue
             used.append(term)
         if access.is_null:
-            fraction *= fraction_of(about[0], known.column)
-        bounds = [fraction_of(term, known.column) for term in used if term.operator[0] in "<>"]
+            fraction *= fraction_of(about[0], statistics.column)
+        bounds = [fraction_of(term, statistics.column) for term in used if term.operator[0] in "<>"]
         if len(bounds) == 2:  # the bounds of a range are not independent
             fraction *= max(sum(bounds) - 1, min(bounds) / 20) if sum(bounds) > 1 else bounds[0] * bounds[1]
         elif bounds:
@@ -105,7 +105,7 @@ def range_access(
     served = [id(term.condition) for term in used]  # inexact terms are tested again, but mostly hold
     left = [condition for condition in access.rest if id(condition) not in served]
     access.estimated_rows = max(
-        min(access.read_rows, 1.0), access.read_rows * fraction_of_rest(left, key_terms, known.column)
+        min(access.read_rows, 1.0), access.read_rows * fraction_of_rest(left, key_terms, statistics.column)
     )
     if is_multi_key:
         access.is_once = whole and not access.choices
@@ -132,10 +132,10 @@ def skip_access(
     part, following = parts[position : position + 2]
     if part.column is None or part.path or not any(term.is_about(following, False, table) for term in request.terms):
         return None
-    if (known := request.statistics.column(part.column)) is None:
+    if (statistics := request.statistics.column(part.column)) is None:
         return None
     access = range_access(request, index, parts, conditions, position)
-    range_count = math.prod([len(choice.items) for choice in access.choices], start=known.distinct_count + 1)
+    range_count = math.prod([len(choice.items) for choice in access.choices], start=statistics.distinct_count + 1)
     access.search_cost = SKIP_COST * range_count
     return access
 

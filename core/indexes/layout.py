@@ -2,7 +2,7 @@
 
 The index's method says which tuples of values a row has. An entry is such a tuple followed by the row key. In a unique
 index the row key is the entry's value instead, unless one of the values is NULL (NULLs are distinct) or a deferred
-constraint is violated. The value tells the two forms apart, because a row key is never empty.
+constraint is violated. The value tells the two formats apart, because a row key is never empty.
 
 In an index that is not unique the value is the method's own, such as the positions of a word. Such a method makes a
 subclass of IndexLayout that sets `entries`.

@@ -77,7 +77,7 @@ class IndexMethod:
     """One kind of index. An instance has no state, and all threads share it."""
 
     name: str  # indexes record it, and USING may name it
-    version = 1  # raise it when the form of entries changes: indexes are then built again
+    version = 1  # raise it when the format of entries changes: indexes are then built again
     option_names: frozenset[str] = frozenset()  # that it takes after WITH; `Index.options` has their values
     # For a method whose operator classes have ordering operators:
     ranks_exactly = False  # the bound of each row in a Ranking is its value, which is then not computed again

@@ -110,7 +110,7 @@ class OrderedLayout(IndexLayout):
         return value
 
     def _plain_entries(self, positions: list[int]) -> Callable[[Sequence[Value], bytes], dict[bytes, bytes]]:
-        """`entries` for an index with exactly one entry, in the non-unique form, for each row."""
+        """`entries` for an index with exactly one entry, in the non-unique format, for each row."""
         pick, encode, prefix = picker(positions), self.keys.encode, self.keys.prefix
         return lambda row, row_key: {prefix + encode(pick(row)) + row_key: b""}
 

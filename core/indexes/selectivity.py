@@ -34,15 +34,15 @@ _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator
 def fraction_of(term: KeyTerm, columns: StatisticsOfColumn) -> float:
     """The fraction of all rows that meet the term."""
     if not isinstance(term.side, plan.Column) or term.is_element:
-        known = None
+        statistics = None
     else:
-        known = columns(term.side.id, term.path)
+        statistics = columns(term.side.id, term.path)
     if term.operator == "not null":
-        return 1.0 if known is None else 1 - known.null_fraction
+        return 1.0 if statistics is None else 1 - statistics.null_fraction
     if term.operator == "null":
-        return 1 / DISTINCT_VALUES if known is None else known.null_fraction
+        return 1 / DISTINCT_VALUES if statistics is None else statistics.null_fraction
     if term.operator != "=":
-        return _below(term, known)
+        return _below(term, statistics)
     if isinstance(term.value, Choice):
         choices = term.value.items
         if term.value.is_array and isinstance(choices[0], plan.Call) and choices[0].operation is Operation.ARRAY:
@@ -52,10 +52,10 @@ def fraction_of(term: KeyTerm, columns: StatisticsOfColumn) -> float:
             count = (
                 len(items.value) if isinstance(items, plan.Literal) and isinstance(items.value, list) else ARRAY_ITEMS
             )
-            return min(1.0, count * _equal(None, known))
+            return min(1.0, count * _equal(None, statistics))
         some = choices[:ARRAY_ITEMS]  # the first items stand for a long list
-        return min(1.0, sum([_equal(item, known) for item in some]) * len(choices) / max(1, len(some)))
-    return _equal(term.value, known)
+        return min(1.0, sum([_equal(item, statistics) for item in some]) * len(choices) / max(1, len(some)))
+    return _equal(term.value, statistics)
 
 
 def is_dominated(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
@@ -63,39 +63,39 @@ def is_dominated(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
     rows or few, and hardly the average."""
     if not isinstance(term.side, plan.Column) or term.is_element or isinstance(term.value, plan.Literal | Choice):
         return False
-    known = columns(term.side.id, term.path)
-    return known is not None and any(fraction > DOMINANT_FRACTION for _, fraction in known.most_common)
+    statistics = columns(term.side.id, term.path)
+    return statistics is not None and any(fraction > DOMINANT_FRACTION for _, fraction in statistics.most_common)
 
 
-def _equal(value: plan.Expression | None, known: ColumnStatistics | None) -> float:
-    if known is None:
+def _equal(value: plan.Expression | None, statistics: ColumnStatistics | None) -> float:
+    if statistics is None:
         return 1 / DISTINCT_VALUES
-    there = 1 - known.null_fraction
+    there = 1 - statistics.null_fraction
     if isinstance(value, plan.Literal):
-        for common, fraction in known.most_common:
+        for common, fraction in statistics.most_common:
             if common == value.value:
                 return fraction
-        others = known.distinct_count - len(known.most_common)
-        rest = there - sum(fraction for _, fraction in known.most_common)
+        others = statistics.distinct_count - len(statistics.most_common)
+        rest = there - sum(fraction for _, fraction in statistics.most_common)
         if others >= 1:
             return max(0.0, rest) / others
-        return 0.0 if known.most_common else there / max(1.0, known.distinct_count)
-    return there / max(1.0, known.distinct_count)
+        return 0.0 if statistics.most_common else there / max(1.0, statistics.distinct_count)
+    return there / max(1.0, statistics.distinct_count)
 
 
-def _below(term: KeyTerm, known: ColumnStatistics | None) -> float:
-    if known is None or not isinstance(term.value, plan.Literal) or term.value.value is None:
+def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
+    if statistics is None or not isinstance(term.value, plan.Literal) or term.value.value is None:
         return BOUND_FRACTION
     try:
         key = sort_key(term.side.type)
         at = key(term.value.value)
         is_below = term.operator in ("<", "<=")
-        common = sum(fraction for value, fraction in known.most_common if _ORDERS[term.operator](key(value), at))
-        slices = len(known.histogram) - 1
-        rest = max(0.0, 1 - known.null_fraction - sum(fraction for _, fraction in known.most_common))
+        common = sum(fraction for value, fraction in statistics.most_common if _ORDERS[term.operator](key(value), at))
+        slices = len(statistics.histogram) - 1
+        rest = max(0.0, 1 - statistics.null_fraction - sum(fraction for _, fraction in statistics.most_common))
         if slices < 1:
-            return min(1.0, common + (0.0 if known.most_common else rest * BOUND_FRACTION))
-        below = min(1.0, max(0.0, _slices_below(known.histogram, key, term.value.value) / slices))
+            return min(1.0, common + (0.0 if statistics.most_common else rest * BOUND_FRACTION))
+        below = min(1.0, max(0.0, _slices_below(statistics.histogram, key, term.value.value) / slices))
         return min(1.0, common + rest * (below if is_below else 1 - below))
     except TypeError:  # the value's class differs from that of the statistics
         return BOUND_FRACTION

@@ -386,7 +386,7 @@ class Builder:
         """The arguments, converted to the types that the function takes."""
         return self._resolved(name, arguments, position)[0]
 
-    # Plans need no ranks, since the executors take the order of values from their type. Released frontends call these.
+    # Released frontends call these. Plans need no sort keys: the executors take the order of values from their type.
 
     @staticmethod
     def rank(expression: plan.Expression) -> plan.Expression:
@@ -448,9 +448,9 @@ class Builder:
 
     def parts(self, value: plan.Expression) -> RowParts:
         """The inverse of row(). Only a value that comes from elsewhere is taken apart when the plan runs."""
-        known = self._rows.get(value)
-        if known is not None:
-            return known
+        cached = self._rows.get(value)
+        if cached is not None:
+            return cached
         assert value.type.composite is not None
         return RowParts(
             [

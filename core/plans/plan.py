@@ -274,7 +274,7 @@ class Scan(Node, frozen=True):
 
     table: int
     columns: tuple[ScanColumn, ...]
-    as_of: Expression | None = None  # a timestamp, or a moment; None: the transaction's snapshot
+    as_of: Expression | None = None  # a commit timestamp, or a date and time; None: the transaction's snapshot
     is_invokers: bool = False  # in the query of a view: it is read with the rights of the view's user
     through: int = 0  # ... or else with those of the owner of this inner view; 0: of the view itself
 

@@ -22,9 +22,9 @@ T = TypeVar("T")
 U = TypeVar("U")
 
 _CLASSES = {
-    name: known
-    for name, known in vars(plan).items()
-    if isinstance(known, type) and known.__module__ == plan.__name__ and issubclass(known, Struct)
+    name: class_
+    for name, class_ in vars(plan).items()
+    if isinstance(class_, type) and class_.__module__ == plan.__name__ and issubclass(class_, Struct)
 }
 # Most parts are of these. A look-up is quicker than isinstance(), which has to ask the metaclass of structs.
 _LEAVES: frozenset[type] = frozenset({plan.Column, plan.Literal, plan.Parameter})

@@ -136,7 +136,7 @@ def hint_of(annotation: object) -> Hint:
         return Hint(v.ANY, takes_null=True)
     if typing.is_typeddict(annotation):
         return Hint(v.JSON)
-    if (type_ := next((_BY_CLASS[known] for known in _BY_CLASS if known is (origin or annotation)), None)) is None:
+    if (type_ := next((_BY_CLASS[class_] for class_ in _BY_CLASS if class_ is (origin or annotation)), None)) is None:
         raise InvalidArgument(
             f"SQL has no type for {annotation!r}; use bool, int, float, Decimal, str, bytes, date, time, datetime, "
             "timedelta, UUID, dict, or a list of one of these"

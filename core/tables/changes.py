@@ -152,8 +152,8 @@ class RowDecoder:
         first = int.from_bytes(start[:ID_BYTES], "big")
         numbers = [first]
         if not stop or stop > id_prefix(first + 1):
-            known = sorted({*older.objects, *self._catalog.objects})
-            numbers = [number for number in known if first <= number and (not stop or id_prefix(number) < stop)]
+            object_ids = sorted({*older.objects, *self._catalog.objects})
+            numbers = [number for number in object_ids if first <= number and (not stop or id_prefix(number) < stop)]
         return [table for number in numbers if (table := self._wanted_table(number, older)) is not None]
 
     def decode(self, batch: Batch) -> tuple[RowChange, ...]:

@@ -54,7 +54,7 @@ REQUESTED_LOCKS_MAX = 64  # on departed parents, where each is a request; more o
 
 class Reference(ReferenceRule):
     """One foreign key between two layouts; all threads share it. It points to the primary key or a unique index, which
-    the catalog keeps from being deferrable, so all entries there have the unique form."""
+    the catalog keeps from being deferrable, so all entries there have the unique format."""
 
     def __init__(self, child: TableLayout, key: ForeignKey, parent: TableLayout) -> None:
         self.child, self.key, self.parent = child, key, parent
@@ -359,7 +359,7 @@ class SharedKey(Struct, frozen=True):
         return None if index is None else (table, index)  # type: ignore[return-value]
 
     def verify(self, rows: RowTransaction) -> None:
-        """UniqueViolation: several rows have the key. Gives the entry of a single one the unique form."""
+        """UniqueViolation: several rows have the key. Gives the entry of a single one the unique format."""
         if self.constraint(rows) is None:
             return
         layout = rows.layout(self.table)

@@ -1,9 +1,9 @@
 """Expiry of rows: indexes with a time to live.
 
-    index on `seen` with ttl_s = 3600        a row expires an hour after the moment in its column `seen`
+    index on `seen` with ttl_s = 3600        a row expires an hour after the timestamp in its column `seen`
 
-From that moment on the row is invisible; the sweeper (sweep.py) removes it later. It finds expired rows by the same
-indexes, whose entries are ordered by the moments.
+From then on the row is invisible; the sweeper (sweep.py) removes it later. It finds expired rows by the same
+indexes, whose entries are ordered by the timestamps.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _FIRST = datetime.datetime.min
 
 
 class Expiry:
-    """The expiry rules of one table. A row expires at the earliest moment that any rule gives."""
+    """The expiry rules of one table. A row expires at the earliest timestamp that any rule gives."""
 
     __slots__ = ("rules",)
 
@@ -41,12 +41,12 @@ class Expiry:
         return cls(rules) if rules else None
 
     def is_alive(self, row: Sequence[Value], now: datetime.datetime) -> bool:
-        """Whether the row is still alive at `now` (a datetime with a time zone). A row without a moment never expires;
-        an array of moments counts by its earliest."""
+        """Whether the row is still alive at `now` (a datetime with a time zone). A row without a timestamp never
+        expires; an array of timestamps counts by its earliest."""
         for layout, span in self.rules:
             value = layout.first_value(row)
-            moments = [_moment(item) for item in value] if isinstance(value, list) else [_moment(value)]
-            present = [moment for moment in moments if moment is not None]
+            timestamps = [_timestamp_of(item) for item in value] if isinstance(value, list) else [_timestamp_of(value)]
+            present = [timestamp for timestamp in timestamps if timestamp is not None]
             if present and _has_passed(min(present), span, now) and layout.covers(row):
                 return False
         return True
@@ -73,16 +73,16 @@ class Expiry:
                 yield layout, layout.keys.range(low=low, high=high)
 
 
-def _has_passed(moment: datetime.datetime, span: datetime.timedelta, now: datetime.datetime) -> bool:
-    """An infinite moment can be compared, but not subtracted."""
+def _has_passed(timestamp: datetime.datetime, span: datetime.timedelta, now: datetime.datetime) -> bool:
+    """An infinite timestamp can be compared, but not subtracted."""
     try:
-        return moment <= now.astimezone(datetime.UTC) - span
+        return timestamp <= now.astimezone(datetime.UTC) - span
     except OverflowError:  # as in Expiry.expired
         return False
 
 
-def _moment(value: Any) -> datetime.datetime | None:
-    """Dates begin at midnight, and moments without a time zone are in UTC; other values are not moments."""
+def _timestamp_of(value: Any) -> datetime.datetime | None:
+    """Dates begin at midnight, and timestamps without a time zone are in UTC; other values are not timestamps."""
     if isinstance(value, datetime.datetime):
         return value if value.tzinfo is not None else value.replace(tzinfo=datetime.UTC)
     if isinstance(value, datetime.date):

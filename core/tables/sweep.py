@@ -1,6 +1,6 @@
 """Removes expired rows with their index entries, a batch in each transaction.
 
-    index with a time to live     | oldest moment ........ now - ttl | .................... |
+    index with a time to live     | oldest timestamp ........ now - ttl | .................... |
                                     entries of expired rows: batch, batch, batch
 
 A transaction reads at one snapshot, and only the keys that it writes are checked for conflicts. That is enough:

@@ -4,11 +4,11 @@
                                continues index builds that a crash or close has interrupted      (work.py)
     every sweep_interval_s     removes expired rows                                              (sweep.py)
 
-The work is done in small transactions beside those of the program. An error does not end the thread: the figures show
-it, and the work is tried again.
+The work is done in small transactions beside those of the program. An error does not end the thread: the statistics
+show it, and the work is tried again.
 
-CREATE INDEX builds in its caller's thread, by way of build(), so that the figures include all builds. If that fails for
-lack of space or time, the thread continues the build.
+CREATE INDEX builds in its caller's thread, by way of build(), so that the statistics include all builds. If that fails
+for lack of space or time, the thread continues the build.
 
 In a cluster only the leader does this work. Its server calls resume() after each election.
 """
@@ -91,7 +91,7 @@ class Upkeep:
             self._condition.notify_all()
 
     def note_outdated(self, table: int, number: int, message: str) -> None:
-        """Has the figures show the message as long as this key of the table is outdated."""
+        """Has the statistics show the message as long as this key of the table is outdated."""
         with self._condition:
             self._outdated[table, number] = message
 
@@ -129,7 +129,7 @@ class Upkeep:
                 self._swept = Swept(self._swept.removed + swept.removed, total.kept)
         return total
 
-    def figures(self) -> dict[str, Any]:
+    def statistics(self) -> dict[str, Any]:
         """For stats()."""
         catalog = self._tables.catalogs.as_of(0)
         with self._condition:

@@ -161,7 +161,7 @@ def text_of(listed: Sequence[Item]) -> str:
 
 
 def sent(query: bytes, encoding: str) -> bytes:
-    """PostgreSQL's binary form, which has the items in reverse."""
+    """PostgreSQL's binary format, which has the items in reverse."""
     parts = [item_count(query).to_bytes(4)]
     for item in reversed(items(query)):
         if isinstance(item, Operand):

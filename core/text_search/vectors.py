@@ -121,7 +121,7 @@ def parse(text: str) -> bytes:
 
 
 def sent(vector: bytes, encoding: str) -> bytes:
-    """PostgreSQL's binary form."""
+    """PostgreSQL's binary format."""
     parts = [tsvector.lexeme_count(vector).to_bytes(4)]
     for lexeme, positions in lexemes(vector).items():
         parts += encoded(lexeme.decode(), encoding), struct.pack(f">xH{len(positions)}H", len(positions), *positions)

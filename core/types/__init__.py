@@ -512,7 +512,7 @@ class DataType:
         """Applies the modifiers to a value: rounds it, cuts it or refuses it. Only called if the type has some."""
         return value
 
-    # ---------------------------------------------------------------- text and binary forms
+    # ---------------------------------------------------------------- text and binary formats
 
     def parse(self, text: str) -> Any:
         """Returns the value that a text means. Raises InvalidTextRepresentation if it means none."""

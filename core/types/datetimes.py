@@ -1,6 +1,6 @@
 """Dates, times and timestamps. core/values/datetimes.py reads and writes their texts.
 
-In the binary format moments count from 2000-01-01, and the largest and the smallest number stand for infinity.
+In the binary format timestamps count from 2000-01-01, and the largest and the smallest number stand for infinity.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ _EPOCH, _EPOCH_UTC = datetime.datetime(2000, 1, 1), datetime.datetime(2000, 1, 1
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
 
-def _edge(form: struct.Struct, sign: int) -> int:
+def _edge(layout: struct.Struct, sign: int) -> int:
     """The largest or the smallest number of a format, which stands for infinity."""
-    return (1 << 8 * form.size - 1) * sign - (sign > 0)
+    return (1 << 8 * layout.size - 1) * sign - (sign > 0)
 
 
 @register

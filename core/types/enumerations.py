@@ -78,14 +78,14 @@ def _sql(label: str) -> str:
     return "'" + label.replace("'", "''") + "'"
 
 
-def _rank(types: Sequence[Type], label: str) -> int:
+def _position(types: Sequence[Type], label: str) -> int:
     return _labels(types).index(label) + 1
 
 
 def _rank_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     if types[0].enumeration is None:
         return None
-    branches = " ".join(f"WHEN {_sql(label)} THEN {rank}" for rank, label in enumerate(_labels(types), 1))
+    branches = " ".join(f"WHEN {_sql(label)} THEN {position}" for position, label in enumerate(_labels(types), 1))
     return f"(CASE {arguments[0]} {branches} END)" if branches else "CAST(NULL AS INTEGER)"
 
 
@@ -108,7 +108,7 @@ scalar(
     "enum rank",
     (Like.ANY,),
     INT,
-    _rank,
+    _position,
     _rank_form,
     "the position of a label in its type",
     takes_types=True,

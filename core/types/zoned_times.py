@@ -1,5 +1,5 @@
-"""Times with a zone, stored as the text that PostgreSQL writes: 08:30:00+02. They are ordered by the moment, then from
-east to west."""
+"""Times with a zone, stored as the text that PostgreSQL writes: 08:30:00+02. They are ordered by the time in UTC, then
+from east to west."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ class Timetz(DataType):
     def parse(self, text: str) -> str:
         reading = datetimes.read_clock(text)
         if reading is None:
-            return _of_moment(context.current().now)
+            return _of_timestamptz(context.current().now)
         clock, offset = reading
         return write_clock(clock, _offset_now() if offset is None else offset)
 
@@ -83,7 +83,9 @@ class Timetz(DataType):
             return Cast(Context.EXPLICIT, self.parse, is_immutable=False)
         if source.kind is Kind.TIME:
             return Cast(Context.IMPLICIT, _in_session_zone, is_immutable=False)
-        return Cast(Context.ASSIGNMENT, _of_moment, is_immutable=False) if source.kind is Kind.TIMESTAMPTZ else None
+        return (
+            Cast(Context.ASSIGNMENT, _of_timestamptz, is_immutable=False) if source.kind is Kind.TIMESTAMPTZ else None
+        )
 
     def cast_to(self, target: Type) -> Cast | None:
         return Cast(Context.ASSIGNMENT, _without_zone) if target.kind is Kind.TIME else None
@@ -109,8 +111,8 @@ def _offset_of(local: datetime.datetime) -> int:
     return round((local.utcoffset() or datetime.timedelta()).total_seconds())
 
 
-def _of_moment(moment: datetime.datetime, zone: datetime.tzinfo | None = None) -> str:
-    local = moment.astimezone(zone or context.current().zone)
+def _of_timestamptz(timestamp: datetime.datetime, zone: datetime.tzinfo | None = None) -> str:
+    local = timestamp.astimezone(zone or context.current().zone)
     return write_clock(datetimes.clock_of(local.time()), _offset_of(local))
 
 
@@ -155,7 +157,7 @@ def moved(text: str, microseconds: int) -> str:
 
 
 def in_zone(text: str, offset: int) -> str:
-    """The same moment at another offset."""
+    """The same instant at another offset."""
     clock, old = split_clock(text)
     return write_clock((clock + (offset - old) * 1_000_000) % datetimes.MICROSECONDS_PER_DAY, offset)
 
@@ -166,10 +168,10 @@ def offset_in(zone: datetime.tzinfo) -> int:
 
 
 def timestamptz_on(day: datetime.date, text: str) -> datetime.datetime:
-    """The moment at which a time with a zone comes on a day. May raise DatetimeOutOfRange."""
+    """The timestamp at which a time with a zone comes on a day. May raise DatetimeOutOfRange."""
     if isinstance(day, Infinite):
-        moment: datetime.datetime = infinite(True, True, day.infinity)
-        return moment
+        timestamp: datetime.datetime = infinite(True, True, day.infinity)
+        return timestamp
     clock, offset = split_clock(text)
     try:
         return datetime.datetime(day.year, day.month, day.day, tzinfo=datetime.UTC) + datetime.timedelta(
@@ -202,7 +204,7 @@ def _field(name: str, text: str) -> Any:
 
 
 def _now(digits: int | None = None) -> str:
-    return _rounded(_of_moment(context.current().now), digits)
+    return _rounded(_of_timestamptz(context.current().now), digits)
 
 
 # Stored views and conditions of earlier releases call these two.
@@ -241,14 +243,14 @@ scalar(
     None,
     "the time that much earlier",
 )
-scalar("+", (DATE, TIMETZ), TIMESTAMPTZ, timestamptz_on, None, "the moment at that time on that day")
+scalar("+", (DATE, TIMETZ), TIMESTAMPTZ, timestamptz_on, None, "the timestamp at that time on that day")
 scalar(
     "+",
     (TIMETZ, DATE),
     TIMESTAMPTZ,
     lambda text, day: timestamptz_on(day, text),
     None,
-    "the moment at that time on that day",
+    "the timestamp at that time on that day",
 )
 scalar(
     "at time zone",

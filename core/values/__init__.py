@@ -103,7 +103,7 @@ def _load_document_classes() -> None:
 
 _objects.register_document_loader(_load_document_classes)
 
-_Known = (
+_ValueButUuid = (
     None
     | bool
     | int
@@ -122,9 +122,9 @@ _Known = (
 if TYPE_CHECKING:
     from uuid import UUID
 
-    Value = _Known | UUID
+    Value = _ValueButUuid | UUID
 else:
-    Value = _Known  # uuid takes as long to load as a statement to run: see is_uuid()
+    Value = _ValueButUuid  # uuid takes as long to load as a statement to run: see is_uuid()
 
 
 def uuid_class() -> type | None:

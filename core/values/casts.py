@@ -5,7 +5,7 @@
     to_text(value, type)                        as PostgreSQL prints it
 
 `caster` has the conversions between the kinds of storage, and asks the data types (core/types) for text forms and all
-other casts. coercion.py decides whether a cast is allowed in its context. functions/duckdb_casts.py has DuckDB's forms.
+other casts. coercion.py decides whether a cast is allowed in its context. functions/duckdb_casts.py has DuckDB's SQL.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from phantomdb.core.values.records import malformed, read_record, write_record
 if TYPE_CHECKING:
     from phantomdb.core.values.styles import Styles
 
-_MOMENTS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
+_KINDS_WITH_SECONDS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
 Caster = Callable[[Any], Any]  # None stays None
 _Factory = Callable[[Type, Type, bool], Caster]
 
@@ -62,7 +62,7 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
         convert = target.data_type.parse if source.is_text else caster(source, Type(target.kind), is_explicit)
         limit = target.data_type.fit
         return _optional(lambda value: limit(convert(value), is_explicit))
-    if source.kind is target.kind and source.kind in _MOMENTS:  # timestamp(3) is a timestamp
+    if source.kind is target.kind and source.kind in _KINDS_WITH_SECONDS:  # timestamp(3) is a timestamp
         return unchanged
     if source.kind is Kind.ARRAY and target.kind is Kind.JSON:  # a list as parameter, see Builder.cast
         return unchanged

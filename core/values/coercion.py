@@ -85,16 +85,16 @@ _CATEGORIES = {
     Kind.INT: "number",
     Kind.FLOAT: "number",
     Kind.DECIMAL: "number",
-    Kind.DATE: "moment",
-    Kind.TIME: "moment",
-    Kind.TIMESTAMP: "moment",
-    Kind.TIMESTAMPTZ: "moment",
+    Kind.DATE: "datetime",
+    Kind.TIME: "datetime",
+    Kind.TIMESTAMP: "datetime",
+    Kind.TIMESTAMPTZ: "datetime",
 }
 # PostgreSQL's preferred types, besides double precision.
 _PREFERRED = (Kind.BOOL, Kind.TEXT, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.ANY)
 
 
-_CATEGORY_NAMES = {"S": "text", "E": "text", "N": "number", "D": "moment", "I": "network", "V": "bits"}
+_CATEGORY_NAMES = {"S": "text", "E": "text", "N": "number", "D": "datetime", "I": "network", "V": "bits"}
 
 
 def category(type_: Type) -> str:
@@ -179,10 +179,10 @@ def distance(source: Type, target: Type) -> int:
     if source.kind is Kind.ARRAY and target.kind is Kind.ARRAY:
         assert source.element is not None and target.element is not None
         return distance(source.element, target.element)
-    return abs(_rank(target) - _rank(source)) if category(source) == category(target) else 0
+    return abs(_width_order(target) - _width_order(source)) if category(source) == category(target) else 0
 
 
-def _rank(type_: Type) -> int:
+def _width_order(type_: Type) -> int:
     if type_.kind in _TOWER:
         return 4 * _TOWER.index(type_.kind) + type_.bits // 32  # smallint 0, integer 1, bigint 2
     return {Kind.TIMESTAMP: 1, Kind.TIMESTAMPTZ: 2}.get(type_.kind, 0)

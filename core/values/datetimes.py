@@ -1,8 +1,8 @@
 """Reads dates and times as PostgreSQL does, and writes them in its ISO form; styles.py has the others.
 
 A text is cut into fields. Each field tells by its form what it is (a clock, a date in one of several orders, a month's
-name, a zone, BC, am); the values of all fields are combined at the end. Moments are those of Python's datetime, years 1
-to 9999, and infinity (core/values/infinite.py); PostgreSQL's other years raise DatetimeOutOfRange.
+name, a zone, BC, am); the values of all fields are combined at the end. Timestamps are those of Python's datetime,
+years 1 to 9999, and infinity (core/values/infinite.py); PostgreSQL's other years raise DatetimeOutOfRange.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ _DAYS = {
 _CLOCKS = ("time", "time with time zone")
 _IGNORED = {"at", "on", "t"}
 _RELATIVE = pattern(r"(?i)\b(now|today|tomorrow|yesterday)\b")
-_MOMENTS = {Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ}
+_DATETIME_KINDS = {Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ}
 MICROSECONDS_PER_DAY = 86_400_000_000
 
 _FIELD = pattern(
@@ -332,11 +332,12 @@ def _prepare(text: str, kind: str) -> _Parts:
 
 
 def is_relative(text: str, type_: Type) -> bool:
-    """Whether the text of a moment, or of an array or range of moments, has another value each day, as "today" has."""
+    """Whether the text of a date or time, or of an array or range of them, has another value each day, as "today"
+    has."""
     inner = type_.innermost
     cast = None if inner.is_primitive else inner.data_type.cast_from(Type(Kind.TEXT))
-    has_moments = inner.kind in _MOMENTS or (cast is not None and not cast.is_immutable)
-    return has_moments and _RELATIVE.search(text) is not None
+    has_datetimes = inner.kind in _DATETIME_KINDS or (cast is not None and not cast.is_immutable)
+    return has_datetimes and _RELATIVE.search(text) is not None
 
 
 def is_infinite(value: datetime.date) -> bool:
@@ -382,10 +383,10 @@ def read_clock(text: str, kind: str = "time with time zone") -> tuple[int, int |
     offset = parts.offset
     if offset is None and parts.zone is not None:
         if None in (parts.year, parts.month, parts.day):
-            moment = context.current().now
+            timestamp = context.current().now
         else:  # the day decides about summer time
-            moment = in_utc(_local(text, kind)[0], parts.zone)
-        local = moment.astimezone(parts.zone)
+            timestamp = in_utc(_local(text, kind)[0], parts.zone)
+        local = timestamp.astimezone(parts.zone)
         offset = round((local.utcoffset() or datetime.timedelta()).total_seconds())
     return _clock_of(parts, text), offset
 
@@ -414,14 +415,14 @@ def _local(text: str, kind: str) -> tuple[datetime.datetime, _Parts]:
 
 
 def _of_iso(text: str) -> datetime.datetime | None:
-    """A moment in the form that drivers write, with its offset if it has one. None: the text needs _parse()."""
+    """A timestamp in the form that drivers write, with its offset if it has one. None: the text needs _parse()."""
     try:
-        return datetime.datetime.fromisoformat(text) if _ISO_MOMENT.fullmatch(text) else None
+        return datetime.datetime.fromisoformat(text) if _ISO_TIMESTAMP.fullmatch(text) else None
     except ValueError:
         return None
 
 
-_ISO_MOMENT = re.compile(
+_ISO_TIMESTAMP = re.compile(
     r"[12]\d{3}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?(?:Z|[+-](?:0\d|1[0-4])(?::[0-5]\d)?)?", re.ASCII
 )
 
@@ -442,8 +443,8 @@ def read_timestamptz(text: str) -> datetime.datetime:
     try:
         local, parts = _local(text, "timestamp with time zone")
     except _IsInfinite as infinity:
-        moment: datetime.datetime = _infinite(infinity, has_clock=True, has_zone=True)
-        return moment
+        timestamp: datetime.datetime = _infinite(infinity, has_clock=True, has_zone=True)
+        return timestamp
     try:
         if parts.special == "epoch":
             return local.replace(tzinfo=datetime.UTC)
@@ -456,21 +457,21 @@ def read_timestamptz(text: str) -> datetime.datetime:
 
 
 def in_utc(local: datetime.datetime, zone: datetime.tzinfo) -> datetime.datetime:
-    """The moment at which clocks in `zone` show `local`. As in PostgreSQL, the standard offset counts in the gap of a
-    change to summer time, and the later moment in the doubled hour."""
+    """The timestamp at which clocks in `zone` show `local`. As in PostgreSQL, the standard offset counts in the gap of
+    a change to summer time, and the later timestamp in the doubled hour."""
     try:
         before, after = local.replace(tzinfo=zone, fold=0), local.replace(tzinfo=zone, fold=1)
         offsets = before.utcoffset() or datetime.timedelta(), after.utcoffset() or datetime.timedelta()
-        # the smaller offset, which is the standard one, gives the right moment in both cases
+        # the smaller offset, which is the standard one, gives the right timestamp in both cases
         return (local - min(offsets)).replace(tzinfo=datetime.UTC)
     except OverflowError:
         raise DatetimeOutOfRange("timestamp out of range") from None
 
 
-def to_local(moment: datetime.datetime) -> datetime.datetime:
-    """What clocks in the session's zone show at `moment`."""
+def to_local(timestamp: datetime.datetime) -> datetime.datetime:
+    """What clocks in the session's zone show at `timestamp`."""
     try:
-        local = moment.astimezone(context.current().zone)
+        local = timestamp.astimezone(context.current().zone)
         if local.__class__ is datetime.datetime:  # not infinite; much faster than replace()
             return datetime.datetime.combine(local, local.time())
         return local.replace(tzinfo=None)
@@ -478,14 +479,14 @@ def to_local(moment: datetime.datetime) -> datetime.datetime:
         raise DatetimeOutOfRange("timestamp out of range") from None
 
 
-def local_bound(moment: datetime.datetime, sign: int) -> datetime.datetime:
-    """The latest (`sign` 1) or earliest (-1) of the local times that `moment` has under the offsets of the days around
-    it. No local time beyond that is converted to a moment on this side of `moment`."""
-    if is_infinite(moment):
-        return to_local(moment)
+def local_bound(timestamp: datetime.datetime, sign: int) -> datetime.datetime:
+    """The latest (`sign` 1) or earliest (-1) of the local times that `timestamp` has under the offsets of the days
+    around it. No local time beyond that is converted to a timestamp on this side of `timestamp`."""
+    if is_infinite(timestamp):
+        return to_local(timestamp)
     try:
         shifts = [datetime.timedelta(days) for days in range(-2, 3)]
-        return (max if sign > 0 else min)([to_local(moment + shift) - shift for shift in shifts])
+        return (max if sign > 0 else min)([to_local(timestamp + shift) - shift for shift in shifts])
     except (OverflowError, DatetimeOutOfRange):
         from phantomdb.core.values.infinite import infinite
 
@@ -524,7 +525,7 @@ def write_timestamp(value: datetime.datetime) -> str:
 
 
 def write_timestamptz(value: datetime.datetime) -> str:
-    """In the session's time zone, with its offset at that moment."""
+    """In the session's time zone, with its offset at that timestamp."""
     if is_infinite(value):
         return str(value)
     try:

@@ -1,4 +1,4 @@
-"""Moments whose seconds have a declared number of digits: timestamp(3), time(0)."""
+"""Times and timestamps whose seconds have a declared number of digits: timestamp(3), time(0)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of, time
 from phantomdb.core.values.infinite import Infinite
 
 DIGITS_OF_SECONDS = 6  # of a type that declares none
-_FROM = datetime.datetime(2000, 1, 1)  # halves before this moment round down
+_FROM = datetime.datetime(2000, 1, 1)  # halves before this timestamp round down
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
 

@@ -19,14 +19,14 @@ class Infinite:
 
     infinity = 0
 
-    def _rank(self, other: Any) -> int | None:
+    def _sign_of(self, other: Any) -> int | None:
         """The number to compare with `infinity`; None: `other` is neither a date nor a timestamp."""
         if isinstance(other, Infinite):
             return other.infinity
         return 0 if isinstance(other, datetime.date) else None
 
     def __eq__(self, other: object) -> bool:
-        return self._rank(other) == self.infinity and isinstance(other, datetime.datetime) is isinstance(
+        return self._sign_of(other) == self.infinity and isinstance(other, datetime.datetime) is isinstance(
             self, datetime.datetime
         )
 
@@ -37,20 +37,20 @@ class Infinite:
         return hash((Infinite, self.infinity))
 
     def __lt__(self, other: Any) -> bool:
-        rank = self._rank(other)
-        return NotImplemented if rank is None else self.infinity < rank
+        sign = self._sign_of(other)
+        return NotImplemented if sign is None else self.infinity < sign
 
     def __gt__(self, other: Any) -> bool:
-        rank = self._rank(other)
-        return NotImplemented if rank is None else self.infinity > rank
+        sign = self._sign_of(other)
+        return NotImplemented if sign is None else self.infinity > sign
 
     def __le__(self, other: Any) -> bool:
-        rank = self._rank(other)
-        return NotImplemented if rank is None else self.infinity <= rank
+        sign = self._sign_of(other)
+        return NotImplemented if sign is None else self.infinity <= sign
 
     def __ge__(self, other: Any) -> bool:
-        rank = self._rank(other)
-        return NotImplemented if rank is None else self.infinity >= rank
+        sign = self._sign_of(other)
+        return NotImplemented if sign is None else self.infinity >= sign
 
     def __add__(self, _span: datetime.timedelta) -> Any:
         return self
@@ -67,12 +67,12 @@ class Infinite:
     def __str__(self) -> str:
         return "infinity" if self.infinity > 0 else "-infinity"
 
-    def isoformat(self, *_form: str) -> str:
+    def isoformat(self, *_format: str) -> str:
         return str(self)
 
     __repr__ = __str__
 
-    def __format__(self, _form: str) -> str:
+    def __format__(self, _format: str) -> str:
         return str(self)
 
     def __reduce__(self) -> Any:

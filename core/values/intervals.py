@@ -164,10 +164,10 @@ def read_interval(text: str) -> Interval:
                 raise invalid_text(text, "interval")
             pending = Decimal(match["count"])
         elif match["unit"]:
-            known = _UNITS.get(match["unit"])
-            if known is None or pending is None:
+            unit_name = _UNITS.get(match["unit"])
+            if unit_name is None or pending is None:
                 raise invalid_text(text, "interval")
-            take(pending, known)
+            take(pending, unit_name)
             pending = None
     if pending is not None:
         if "second" in seen:
@@ -182,8 +182,8 @@ def _read_iso_interval(body: str, text: str) -> Interval:
         raise invalid_text(text, "interval")
     span = _Span()
     dates, _, clock = body.partition("t")
-    for part, form in ((dates, _ISO_DATE), (clock, _ISO_CLOCK)):
-        fields = _iso_fields(part, form)
+    for part, syntax in ((dates, _ISO_DATE), (clock, _ISO_CLOCK)):
+        fields = _iso_fields(part, syntax)
         if fields is None:
             raise invalid_text(text, "interval")
         for digits, unit in fields:
@@ -193,12 +193,12 @@ def _read_iso_interval(body: str, text: str) -> Interval:
     return span.result(text)
 
 
-def _iso_fields(part: str, form: _IsoPart) -> list[tuple[str, str]] | None:
+def _iso_fields(part: str, syntax: _IsoPart) -> list[tuple[str, str]] | None:
     """The numbers of one part of an interval with their units; None if it is malformed."""
-    if re.fullmatch(f"(?:{_ISO_NUMBER}[{''.join(form.letters)}])*", part, re.ASCII):
-        return [(digits, form.letters[letter]) for digits, letter in re.findall(f"({_ISO_NUMBER})([a-z])", part)]
-    number, mark = f"({_ISO_NUMBER})", form.separator
-    match = re.fullmatch(form.packed, part, re.ASCII) or re.fullmatch(
+    if re.fullmatch(f"(?:{_ISO_NUMBER}[{''.join(syntax.letters)}])*", part, re.ASCII):
+        return [(digits, syntax.letters[letter]) for digits, letter in re.findall(f"({_ISO_NUMBER})([a-z])", part)]
+    number, mark = f"({_ISO_NUMBER})", syntax.separator
+    match = re.fullmatch(syntax.packed, part, re.ASCII) or re.fullmatch(
         f"{number}(?:{mark}{number}(?:{mark}{number})?)?", part, re.ASCII
     )
-    return None if match is None else list(zip(match.groups("0"), form.units, strict=True))
+    return None if match is None else list(zip(match.groups("0"), syntax.units, strict=True))

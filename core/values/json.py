@@ -82,7 +82,7 @@ def _has_surrogate(value: object) -> bool:
 
 
 def write_json(value: object) -> str:
-    """Values that JSON lacks, such as moments, decimals and bytes, become JSON strings or numbers."""
+    """Values that JSON lacks, such as datetimes, decimals and bytes, become JSON strings or numbers."""
     return written(value, keys_in_order, scalar_text)
 
 

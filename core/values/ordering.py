@@ -6,7 +6,7 @@
     array       element by element, NULL after all values; then the shorter first
     jsonb       null, text, numbers, booleans, arrays, objects; arrays and objects with fewer members first; a
                 document that is an empty array comes before all others
-    any         null, numbers, text, objects, arrays, bytes, uuid, object ids, booleans, moments, as keys are:
+    any         null, numbers, text, objects, arrays, bytes, uuid, object ids, booleans, datetimes, as keys are:
                 core/_ext/values/key_tuple.pyx
     others      as Python compares them
 
@@ -96,7 +96,7 @@ def _name_key(name: str) -> tuple[int, bytes]:
 
 # The ranks, beside those in any_key(), of the document frontend's classes, which core knows by name alone. Values of
 # one class compare by their encoded keys.
-_RANKS = {
+_CLASS_ORDER = {
     "MinKey": -1.0,
     "Binary": 5.5,
     "ObjectId": 6.5,
@@ -134,8 +134,8 @@ def any_key(value: Any) -> Any:
         return 11, value
     if is_uuid(value):
         return 6, value
-    rank = _RANKS.get(type(value).__name__)
-    return (12, interval_key(value)) if rank is None else (rank, _KEY.encode((value,)))
+    place = _CLASS_ORDER.get(type(value).__name__)
+    return (12, interval_key(value)) if place is None else (place, _KEY.encode((value,)))
 
 
 _KEYS: dict[Kind, Key] = {

@@ -160,7 +160,7 @@ def foreign(value: Any) -> str:
 
 
 def _of_datetime(value: Any) -> Any:
-    """A time with a zone becomes a text, which the statement converts to the type it needs; a moment with one is
+    """A time with a zone becomes a text, which the statement converts to the type it needs; a timestamp with one is
     given in UTC. DatetimeOutOfRange: there it is outside Python's years."""
     if type(value) is datetime.time:
         return value.isoformat() if value.tzinfo else value
@@ -173,7 +173,7 @@ def _of_datetime(value: Any) -> Any:
 
 
 def _of_numpy(value: Any) -> Any:
-    """Converts a number, a moment, a span or an array of them. NaT is None."""
+    """Converts a number, a timestamp, a span or an array of them. NaT is None."""
     if not hasattr(value, "tolist"):
         return value
     if value.dtype.kind in "Mm" and value.dtype.name.endswith(("[ns]", "[ps]", "[fs]", "[as]")):

@@ -28,7 +28,7 @@ def write_date(styles: Styles, value: datetime.date) -> str:
 
 
 def write_timestamp(styles: Styles, value: datetime.datetime) -> str:
-    """For a style other than ISO. A moment with a zone is written in the session's, with its abbreviation."""
+    """For a style other than ISO. A timestamp with a zone is written in the session's, with its abbreviation."""
     if is_infinite(value):
         return str(value)
     zone = ""
@@ -46,9 +46,11 @@ def write_timestamp(styles: Styles, value: datetime.datetime) -> str:
     return f"{_WEEKDAYS[value.weekday()]} {day} {clock} {value.year:04}{zone}"
 
 
-def _abbreviation(moment: datetime.datetime) -> str:
-    name = moment.tzname() or ""
-    return name if name.isalpha() else write_offset(round((moment.utcoffset() or datetime.timedelta()).total_seconds()))
+def _abbreviation(timestamp: datetime.datetime) -> str:
+    name = timestamp.tzname() or ""
+    return (
+        name if name.isalpha() else write_offset(round((timestamp.utcoffset() or datetime.timedelta()).total_seconds()))
+    )
 
 
 # -------------------------------------------------------------------- intervals

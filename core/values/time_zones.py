@@ -1,4 +1,4 @@
-"""Time zones by name, for session settings, AT TIME ZONE and the texts of moments.
+"""Time zones by name, for session settings, AT TIME ZONE and the texts of timestamps.
 
 zone_named("us/pacific")     US/Pacific: a name of the IANA database, whatever its capitals
 zone_named("<+07>-07")       seven hours ahead of UTC: in POSIX's own form positive is west of Greenwich
@@ -99,8 +99,8 @@ class _Abbreviated(tzinfo):
             return self._usual
         return self._offset(local.replace(tzinfo=self._zone, fold=1))  # at a change, the new offset counts
 
-    def fromutc(self, moment: datetime) -> datetime:
-        return moment + self._offset(self._zone.fromutc(moment.replace(tzinfo=self._zone)))
+    def fromutc(self, timestamp: datetime) -> datetime:
+        return timestamp + self._offset(self._zone.fromutc(timestamp.replace(tzinfo=self._zone)))
 
     def dst(self, _local: datetime | None) -> None:
         return None
@@ -111,7 +111,7 @@ class _Abbreviated(tzinfo):
 
 @cache
 def abbreviated(name: str) -> tzinfo:
-    """The zone of one of abbreviations(), whose offset may depend on the moment."""
+    """The zone of one of abbreviations(), whose offset may depend on the timestamp."""
     followed = next((zone for zone, names in _FOLLOWING.items() if name in names.split()), None)
     if followed is None:
         return timezone(abbreviations()[name][0], name)
@@ -151,8 +151,8 @@ def zone_named(name: str) -> tzinfo:
     try:
         return zoneinfo.ZoneInfo(name)
     except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
-        if (known := _names().get(name.lower())) is not None:
-            return zoneinfo.ZoneInfo(known)
+        if (spelled := _names().get(name.lower())) is not None:
+            return zoneinfo.ZoneInfo(spelled)
         if (ruled := _with_summer_time(name.upper())) is not None:
             return ruled
         raise InvalidParameterValue(f'time zone "{name}" not recognized') from None

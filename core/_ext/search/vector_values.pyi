@@ -1,4 +1,4 @@
-"""The values of vector and halfvec: their text and binary forms, arithmetic and distances."""
+"""The values of vector and halfvec: their text and binary formats, arithmetic and distances."""
 
 from collections.abc import Iterable
 from types import ModuleType

@@ -142,9 +142,9 @@ def conversions() -> list[Conversion]:
     return found
 
 
-def _cast_functions(known: dict[int, BuiltIn]) -> Iterator[BuiltIn]:
+def _cast_functions(listed: dict[int, BuiltIn]) -> Iterator[BuiltIn]:
     """A cast is the function with the name of its target: int8(1)."""
-    signatures = {(item.name, *item.arguments) for item in known.values()}
+    signatures = {(item.name, *item.arguments) for item in listed.values()}
     for source, target, _, is_binary in conversions():
         if not is_binary and (target.name, source.oid) not in signatures:
             yield BuiltIn(target.name, [source.oid], target.oid, None, source.extension or target.extension)

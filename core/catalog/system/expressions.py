@@ -122,7 +122,7 @@ def _only_wraps(call: plan.Call) -> bool:
 
 
 def _without_widening(expression: plan.Expression) -> plan.Expression:
-    """PostgreSQL has operators for any two sizes of integers or floats, and for any two kinds of moments."""
+    """PostgreSQL has operators for any two sizes of integers or floats, and for any two kinds of datetimes."""
     if isinstance(expression, plan.Call) and _only_wraps(expression):
         return expression.arguments[0]
     if isinstance(expression, plan.Cast) and not expression.is_explicit:

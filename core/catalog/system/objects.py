@@ -209,12 +209,12 @@ _recent: list[tuple[str, Directory]] = []  # with the names of their databases, 
 
 def directory(catalog: Catalog, database: str) -> Directory:
     recent = _recent[:]
-    for name, known in recent:
-        if known.catalog is catalog and name == database:
-            return known
+    for name, cached in recent:
+        if cached.catalog is catalog and name == database:
+            return cached
     own = catalog.database(database)
-    similar = [known for _, known in recent if own and known.database and known.database.id == own.id]
-    before = min(similar, key=lambda known: catalog.objects.distance(known.catalog.objects), default=None)
+    similar = [cached for _, cached in recent if own and cached.database and cached.database.id == own.id]
+    before = min(similar, key=lambda cached: catalog.objects.distance(cached.catalog.objects), default=None)
     made = Directory(catalog, database, before)
     _recent[:] = [(database, made), *recent[: KEPT_DIRECTORIES - 1]]
     return made

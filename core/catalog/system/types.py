@@ -155,12 +155,12 @@ def oid_of_name(name: str) -> int | None:
 
 
 _STEMS = {"money": "cash_", "polygon": "poly_", "refcursor": "text"}
-_WITHOUT_BINARY_FORM = ("aclitem", "any", "trigger", "event_trigger", "internal")
+_WITHOUT_BINARY_FORMAT = ("aclitem", "any", "trigger", "event_trigger", "internal")
 _WITH_MODIFIERS = "bpchar varchar time timetz timestamp timestamptz interval bit varbit numeric".split()
 
 
 def conversion_functions(row: TypeRow, typtype: str = "") -> tuple[str, ...]:
-    """The names of PostgreSQL's functions that read and write the text of a type, its binary form and its modifiers;
+    """The names of PostgreSQL's functions that read and write the text of a type, its binary format and its modifiers;
     empty for none. Drivers tell kinds of types by them. `typtype`: of a user's type."""
     definition = None if typtype else registry.named(row.name)
     kinds = {"e": "enum_", "c": "record_", "r": "range_", "m": "multirange_"}
@@ -170,14 +170,14 @@ def conversion_functions(row: TypeRow, typtype: str = "") -> tuple[str, ...]:
     )
     stem = stem or _STEMS.get(row.name) or row.name + "_" * (not is_joined)
     is_pseudo = row.category == "P" and row.name.startswith("any") and not row.name.endswith(("anyarray", "blearray"))
-    has_binary_form = row.oid >= FIRST or not (
-        is_pseudo or row.name in _WITHOUT_BINARY_FORM or row.name.endswith("_handler")
+    has_binary_format = row.oid >= FIRST or not (
+        is_pseudo or row.name in _WITHOUT_BINARY_FORMAT or row.name.endswith("_handler")
     )
     sized = row.name.removeprefix("_") if row.oid < FIRST else ""
     return (
         f"{stem}in",
         f"{stem}out",
-        *(f"{stem}{direction}" * has_binary_form for direction in ("recv", "send")),
+        *(f"{stem}{direction}" * has_binary_format for direction in ("recv", "send")),
         *(f"{sized}typmod{direction}" * (sized in _WITH_MODIFIERS) for direction in ("in", "out")),
     )
 

@@ -59,7 +59,7 @@ _INTEGER = r"^-?(0|[1-9]\d{0,17})$"
 _SPECIAL = r"NaN|nan|-?[Ii]nf(inity)?"
 _DECIMAL = rf"^(-?((0|[1-9]\d*)?\.\d*([eE][+-]?\d{{1,3}})?|(0|[1-9]\d*)([eE][+-]\d{{1,3}})?)|{_SPECIAL})$"
 _SHORT_DECIMAL = rf"^(-?(0\.)?0*[1-9]?(\.?\d){{0,14}}\.?([eE][+-]?\d{{1,2}})?|{_SPECIAL})$"
-_MOMENTS = {
+_PATTERNS_BY_TYPE = {
     DATE: f"^{_DAY}$",
     TIMESTAMP: f"^{_DAY}([ Tt]{_CLOCK})?$",
     TIMESTAMPTZ: f"^{_DAY}[ Tt]{_CLOCK}{_ZONE}$",
@@ -387,7 +387,9 @@ def _is_time(values: pa.Array) -> bool:
     """1:10 and 1:25 may be scales, unless 12:30 is among them."""
     import pyarrow.compute as pc
 
-    return _matches(_MOMENTS[TIME])(values) and bool(pc.any(pc.match_substring_regex(values, r"^\d\d:")).as_py())
+    return _matches(_PATTERNS_BY_TYPE[TIME])(values) and bool(
+        pc.any(pc.match_substring_regex(values, r"^\d\d:")).as_py()
+    )
 
 
 def _is_int(values: pa.Array) -> bool:
@@ -422,15 +424,17 @@ _TESTS: dict[Type, Callable[[Any], bool]] = {
     BIGINT: _matches(_INTEGER),
     DOUBLE: _is_double,
     NUMERIC: _is_decimal,
-    DATE: _has_day(_MOMENTS[DATE]),
-    TIMESTAMP: _has_day(_MOMENTS[TIMESTAMP]),
-    TIMESTAMPTZ: _has_day(_MOMENTS[TIMESTAMPTZ]),
+    DATE: _has_day(_PATTERNS_BY_TYPE[DATE]),
+    TIMESTAMP: _has_day(_PATTERNS_BY_TYPE[TIMESTAMP]),
+    TIMESTAMPTZ: _has_day(_PATTERNS_BY_TYPE[TIMESTAMPTZ]),
     TIME: _is_time,
-    UUID_TYPE: _matches(_MOMENTS[UUID_TYPE]),
+    UUID_TYPE: _matches(_PATTERNS_BY_TYPE[UUID_TYPE]),
     TEXT: lambda _values: True,
 }
 _JSON_TESTS = (
-    {DOUBLE: _matches("^-?Infinity$")} | {type_: _TESTS[type_] for type_ in (*_MOMENTS, TEXT)} | {JSON: _TESTS[TEXT]}
+    {DOUBLE: _matches("^-?Infinity$")}
+    | {type_: _TESTS[type_] for type_ in (*_PATTERNS_BY_TYPE, TEXT)}
+    | {JSON: _TESTS[TEXT]}
 )  # JSON has no infinite numbers
 _WHOLE, _NUMBERS, _DATED = (INT, BIGINT), (INT, BIGINT, DOUBLE, NUMERIC), (DATE, TIMESTAMP, TIMESTAMPTZ)
 _WIDER = {INT: (BIGINT, DOUBLE, NUMERIC), DOUBLE: (NUMERIC,), DATE: (TIMESTAMP,)}

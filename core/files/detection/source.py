@@ -100,7 +100,7 @@ OPTIONS = {"command": option_of_command, "copy": option_of_copy, "load": option_
 @contextmanager
 def opened_source(
     file: str | IO[bytes],
-    form: Dialect,
+    dialect: Dialect,
     *,
     name: str = "",
     option: Option = option_of_command,
@@ -110,12 +110,12 @@ def opened_source(
     CharacterNotInRepertoire, FileMissing."""
     with (
         nullcontext(file) if isinstance(file, str) else spooled(file, folder) as path,
-        recognized(path, name or path, form.kind, form.encoding, option, folder) as detected,
+        recognized(path, name or path, dialect.kind, dialect.encoding, option, folder) as detected,
     ):
         if detected.kind == "sql":
             raise BadFileFormat("this is a SQL script, not a table: `phantomdb import DIR FILE` runs it")
-        require_obeyed(detected.kind, asdict(form), option)
-        yield _SOURCES[detected.kind](detected, form, option)
+        require_obeyed(detected.kind, asdict(dialect), option)
+        yield _SOURCES[detected.kind](detected, dialect, option)
 
 
 class SourceFile:
@@ -127,8 +127,8 @@ class SourceFile:
     table = ""  # of a SQLite database
     unused: Sequence[str] = ()  # names of the columns that an import leaves out
 
-    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
-        self.path, self.kind, self.form, self.option = detected.path, detected.kind, form, option
+    def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
+        self.path, self.kind, self.dialect, self.option = detected.path, detected.kind, dialect, option
         self.notes = list(detected.notes)
         self.readings: list[Reading] = []
 
@@ -149,7 +149,7 @@ class SourceFile:
         known. May raise AmbiguousFile."""
         if not self.names:
             return []
-        null = self.form.null
+        null = self.dialect.null
         words = NULL_WORDS if null is None else ("", null)
         columns = [
             Column(words) if target is None else TypedColumn(target, words)
@@ -161,7 +161,7 @@ class SourceFile:
                 column.add(data, last.locate)
         if last is not None and last.row_count > 1 and self.kind in ("csv", "excel"):
             self.note_total([column[-1].as_py() for column in last.columns], last.locate(last.row_count - 1))
-        hints = Hints(self.form.decimal, self.form.dates, self.delimiter)
+        hints = Hints(self.dialect.decimal, self.dialect.dates, self.delimiter)
         names = [name or f"column{position}" for position, name in enumerate(self.names, 1)]
         decision = Decision(names, columns, hints, self.option)
         self.readings = decision.readings
@@ -171,7 +171,7 @@ class SourceFile:
         return [reading.type for reading in self.readings]
 
     def note_header(self, rows: Sequence[Sequence[str]], location: str, has_title: bool) -> None:
-        if self.form.header is None and rows:
+        if self.dialect.header is None and rows:
             self.notes += layouts.header_notes(rows, self.is_named, location, self.option, has_title=has_title)
 
     def note_total(self, row: Sequence[str | None], location: str) -> None:
@@ -189,28 +189,28 @@ class SourceFile:
 
 
 class _Csv(SourceFile):
-    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
-        super().__init__(detected, form, option)
+    def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
+        super().__init__(detected, dialect, option)
         self.empty_rows = self.empty_end = 0  # empty rows skipped: in all, and below the table
         text, above, marks, rows = self.sample(detected)
         heading = layouts.find_heading([row.cells for row in rows], marks.delimiter)
-        top = heading.top if form.skip is None else next((index for index, row in enumerate(rows) if row.cells), 0)
-        self.is_named = heading.has_names if form.header is None else form.header
+        top = heading.top if dialect.skip is None else next((index for index, row in enumerate(rows) if row.cells), 0)
+        self.is_named = heading.has_names if dialect.header is None else dialect.header
         has_quoted_rows = len(rows) > top + 1 and layouts.lines_of(text)[rows[top + 1].line - 1].startswith(marks.quote)
         self.names = self.names_of(rows, top, heading, has_quoted_rows)
         self.file_format = FileFormat(
             "csv",
             marks.delimiter,
-            form.null or "",
+            dialect.null or "",
             marks.quote,
             self.is_named,
             has_escapes=detected.has_escapes,
             is_padded=marks.is_padded,
             first_line=above + (rows[top].line if rows else 1),
-            end=self.end(marks.delimiter) if form.skip is None else None,
-            drops_empty=form.skip != 0 and heading.width > 1,
-            other_null="\\N" if form.null is None else "",
-            quotes_all=form.null is None and layouts.quotes_all(text, marks),
+            end=self.end(marks.delimiter) if dialect.skip is None else None,
+            drops_empty=dialect.skip != 0 and heading.width > 1,
+            other_null="\\N" if dialect.null is None else "",
+            quotes_all=dialect.null is None and layouts.quotes_all(text, marks),
         )
         if self.file_format.first_line == 1 and layouts.is_copy_text(text, marks):
             self.file_format = FileFormat("text", has_header=self.is_named)
@@ -234,11 +234,11 @@ class _Csv(SourceFile):
                 is_whole = not file.read(1)
             if not is_whole and "\n" in text:
                 text = text[: text.rindex("\n") + 1]
-            above, delimiter = self.form.skip or 0, self.form.delimiter
+            above, delimiter = self.dialect.skip or 0, self.dialect.delimiter
             text = "".join(layouts.lines_of(text)[above:]) if above else text
             if text[:4].lower() == "sep=" and text[5:6] in ("\r", "\n"):
                 delimiter, above, text = delimiter or text[4], above + 1, text[5:].lstrip("\r").removeprefix("\n")
-            marks = layouts.find_marks(text, delimiter, self.form.quote, detected.folder)
+            marks = layouts.find_marks(text, delimiter, self.dialect.quote, detected.folder)
             rows = layouts.sample_rows(text, marks, detected.has_escapes)
             if is_whole or len(rows) > (SAMPLED_ROWS if size < SAMPLED_BYTES else 1):
                 break
@@ -321,13 +321,16 @@ class _Csv(SourceFile):
 class _Text(SourceFile):
     """The text format of COPY: only the types have to be detected."""
 
-    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
-        super().__init__(detected, form, option)
+    def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
+        super().__init__(detected, dialect, option)
         self.file_format = FileFormat(
-            "text", form.delimiter or "\t", "\\N" if form.null is None else form.null, has_header=bool(form.header)
+            "text",
+            dialect.delimiter or "\t",
+            "\\N" if dialect.null is None else dialect.null,
+            has_header=bool(dialect.header),
         )
         header = header_of(self.path, self.file_format)
-        self.is_named = bool(form.header)
+        self.is_named = bool(dialect.header)
         self.names = header if self.is_named else [""] * len(header)
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
@@ -336,12 +339,12 @@ class _Text(SourceFile):
 
 
 class _Json(SourceFile):
-    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
-        super().__init__(detected, form, option)
+    def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
+        super().__init__(detected, dialect, option)
         self.is_lines = detected.name.lower().endswith((".jsonl", ".ndjson"))  # then a single object is one row
         self.is_extended = json.is_extended(self.path)
         if self.is_lines:
-            require_obeyed("lines", asdict(form), option)
+            require_obeyed("lines", asdict(dialect), option)
 
     @cached_property
     def layout(self) -> Layout:
@@ -349,7 +352,7 @@ class _Json(SourceFile):
         layout = (
             Layout(iter)
             if self.is_lines
-            else find_layout(partial(json.items, self.path), self.form.header, self.form.sheet, self.option)
+            else find_layout(partial(json.items, self.path), self.dialect.header, self.dialect.sheet, self.option)
         )
         if layout.note:
             self.notes.append(layout.note)
@@ -364,8 +367,8 @@ class _Json(SourceFile):
 
 
 class _Columnar(SourceFile):
-    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
-        super().__init__(detected, form, option)
+    def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
+        super().__init__(detected, dialect, option)
         schema = columnar.schema_of(self.path, self.kind)
         self.names = columnar.columns_of(schema)
         self.types = [column_type(schema.field(name).type) for name in self.names]
@@ -378,16 +381,16 @@ class _Columnar(SourceFile):
 
 
 class _Excel(SourceFile):
-    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
+    def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
         from phantomdb.core.files.formats.workbooks import lacks_results, read_sheet
 
-        super().__init__(detected, form, option)
+        super().__init__(detected, dialect, option)
         with opened(self.path) as file:
-            sheet = read_sheet(file, form.sheet)
+            sheet = read_sheet(file, dialect.sheet)
         rows = [[(cell or "").strip() for cell in row] for row in sheet.rows[: layouts.SAMPLE_ROWS]]
         heading = layouts.find_heading(rows)
-        top = heading.top if form.skip is None else form.skip
-        self.is_named = heading.has_names if form.header is None else form.header
+        top = heading.top if dialect.skip is None else dialect.skip
+        self.is_named = heading.has_names if dialect.header is None else dialect.header
         width = max(map(len, sheet.rows[top:]), default=0)
         self.names = (rows[top] if self.is_named and rows else []) + [""] * (
             width - (len(rows[top]) if self.is_named and rows else 0)
@@ -396,7 +399,7 @@ class _Excel(SourceFile):
         self.cells = [
             (number, row)
             for number, row in enumerate(sheet.rows[top + self.is_named :], self.first_row)
-            if any(cell for cell in row) or form.skip == 0
+            if any(cell for cell in row) or dialect.skip == 0
         ]
         empty = [
             name or f"column{position + 1}"
@@ -441,19 +444,19 @@ def _row_of(part: Sequence[tuple[int, Any]], row: int) -> str:
 class _Sqlite(SourceFile):
     """One table of a database; `sheet` says which."""
 
-    def __init__(self, detected: Recognized, form: Dialect, option: Option) -> None:
+    def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
         from phantomdb.core.files.sqlite import tables as sqlite_files
 
-        super().__init__(detected, form, option)
+        super().__init__(detected, dialect, option)
         self.files, tables = sqlite_files, sqlite_files.tables_of(self.path)
-        if form.sheet is None and len(tables) != 1:
+        if dialect.sheet is None and len(tables) != 1:
             choices = " or ".join([option("sheet", name) for name in tables])
             raise AmbiguousFile(
                 f"the database has several tables: use {choices}" if tables else "the database has no tables"
             )
-        if form.sheet is not None and form.sheet not in tables:
-            raise BadFileFormat(f'the database has no table "{form.sheet}"; it has {", ".join(tables)}')
-        self.table = form.sheet or tables[0]
+        if dialect.sheet is not None and dialect.sheet not in tables:
+            raise BadFileFormat(f'the database has no table "{dialect.sheet}"; it has {", ".join(tables)}')
+        self.table = dialect.sheet or tables[0]
         self.columns = sqlite_files.columns_of(self.path, self.table)
         self.names = [column.name for column in self.columns]
         self.types: list[Type] = []
@@ -475,18 +478,19 @@ class _Sqlite(SourceFile):
 
     def look(self, report: Report | None = None, targets: Sequence[Type | None] | None = None) -> list[Type]:
         """A column has the type that it is declared with if its values fit that, which SQLite does not enforce."""
-        known = [
+        certain_types = [
             target or column.certain_type
             for target, column in zip(targets or [None] * len(self.names), self.columns, strict=True)
         ]
-        found = super().look(report, known)
+        found = super().look(report, certain_types)
         self.types = [
-            certain or column.type_for(type_) for certain, column, type_ in zip(known, self.columns, found, strict=True)
+            certain or column.type_for(type_)
+            for certain, column, type_ in zip(certain_types, self.columns, found, strict=True)
         ]
         self.notes += [
             f"{self.table}.{column.name} is {type_}: not all of its values are {column.declared}"
             + ("; empty texts become NULL" if type_ is column.wanted else "")
-            for certain, column, type_ in zip(known, self.columns, self.types, strict=True)
+            for certain, column, type_ in zip(certain_types, self.columns, self.types, strict=True)
             if not certain and not column.is_kept_by(type_)
         ]
         return self.types

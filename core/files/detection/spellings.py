@@ -106,7 +106,7 @@ _CLOCK = (
     r"(?: ?(?P<half>[ap])\.?m\.?)?(?P<zone>\s?(?:Z|(?:UTC|GMT)(?:[+-]\d{1,2}(?::?\d\d)?)?|"
     r"[+-]\d\d(?::?\d\d)?))?)?"
 )
-_MOMENTS = [
+_DATETIME_SPELLINGS = [
     re.compile(day + _CLOCK, re.ASCII | re.IGNORECASE)
     for day in (
         r"(?P<first>\d{1,4})(?P<mark>[-/.])(?P<second_part>\d{1,2})(?P=mark)(?P<last>\d{4}|\d{1,2})",
@@ -136,9 +136,9 @@ def _day(match: re.Match[str], day_first: bool) -> tuple[int, int, int] | None:
 _UTC = re.compile("UTC|GMT", re.IGNORECASE)
 
 
-def _moment(text: str, day_first: bool) -> str | None:
+def _iso_datetime(text: str, day_first: bool) -> str | None:
     text = _narrow(text)
-    match = next(filter(None, (form.fullmatch(text) for form in _MOMENTS)), None)
+    match = next(filter(None, (spelling.fullmatch(text) for spelling in _DATETIME_SPELLINGS)), None)
     day = None if match is None else _day(match, day_first)
     if match is None or day is None:
         return None
@@ -187,12 +187,12 @@ def looks_like_day(text: str) -> bool:
 
 def day_first(text: str) -> str | None:
     """31/12/2024 is 2024-12-31."""
-    return _moment(text, True)
+    return _iso_datetime(text, True)
 
 
 def month_first(text: str) -> str | None:
     """12/31/2024 is 2024-12-31."""
-    return _moment(text, False)
+    return _iso_datetime(text, False)
 
 
 class Spelling(Struct, frozen=True):

@@ -49,13 +49,15 @@ def require_narrow(path: str) -> None:
             raise CharacterNotInRepertoire(f"the file is in {encoding.upper()}, which only FORMAT auto reads")
 
 
-def header_of(path: str, form: FileFormat) -> list[str]:
+def header_of(path: str, file_format: FileFormat) -> list[str]:
     """The fields of the first line of a text or CSV file. May raise BadFileFormat."""
-    if form.kind == "csv":
+    if file_format.kind == "csv":
         from phantomdb.core.files.formats.csv import first_record
 
-        fields = first_record(path, form)
+        fields = first_record(path, file_format)
     else:
         with opened(path) as file:
-            fields = file.readline().decode(form.encoding, "replace").strip("\ufeff\r\n").split(form.delimiter)
+            fields = (
+                file.readline().decode(file_format.encoding, "replace").strip("\ufeff\r\n").split(file_format.delimiter)
+            )
     return fields[:-1] if len(fields) > 1 and fields[-1] == "" else fields

@@ -29,21 +29,25 @@ RECORD_BYTES_MAX = (1 << 31) - 2  # pyarrow counts in 32 bits
 class _Blocks:
     """Whole records of a file, some MiB at a time."""
 
-    def __init__(self, file: IO[bytes], path: str, form: FileFormat) -> None:
+    def __init__(self, file: IO[bytes], path: str, file_format: FileFormat) -> None:
         self._file, self._path = file, path
-        self._delimiter, self._quote = ord(form.delimiter), form.quote.encode()
-        self._encoding = form.encoding
-        self._decoder = None if form.encoding == "utf-8" else codecs.getincrementaldecoder(form.encoding)()
+        self._delimiter, self._quote = ord(file_format.delimiter), file_format.quote.encode()
+        self._encoding = file_format.encoding
+        self._decoder = (
+            None if file_format.encoding == "utf-8" else codecs.getincrementaldecoder(file_format.encoding)()
+        )
         self._plain = (
-            PlainCells(self._delimiter, self._quote[0], form.has_escapes, form.is_padded, ord(form.escape))
-            if form.has_escapes or form.is_padded
+            PlainCells(
+                self._delimiter, self._quote[0], file_format.has_escapes, file_format.is_padded, ord(file_format.escape)
+            )
+            if file_format.has_escapes or file_format.is_padded
             else None
         )
-        self._left = form.end  # bytes that may be read; None: all
-        self._above = form.first_line - 1  # lines still to be skipped
+        self._left = file_format.end  # bytes that may be read; None: all
+        self._above = file_format.first_line - 1  # lines still to be skipped
         self._is_at_start = True
         self._next_quote = 0  # a file offset before which a quote is known to come
-        self.line = form.first_line  # of the first unread record
+        self.line = file_format.first_line  # of the first unread record
 
     def _read(self, size: int) -> bytes:
         """Empty at the end of the file."""
@@ -123,22 +127,22 @@ def count_lines(data: bytes) -> int:
     return data.count(b"\n") or data.count(b"\r")
 
 
-def first_record(path: str, form: FileFormat) -> list[str]:
+def first_record(path: str, file_format: FileFormat) -> list[str]:
     """The cells of the first record; an empty file has none, an empty line one. BadFileFormat,
     CharacterNotInRepertoire."""
     import pyarrow as pa
 
     with opened(path) as file:
-        record = next(_Blocks(file, path, form).read(only_first=True), b"")
+        record = next(_Blocks(file, path, file_format).read(only_first=True), b"")
     if not record.strip(b"\r\n"):
         return [""] if record else []
     try:
-        return list(_table(record.decode(errors="replace").encode() + b"\n", form, None).column_names)
+        return list(_table(record.decode(errors="replace").encode() + b"\n", file_format, None).column_names)
     except pa.ArrowInvalid as error:
-        raise BadFileFormat(f"line {form.first_line}: {error}") from None
+        raise BadFileFormat(f"line {file_format.first_line}: {error}") from None
 
 
-def _table(block: bytes, form: FileFormat, names: Sequence[str] | None) -> pa.Table:
+def _table(block: bytes, file_format: FileFormat, names: Sequence[str] | None) -> pa.Table:
     """If `names` is None, the first record has them. ArrowInvalid."""
     import pyarrow as pa
     from pyarrow import csv
@@ -147,8 +151,8 @@ def _table(block: bytes, form: FileFormat, names: Sequence[str] | None) -> pa.Ta
         pa.BufferReader(block),
         csv.ReadOptions(use_threads=False, block_size=len(block) + 1, column_names=names),
         csv.ParseOptions(
-            delimiter=form.delimiter,
-            quote_char=form.quote,
+            delimiter=file_format.delimiter,
+            quote_char=file_format.quote,
             double_quote=True,
             newlines_in_values=True,
             ignore_empty_lines=names is None or len(names) > 1,
@@ -156,8 +160,8 @@ def _table(block: bytes, form: FileFormat, names: Sequence[str] | None) -> pa.Ta
         csv.ConvertOptions(
             column_types=dict.fromkeys(names or (), pa.string()),
             strings_can_be_null=True,
-            quoted_strings_can_be_null=form.quotes_all,
-            null_values=[form.null, form.other_null or form.null],
+            quoted_strings_can_be_null=file_format.quotes_all,
+            null_values=[file_format.null, file_format.other_null or file_format.null],
         ),
     )
 
@@ -165,9 +169,9 @@ def _table(block: bytes, form: FileFormat, names: Sequence[str] | None) -> pa.Ta
 class _Lines:
     """Which line each row of a block begins on."""
 
-    def __init__(self, block: bytes, first: int, form: FileFormat, *, has_empty: bool) -> None:
+    def __init__(self, block: bytes, first: int, file_format: FileFormat, *, has_empty: bool) -> None:
         """`has_empty`: empty lines are rows."""
-        self._block, self._first, self._form, self._has_empty = block, first, form, has_empty
+        self._block, self._first, self._format, self._has_empty = block, first, file_format, has_empty
         self._lines: array[int] | None = None
 
     def of(self, row: int) -> int:
@@ -176,7 +180,7 @@ class _Lines:
         return self._lines[min(row, len(self._lines) - 1)]
 
     def _records(self) -> Iterator[bytes]:
-        delimiter, quote = ord(self._form.delimiter), ord(self._form.quote)
+        delimiter, quote = ord(self._format.delimiter), ord(self._format.quote)
         rest = memoryview(self._block)
         while rest:
             end = records_end(rest, delimiter, quote, True)[0] or len(rest)
@@ -195,13 +199,13 @@ class _Lines:
 
     def are_empty(self) -> list[bool]:
         """For each row, whether it has nothing but separators."""
-        marks = f"{self._form.delimiter}\r\n ".encode()
+        marks = f"{self._format.delimiter}\r\n ".encode()
         return [not record.strip(marks) for record in self._records() if self._has_empty or record.strip(b"\r\n")]
 
     def evened(self, columns: int, cells: int) -> bytes:
         """The block with `cells` in each row, where only separators at the end of the line are too many, or are missing
         behind all `columns`. Lines of blanks are emptied, so that they are not read as rows of one cell."""
-        delimiter, quote = self._form.delimiter.encode(), re.escape(self._form.quote.encode())
+        delimiter, quote = self._format.delimiter.encode(), re.escape(self._format.quote.encode())
         quoted = re.compile(b"(?:^|(?<=%s))%s(?:[^%s]++|%s%s)*+%s" % (re.escape(delimiter), *[quote] * 5))
 
         def even(record: bytes) -> bytes:
@@ -218,38 +222,38 @@ class _Lines:
 
 def batches(
     path: str,
-    form: FileFormat,
+    file_format: FileFormat,
     names: Sequence[str],
     report: Report | None = None,
     dropped: Callable[[int], None] | None = None,
 ) -> Iterator[Batch]:
     """`dropped` is called with the number of empty rows skipped. May raise BadFileFormat or
     CharacterNotInRepertoire."""
-    first = first_record(path, form)
+    first = first_record(path, file_format)
     if not first or not names:
         return
-    if len(names) != len(first) + 1 or not form.drops_empty:  # R has no heading for its row names
-        right_width(first, names, form.first_line)
-    if form.has_header and form.matches_header:
+    if len(names) != len(first) + 1 or not file_format.drops_empty:  # R has no heading for its row names
+        right_width(first, names, file_format.first_line)
+    if file_format.has_header and file_format.matches_header:
         match_header(first[: len(names)], names)
     cells = [str(position) for position in range(max(len(first), len(names)))]
     with opened(path, report=report) as file:
-        blocks = _Blocks(file, path, form)
-        is_header_pending = form.has_header
+        blocks = _Blocks(file, path, file_format)
+        is_header_pending = file_format.has_header
         for block in blocks:
             line = blocks.line
             if is_header_pending:
-                end = records_end(block, ord(form.delimiter), ord(form.quote), True)[0] or len(block)
+                end = records_end(block, ord(file_format.delimiter), ord(file_format.quote), True)[0] or len(block)
                 line += count_lines(block[:end])
                 block, is_header_pending = block[end:], False
             if block and (len(cells) == 1 or block.strip(b"\r\n")):
-                yield from _batch(block, line, form, names, cells, dropped)
+                yield from _batch(block, line, file_format, names, cells, dropped)
 
 
 def _batch(
     block: bytes,
     line: int,
-    form: FileFormat,
+    file_format: FileFormat,
     names: Sequence[str],
     cells: Sequence[str],
     dropped: Callable[[int], None] | None,
@@ -258,26 +262,26 @@ def _batch(
     import pyarrow as pa
     import pyarrow.compute as pc
 
-    lines = _Lines(block, line, form, has_empty=len(cells) == 1)
+    lines = _Lines(block, line, file_format, has_empty=len(cells) == 1)
     try:
-        table = _table(block, form, cells)
+        table = _table(block, file_format, cells)
     except pa.ArrowInvalid as error:
-        repaired = lines.evened(len(names), len(cells)) if form.drops_empty else block
+        repaired = lines.evened(len(names), len(cells)) if file_format.drops_empty else block
         if repaired == block:
             raise _explained(str(error), lines, names) from None
-        yield from _batch(repaired, line, form, names, cells, dropped)
+        yield from _batch(repaired, line, file_format, names, cells, dropped)
         return
     columns = [column.combine_chunks() for column in table.columns]
     if len(columns) > len(names):
         has_extra = pc.not_equal(columns.pop().fill_null(""), "")
         if (row := pc.index(has_extra, True).as_py()) >= 0:
             raise BadFileFormat(f"{lines.name(row)}: extra data after last expected column")
-    if form.force_null or form.force_not_null:
-        columns = [_forced(column, name, form) for column, name in zip(columns, names, strict=True)]
+    if file_format.force_null or file_format.force_not_null:
+        columns = [_forced(column, name, file_format) for column, name in zip(columns, names, strict=True)]
     locate, count = lines.name, table.num_rows
-    if form.drops_empty and all(column.null_count for column in columns):
+    if file_format.drops_empty and all(column.null_count for column in columns):
         is_empty = reduce(pc.and_, [column.is_null() for column in columns])
-        if b"\\N" in block or form.quotes_all:  # a row of explicit NULLs is not empty
+        if b"\\N" in block or file_format.quotes_all:  # a row of explicit NULLs is not empty
             is_empty = pa.array(lines.are_empty())
         if len(rows := pc.indices_nonzero(pc.invert(is_empty))) < count:
             if dropped is not None:
@@ -288,14 +292,14 @@ def _batch(
         yield Batch(names, columns, count, locate)
 
 
-def _forced(column: pa.Array, name: str, form: FileFormat) -> pa.Array:
+def _forced(column: pa.Array, name: str, file_format: FileFormat) -> pa.Array:
     """FORCE_NULL: the word for NULL means it in quotes, too. FORCE_NOT_NULL: without quotes it is a text."""
     import pyarrow.compute as pc
 
-    is_quoted = pc.equal(column, form.null).fill_null(False)
-    if {name, "*"}.intersection(form.force_not_null):
-        column = column.fill_null(form.null)
-    return pc.if_else(is_quoted, None, column) if {name, "*"}.intersection(form.force_null) else column
+    is_quoted = pc.equal(column, file_format.null).fill_null(False)
+    if {name, "*"}.intersection(file_format.force_not_null):
+        column = column.fill_null(file_format.null)
+    return pc.if_else(is_quoted, None, column) if {name, "*"}.intersection(file_format.force_null) else column
 
 
 def _locate_among(lines: _Lines, rows: pa.Array, row: int) -> str:

@@ -65,7 +65,7 @@ def _table_of_dicts(rows: Sequence[Mapping[Any, Any]]) -> pa.Table:
 
 
 def _exact_array(name: str, values: list[Any]) -> pa.Array:
-    """Arrow would give all values the type of the first, such as a date, or one zone to moments with and without."""
+    """Arrow would give all values the type of the first, such as a date, or one zone to timestamps with and without."""
     import pyarrow as pa
 
     elements = list(_elements(values))

@@ -42,12 +42,12 @@ def _escaped_byte(match: re.Match[bytes]) -> bytes:
 
 
 class TextFile:
-    def __init__(self, path: str, form: FileFormat, names: Sequence[str]) -> None:
-        self.path, self.form, self.names = path, form, names
+    def __init__(self, path: str, file_format: FileFormat, names: Sequence[str]) -> None:
+        self.path, self.file_format, self.names = path, file_format, names
         self.line = 1  # of the block's first row
         self.is_ended = False  # by a line \.
         # a field ends at the first unescaped delimiter
-        self.fields = re.compile(rf"(?:[^\\{re.escape(form.delimiter)}]|\\.)*", re.DOTALL)
+        self.fields = re.compile(rf"(?:[^\\{re.escape(file_format.delimiter)}]|\\.)*", re.DOTALL)
 
     def batches(self, report: Report | None) -> Iterator[Batch]:
         with opened(self.path, report=report) as file:
@@ -65,17 +65,17 @@ class TextFile:
     def block(self, block: bytes) -> Iterator[Batch]:
         if self.line == 1:
             block = block.removeprefix(codecs.BOM_UTF8)
-        if self.form.encoding != "utf-8":
+        if self.file_format.encoding != "utf-8":
             try:
-                block = block.decode(self.form.encoding).encode()
+                block = block.decode(self.file_format.encoding).encode()
             except UnicodeDecodeError:
                 raise CharacterNotInRepertoire(
-                    f"after line {self.line}: the file is not in {self.form.encoding}"
+                    f"after line {self.line}: the file is not in {self.file_format.encoding}"
                 ) from None
-        if self.line == 1 and self.form.has_header:
+        if self.line == 1 and self.file_format.has_header:
             header, _, block = block.partition(b"\n")
             self.line = 2
-            if self.form.matches_header:
+            if self.file_format.matches_header:
                 match_header(self.split(header.rstrip(b"\r").decode(errors="replace"), 1), self.names)
             if not block:
                 return
@@ -94,7 +94,7 @@ class TextFile:
         if block.count(b"\r") != block.count(b"\r\n") or b"\n\n" in block or b"\n\r" in block:
             return None  # pyarrow takes a lone \r and an empty line for rows
         first = block[: block.find(b"\n")] if b"\n" in block else block
-        width = first.count(self.form.delimiter.encode()) + 1
+        width = first.count(self.file_format.delimiter.encode()) + 1
         if width - len(self.names) not in (0, 1):
             return None
         names = [str(position) for position in range(width)]
@@ -103,7 +103,7 @@ class TextFile:
                 pa.BufferReader(block),
                 arrow_csv.ReadOptions(use_threads=False, block_size=len(block) + 1, column_names=names),
                 arrow_csv.ParseOptions(
-                    delimiter=self.form.delimiter,
+                    delimiter=self.file_format.delimiter,
                     quote_char=False,
                     double_quote=False,
                     escape_char=False,
@@ -112,7 +112,7 @@ class TextFile:
                 arrow_csv.ConvertOptions(
                     column_types=dict.fromkeys(names, pa.string()),
                     strings_can_be_null=True,
-                    null_values=[self.form.null],
+                    null_values=[self.file_format.null],
                 ),
             )
         except pa.ArrowInvalid:
@@ -143,14 +143,14 @@ class TextFile:
                 raise BadFileFormat(f"line {number}: literal carriage return found in data")
             try:
                 fields = self.split(data.decode(), number)
-                rows.append([None if field == self.form.null else _unescaped(field) for field in fields])
+                rows.append([None if field == self.file_format.null else _unescaped(field) for field in fields])
             except UnicodeDecodeError:
                 raise CharacterNotInRepertoire(f"line {number}: invalid byte sequence for encoding UTF8") from None
         columns = list(zip(*rows, strict=True)) if rows else [()] * len(self.names)
         return [pa.array(column, pa.string()) for column in columns], len(rows)
 
     def split(self, line: str, number: int) -> list[str]:
-        fields = line.split(self.form.delimiter)
+        fields = line.split(self.file_format.delimiter)
         if "\\" in line:
             fields, at = [], 0
             while True:

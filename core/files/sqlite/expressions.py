@@ -15,8 +15,8 @@ _TOKEN = re.compile(
 )
 _WORDS = {"==": "=", "LIKE": "ILIKE", "IFNULL": "coalesce", "INSTR": "strpos"}  # SQLite's LIKE ignores case
 _NOW = "(now() AT TIME ZONE 'UTC')"
-# The spellings of the present moment, and how each is written into a column of text.
-_MOMENTS = {
+# The spellings of the current time, and how each is written into a column of text.
+_CURRENT_TIMES = {
     "CURRENT_TIMESTAMP": "YYYY-MM-DD HH24:MI:SS",
     "DATETIME('NOW')": "YYYY-MM-DD HH24:MI:SS",
     "CURRENT_DATE": "YYYY-MM-DD",
@@ -100,9 +100,9 @@ def default(text: str, type_: Type) -> str:
     while tokens[0] == "(" and len(group_at(tokens, 0)) == len(tokens) - 2:
         tokens = tokens[1:-1]
     whole = "".join(tokens).upper().replace('"', "'")
-    if whole in _MOMENTS:
+    if whole in _CURRENT_TIMES:
         return (
-            f"to_char({_NOW}, '{_MOMENTS[whole]}')"
+            f"to_char({_NOW}, '{_CURRENT_TIMES[whole]}')"
             if type_ is TEXT
             else ("now()" if type_ is TIMESTAMPTZ else f"{_NOW}::{type_}")
         )

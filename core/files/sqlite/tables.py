@@ -60,7 +60,7 @@ _DESCRIPTION = """
         WHERE k."from" = c.name AND coalesce(p.name = k."to" COLLATE NOCASE, p.pk = k.seq + 1)), ''), c.pk
     FROM pragma_table_xinfo(?) c WHERE c.hidden <> 1"""
 _FLAGS = "max({0} IS NOT NULL AND NOT (FITS)), max(typeof({0}) = 'blob'), max({0} IS NULL)"
-_MOMENTS = (DATE, TIMESTAMP, TIMESTAMPTZ)
+_DATETIMES = (DATE, TIMESTAMP, TIMESTAMPTZ)
 
 
 class Column(NamedTuple):
@@ -82,7 +82,7 @@ class Column(NamedTuple):
         """The column's type, if its values look like `found`."""
         if self.has_bytes:
             return BYTES
-        if found is DATE and self.wanted is not None and self.wanted in _MOMENTS:
+        if found is DATE and self.wanted is not None and self.wanted in _DATETIMES:
             return self.wanted
         return {INT: BIGINT, JSON: TEXT}.get(found, found)
 
@@ -90,7 +90,7 @@ class Column(NamedTuple):
         """Whether a column without a certain type is what it was declared to be. Only texts are found to fit late."""
         return (
             self.wanted is None
-            or (self.wanted in _MOMENTS and type_ in _MOMENTS)
+            or (self.wanted in _DATETIMES and type_ in _DATETIMES)
             or (self.wanted is type_ and type_ in (TIME, UUID_TYPE))
         )
 

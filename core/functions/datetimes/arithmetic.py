@@ -4,7 +4,7 @@
     1 month * 1.5 = 1 month 15 days     a fraction of a month goes to days, a fraction of a day to the clock
 
 Plain functions on Python values. Months and days are added to a timestamp with time zone on the clock of the session's
-zone. Moments are Python's, years 1 to 9999; a result outside of them raises DatetimeOutOfRange.
+zone. Timestamps are Python's, years 1 to 9999; a result outside of them raises DatetimeOutOfRange.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def midnight(day: date) -> datetime:
     return datetime(day.year, day.month, day.day)
 
 
-# ---- moments and intervals
+# ---- timestamps and intervals
 
 
 def add_days(day: date, days: int) -> date:
@@ -64,9 +64,9 @@ def _add_calendar(local: datetime, months: int, days: int) -> datetime:
         raise DatetimeOutOfRange("timestamp out of range") from None
 
 
-def _add_clock(moment: datetime, microseconds: int) -> datetime:
+def _add_clock(timestamp: datetime, microseconds: int) -> datetime:
     try:
-        return moment + timedelta(microseconds=microseconds)
+        return timestamp + timedelta(microseconds=microseconds)
     except OverflowError:
         raise DatetimeOutOfRange("timestamp out of range") from None
 
@@ -75,16 +75,16 @@ def add(local: datetime, span: Interval) -> datetime:
     return _add_clock(_add_calendar(local, span.months, span.days), span.microseconds)
 
 
-def add_to_timestamptz(moment: datetime, span: Interval) -> datetime:
+def add_to_timestamptz(timestamp: datetime, span: Interval) -> datetime:
     """Adds to a timestamp with time zone."""
     if span.months or span.days:
-        if zones.is_session_time(moment):
-            return add(moment, span)
+        if zones.is_session_time(timestamp):
+            return add(timestamp, span)
         # two steps, since the zone's offset may change between them
         for months, days in ((span.months, 0), (0, span.days)):
             if months or days:
-                moment = zones.to_timestamptz(_add_calendar(zones.to_local(moment), months, days))
-    return _add_clock(moment, span.microseconds)
+                timestamp = zones.to_timestamptz(_add_calendar(zones.to_local(timestamp), months, days))
+    return _add_clock(timestamp, span.microseconds)
 
 
 def difference(a: datetime, b: datetime) -> Interval:
@@ -110,16 +110,16 @@ def age(a: datetime, b: datetime) -> Interval:
     return Interval(months, days, clock)
 
 
-def date_bin(stride: Interval, moment: datetime, origin: datetime) -> datetime:
-    """The start of the bin that `moment` is in; bins are `stride` long and one begins at `origin`."""
+def date_bin(stride: Interval, timestamp: datetime, origin: datetime) -> datetime:
+    """The start of the bin that `timestamp` is in; bins are `stride` long and one begins at `origin`."""
     if stride.months:
         raise FeatureNotSupported("timestamps cannot be binned into intervals containing months or years")
     step = stride.days * MICROSECONDS_PER_DAY + stride.microseconds
     if step <= 0:
         raise DatetimeOutOfRange("stride must be greater than zero")
-    if is_infinite(moment):
-        return moment
-    distance = (moment - origin) // MICROSECOND
+    if is_infinite(timestamp):
+        return timestamp
+    distance = (timestamp - origin) // MICROSECOND
     return _add_clock(origin, distance - distance % step)
 
 
@@ -215,7 +215,7 @@ Instant = TypeVar("Instant", datetime, time)
 def overlaps(
     start: Instant | None, stop: Instant | None, other_start: Instant | None, other_stop: Instant | None
 ) -> bool | None:
-    """Whether two periods have a moment in common. A period includes its start but not its end, unless both are the
+    """Whether two periods have an instant in common. A period includes its start but not its end, unless both are the
     same. Its ends may come in either order. An unknown end gives NULL if the answer depends on it."""
     first, second = _period(start, stop), _period(other_start, other_stop)
     if first is None or second is None:

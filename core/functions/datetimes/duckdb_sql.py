@@ -1,8 +1,8 @@
-"""DuckDB's forms of the functions on dates, times and intervals.
+"""DuckDB's SQL for the functions on dates, times and intervals.
 
-forms.local() gives what the session's clock shows, forms.moment() the moment. A literal unit or template is resolved
-while the form is written; for any other text the form calls the Python definition. DuckDB truncates the parts of an
-interval toward zero, as we do.
+local() gives the local time in the session's zone, and timestamptz_of() converts it back. A literal unit or template is
+resolved while the SQL is written; for any other text the SQL calls the Python definition. DuckDB truncates the parts of
+an interval toward zero, as we do.
 """
 
 from __future__ import annotations
@@ -10,7 +10,16 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from phantomdb.core.functions.datetimes.fields import UNITS
-from phantomdb.core.functions.duckdb_sql import IS_UTC, LOCAL, PYTHON, local, moment, once, text_of, without_zone
+from phantomdb.core.functions.duckdb_sql import (
+    IS_UTC,
+    LOCAL,
+    PYTHON,
+    local,
+    once,
+    text_of,
+    timestamptz_of,
+    without_zone,
+)
 from phantomdb.core.functions.registry import DuckDBSql
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind, Type
@@ -22,9 +31,9 @@ _DOUBLE_EXACT_MAX = 2**53  # whole numbers up to this one are exact as floats
 
 
 def in_years(value: str) -> DuckDBSql:
-    """A form that calls the definition, which raises, where DuckDB's result leaves the years 1 to 9999."""
+    """SQL that calls the definition, which raises, where DuckDB's result leaves the years 1 to 9999."""
 
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         def body(names: Sequence[str]) -> str:
             computed = value.format(*names)
             return (
@@ -34,19 +43,19 @@ def in_years(value: str) -> DuckDBSql:
 
         return once(arguments, body)
 
-    return form
+    return to_sql
 
 
 def difference(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
-    """The difference of two moments in days of 24 hours and microseconds, which is the same in any zone."""
+    """The difference of two timestamps in days of 24 hours and microseconds, which is the same in any zone."""
     return f"({without_zone(arguments[0])} - {without_zone(arguments[1])})"
 
 
 def moved_timestamptz(symbol: str, *, is_span_first: bool = False) -> DuckDBSql:
-    """A moment plus or minus an interval. Hours and smaller units are the same in any zone. Months and days follow the
-    session's clock, so the definition adds them, except in UTC."""
+    """A timestamp plus or minus an interval. Hours and smaller units are the same in any zone. Months and days follow
+    the session's clock, so the definition adds them, except in UTC."""
 
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         def body(names: Sequence[str]) -> str:
             start, span = reversed(names) if is_span_first else names
             moved = f"({without_zone(start)} {symbol} {span})"
@@ -58,7 +67,7 @@ def moved_timestamptz(symbol: str, *, is_span_first: bool = False) -> DuckDBSql:
 
         return once(arguments, body)
 
-    return form
+    return to_sql
 
 
 def age_of_timestamptz(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
@@ -90,7 +99,7 @@ def _is_short(span: str) -> str:
 
 
 def _guarded(test: Callable[[Sequence[str]], str], value: Callable[[Sequence[str]], str]) -> DuckDBSql:
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return once(
             arguments,
             lambda names: (
@@ -98,7 +107,7 @@ def _guarded(test: Callable[[Sequence[str]], str], value: Callable[[Sequence[str
             ),
         )
 
-    return form
+    return to_sql
 
 
 def spans(symbol: str) -> DuckDBSql:
@@ -170,7 +179,7 @@ _FIELDS: dict[Kind, dict[str, str]] = {
 def extracted(type_name: str) -> DuckDBSql:
     """extract() and date_part(); `type_name` is DuckDB's type of the result."""
 
-    def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         unit = UNITS.get((text_of(arguments[0]) or "").lower(), "")
         if types[1].kind is Kind.TIMESTAMPTZ and unit == "epoch":
             field, value = _EPOCH, arguments[1]
@@ -184,7 +193,7 @@ def extracted(type_name: str) -> DuckDBSql:
             return there(field.format(value))
         return once([value], lambda names: there(field.format(names[0])))
 
-    return form
+    return to_sql
 
 
 # ---- date_trunc
@@ -212,7 +221,7 @@ def truncated_timestamptz(arguments: Sequence[str], _types: Sequence[Type], _res
     if unit is None:
         return None
     if unit in _UNITS_OF_DAY:
-        return moment(_truncated(unit, local(arguments[1])))
+        return timestamptz_of(_truncated(unit, local(arguments[1])))
 
     # Within a day the offset is kept: of the two hours that show 01:30, each has its own start.
     def body(names: Sequence[str]) -> str:

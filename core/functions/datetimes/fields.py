@@ -1,4 +1,4 @@
-"""Fields of moments and intervals by name: extract and date_trunc.
+"""Fields of timestamps and intervals by name: extract and date_trunc.
 
     extract('month', 2024-02-29) = 2          date_trunc('month', 2024-02-29 10:00) = 2024-02-01 00:00
 
@@ -129,9 +129,9 @@ _OF_TIMESTAMP: dict[str, Field] = (
 )
 
 
-def _offset(moment: datetime) -> int:
-    """The offset of the session's zone at `moment`, in seconds east of Greenwich."""
-    return (zones.to_local(moment) - moment.replace(tzinfo=None)) // timedelta(seconds=1)
+def _offset(timestamp: datetime) -> int:
+    """The offset of the session's zone at `timestamp`, in seconds east of Greenwich."""
+    return (zones.to_local(timestamp) - timestamp.replace(tzinfo=None)) // timedelta(seconds=1)
 
 
 def _toward_zero(number: int, divisor: int) -> int:
@@ -142,7 +142,7 @@ def _remainder(number: int, divisor: int) -> int:
     return number - _toward_zero(number, divisor) * divisor
 
 
-_OF_MOMENT: dict[str, Field] = {
+_OF_TIMESTAMPTZ: dict[str, Field] = {
     "epoch": lambda m: _scaled((m - EPOCH_UTC) // MICROSECOND, 6),
     "timezone": _offset,
     "timezone_hour": lambda m: _toward_zero(_offset(m), 3600),
@@ -182,12 +182,12 @@ _OF_INTERVAL: dict[str, Field] = {
 _ENDLESS = {"epoch", "year", "isoyear", "decade", "century", "millennium", "julian"}
 
 
-def _of_infinite(field: str, moment: date, type_: Type) -> Decimal | None:
+def _of_infinite(field: str, timestamp: date, type_: Type) -> Decimal | None:
     """A field of infinity. Fields that grow without end are infinite; the others are NULL."""
     unit = UNITS.get(field.lower(), "")
-    if unit not in _OF_TIMESTAMP and unit not in _OF_MOMENT:
+    if unit not in _OF_TIMESTAMP and unit not in _OF_TIMESTAMPTZ:
         raise missing_unit(field, type_)
-    return Decimal("-Infinity" if str(moment)[0] == "-" else "Infinity") if unit in _ENDLESS else None
+    return Decimal("-Infinity" if str(timestamp)[0] == "-" else "Infinity") if unit in _ENDLESS else None
 
 
 def extract_date(field: str, day: date) -> Decimal | None:
@@ -206,13 +206,13 @@ def extract_timestamp(field: str, local: datetime) -> Decimal | None:
     return Decimal(_unit_in(field, _OF_TIMESTAMP, TIMESTAMP)(local))
 
 
-def extract_timestamptz(field: str, moment: datetime) -> Decimal | None:
-    if is_infinite(moment):
-        return _of_infinite(field, moment, TIMESTAMPTZ)
-    own = _OF_MOMENT.get(UNITS.get(field.lower(), ""))
+def extract_timestamptz(field: str, timestamp: datetime) -> Decimal | None:
+    if is_infinite(timestamp):
+        return _of_infinite(field, timestamp, TIMESTAMPTZ)
+    own = _OF_TIMESTAMPTZ.get(UNITS.get(field.lower(), ""))
     if own is not None:
-        return Decimal(own(moment))
-    return Decimal(_unit_in(field, _OF_TIMESTAMP, TIMESTAMPTZ)(zones.to_local(moment)))
+        return Decimal(own(timestamp))
+    return Decimal(_unit_in(field, _OF_TIMESTAMP, TIMESTAMPTZ)(zones.to_local(timestamp)))
 
 
 def extract_interval(field: str, span: Interval) -> Decimal:
@@ -257,14 +257,14 @@ def truncate_timestamp(field: str, local: datetime) -> datetime:
     return local if is_infinite(local) else truncate(local)
 
 
-def truncate_timestamptz(field: str, moment: datetime, zone_name: str | None = None) -> datetime:
+def truncate_timestamptz(field: str, timestamp: datetime, zone_name: str | None = None) -> datetime:
     zone = zones.session_zone() if zone_name is None else zones.zone_of(zone_name)
-    truncate, local = _unit_in(field, _TRUNCATE, TIMESTAMPTZ), zones.to_local(moment, zone)
-    if is_infinite(moment):
-        return moment
+    truncate, local = _unit_in(field, _TRUNCATE, TIMESTAMPTZ), zones.to_local(timestamp, zone)
+    if is_infinite(timestamp):
+        return timestamp
     if UNITS[field.lower()] in _TRUNCATE_CLOCK:
         # Within a day the offset is kept: of the two hours that show 01:30, each has its own start.
-        return moment - (local - truncate(local))
+        return timestamp - (local - truncate(local))
     return zones.to_timestamptz(truncate(local), zone)
 
 

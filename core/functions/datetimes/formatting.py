@@ -1,4 +1,4 @@
-"""to_char() for moments and intervals, with PostgreSQL's patterns.
+"""to_char() for timestamps and intervals, with PostgreSQL's patterns.
 
     to_char(2024-02-29 08:05, 'FMDay, FMDDth Month YYYY, HH12:MI AM')   ->   'Thursday, 29th February  2024, 08:05 AM'
 
@@ -88,12 +88,12 @@ def format_timestamp(local: datetime, template: str) -> str | None:
     return _format(_fields(local), template)
 
 
-def format_timestamptz(moment: datetime, template: str) -> str | None:
-    """Formats a moment in the session's time zone."""
-    if is_infinite(moment):
+def format_timestamptz(timestamp: datetime, template: str) -> str | None:
+    """Formats a timestamp in the session's time zone."""
+    if is_infinite(timestamp):
         return None
-    fields = _fields(zones.to_local(moment))
-    zoned = moment.astimezone(zones.session_zone())
+    fields = _fields(zones.to_local(timestamp))
+    zoned = timestamp.astimezone(zones.session_zone())
     fields.offset_seconds = (zoned.utcoffset() or timedelta()) // timedelta(seconds=1)
     fields.zone_name = zoned.tzname() or ""
     return _format(fields, template)

@@ -1,7 +1,7 @@
 """Dates, times and intervals: operators, constructors, and the clock.
 
 arithmetic.py, fields.py, formatting.py and parsing.py have the definitions. This module gives
-each its names, types and DuckDB's form; duckdb_sql.py has the longer forms.
+each its names, types and DuckDB's SQL; duckdb_sql.py has the longer SQL.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ def _scalar(
 
 
 _python: Callable[..., Any]
-_form: DuckDBSql | None
+_duckdb_sql: DuckDBSql | None
 
 
 # ---- + and -
@@ -86,7 +86,7 @@ def _swapped(python: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
     return lambda a, b: python(b, a)
 
 
-for _left, _right, _result, _python, _form, _volatility in (
+for _left, _right, _result, _python, _duckdb_sql, _volatility in (
     (DATE, INT, DATE, arithmetic.add_days, duckdb_sql.in_years("({0} + {1})"), IMMUTABLE),
     (
         DATE,
@@ -101,16 +101,16 @@ for _left, _right, _result, _python, _form, _volatility in (
     (TIMESTAMPTZ, INTERVAL, TIMESTAMPTZ, arithmetic.add_to_timestamptz, duckdb_sql.moved_timestamptz("+"), STABLE),
     (TIME, INTERVAL, TIME, _move_clock, None, IMMUTABLE),
 ):
-    _scalar("+", (_left, _right), _result, _python, _form, _volatility, summary="the moment that much later")
-    _mirror = _form
-    if isinstance(_form, str):
+    _scalar("+", (_left, _right), _result, _python, _duckdb_sql, _volatility, summary="the timestamp that much later")
+    _mirror = _duckdb_sql
+    if isinstance(_duckdb_sql, str):
         _mirror = "({1} + {0})"
     elif _left is TIMESTAMPTZ:
         _mirror = duckdb_sql.moved_timestamptz("+", is_span_first=True)
-    elif _form is not None:
+    elif _duckdb_sql is not None:
         _mirror = duckdb_sql.in_years("({1} + {0})")
     _scalar(
-        "+", (_right, _left), _result, _swapped(_python), _mirror, _volatility, summary="the moment that much later"
+        "+", (_right, _left), _result, _swapped(_python), _mirror, _volatility, summary="the timestamp that much later"
     )
 _scalar(
     "+",
@@ -121,7 +121,7 @@ _scalar(
     summary="the sum of two intervals, part by part",
 )
 
-for _left, _right, _result, _python, _form, _volatility in (
+for _left, _right, _result, _python, _duckdb_sql, _volatility in (
     (DATE, DATE, INT, lambda a, b: (a - b).days, "CAST({0} - {1} AS INTEGER)", IMMUTABLE),
     (DATE, INT, DATE, lambda d, n: arithmetic.add_days(d, -n), duckdb_sql.in_years("({0} - {1})"), IMMUTABLE),
     (
@@ -165,9 +165,9 @@ for _left, _right, _result, _python, _form, _volatility in (
         (_left, _right),
         _result,
         _python,
-        _form,
+        _duckdb_sql,
         _volatility,
-        summary="the moment that much earlier; the time between two moments",
+        summary="the timestamp that much earlier; the time between two timestamps",
     )
 _scalar(
     "-",
@@ -233,7 +233,7 @@ for _type, _python, _volatility in _EXTRACT:
         _python,
         duckdb_sql.extracted("DECIMAL(38,16)"),
         _volatility,
-        summary="a field of a moment or interval",
+        summary="a field of a timestamp or interval",
     )
     if _type is not DATE:
         _scalar(
@@ -260,7 +260,7 @@ _scalar(
     TIMESTAMP,
     fields.truncate_timestamp,
     duckdb_sql.truncated,
-    summary="the start of the year, month, day, ... that the moment is in",
+    summary="the start of the year, month, day, ... that the timestamp is in",
 )
 _scalar(
     "date_trunc",
@@ -281,10 +281,10 @@ for _type in (TIMESTAMP, TIMESTAMPTZ):
         (INTERVAL, _type, _type),
         _type,
         arithmetic.date_bin,
-        summary="the start of the bin that the moment is in; bins begin at the third argument",
+        summary="the start of the bin that the timestamp is in; bins begin at the third argument",
     )
 for _type in (DATE, TIMESTAMP, TIMESTAMPTZ):
-    _scalar("isfinite", (_type,), BOOL, lambda value: not is_infinite(value), summary="whether the moment is finite")
+    _scalar("isfinite", (_type,), BOOL, lambda value: not is_infinite(value), summary="whether the timestamp is finite")
 _scalar("isfinite", (INTERVAL,), BOOL, lambda _value: True, summary="true")
 
 
@@ -305,7 +305,7 @@ _scalar(
     INTERVAL,
     arithmetic.age,
     "age({0}, {1})",
-    summary="the years, months and days between two moments",
+    summary="the years, months and days between two timestamps",
 )
 _scalar(
     "age",
@@ -314,7 +314,7 @@ _scalar(
     _age_of_timestamptz,
     duckdb_sql.age_of_timestamptz,
     STABLE,
-    summary="the years, months and days between two moments",
+    summary="the years, months and days between two timestamps",
 )
 _scalar(
     "age",
@@ -366,7 +366,7 @@ for _type, _add, _volatility in (
                 None,
                 _volatility if _first or _second else IMMUTABLE,
                 is_strict=False,
-                summary="whether two periods have a moment in common",
+                summary="whether two periods have an instant in common",
             )
 
 
@@ -443,7 +443,7 @@ def _make_timestamp(year: int, month: int, day: int, hour: int, minute: int, sec
     return arithmetic.add(local, Interval(0, 0, _clock(hour, minute, second)))
 
 
-def _make_moment(
+def _make_timestamptz(
     year: int, month: int, day: int, hour: int, minute: int, second: float, zone: str | None = None
 ) -> datetime:
     return zones.to_timestamptz(
@@ -483,14 +483,14 @@ _scalar(
     _make_timestamp,
     summary="a timestamp from year, month, day, hour, minute, seconds",
 )
-_scalar("make_timestamptz", _NUMBERS, TIMESTAMPTZ, _make_moment, None, STABLE, summary="... in the session's zone")
-_scalar("make_timestamptz", (*_NUMBERS, TEXT), TIMESTAMPTZ, _make_moment, summary="... in a zone")
+_scalar("make_timestamptz", _NUMBERS, TIMESTAMPTZ, _make_timestamptz, None, STABLE, summary="... in the session's zone")
+_scalar("make_timestamptz", (*_NUMBERS, TEXT), TIMESTAMPTZ, _make_timestamptz, summary="... in a zone")
 _scalar(
     "to_timestamp",
     (DOUBLE,),
     TIMESTAMPTZ,
     _from_epoch,
-    summary="the moment n seconds after 1970 began",
+    summary="the timestamp n seconds after 1970 began",
     is_stable_in_postgresql=True,
 )
 
@@ -498,16 +498,16 @@ _scalar(
 # ---- zones
 
 
-def _to_zone(moment: datetime, zone: str) -> datetime:
-    return zones.to_local(moment, zones.zone_of(zone))
+def _to_zone(timestamp: datetime, zone: str) -> datetime:
+    return zones.to_local(timestamp, zones.zone_of(zone))
 
 
 def _in_zone(local: datetime, zone: str) -> datetime:
     return zones.to_timestamptz(local, zones.zone_of(zone))
 
 
-def _to_offset(moment: datetime, offset: Interval) -> datetime:
-    return zones.to_local(moment, zones.zone_of_interval(offset))
+def _to_offset(timestamp: datetime, offset: Interval) -> datetime:
+    return zones.to_local(timestamp, zones.zone_of_interval(offset))
 
 
 def _in_offset(local: datetime, offset: Interval) -> datetime:
@@ -520,18 +520,18 @@ for _type, _zone_type, _result, _python in (
     (TIMESTAMPTZ, INTERVAL, TIMESTAMP, _to_offset),
     (TIMESTAMP, INTERVAL, TIMESTAMPTZ, _in_offset),
 ):
-    _form = None if _zone_type is INTERVAL else "make_timestamp({local_in}{1}, {0}))"
-    if _form is not None and _type is TIMESTAMP:
-        _form = "make_timestamptz({moment_in}{1}, {0}))"
+    _duckdb_sql = None if _zone_type is INTERVAL else "make_timestamp({local_in}{1}, {0}))"
+    if _duckdb_sql is not None and _type is TIMESTAMP:
+        _duckdb_sql = "make_timestamptz({timestamptz_in}{1}, {0}))"
     _scalar(
         "at time zone",
         (_type, _zone_type),
         _result,
         _python,
-        _form,
-        summary="what a clock in a zone shows at a moment, and back",
+        _duckdb_sql,
+        summary="the local time of a timestamptz in a zone, and back",
     )
-    _mirror = _form and _form.replace("{1}, {0}", "{0}, {1}")
+    _mirror = _duckdb_sql and _duckdb_sql.replace("{1}, {0}", "{0}, {1}")
     _scalar(
         "timezone",
         (_zone_type, _type),
@@ -545,12 +545,12 @@ for _type, _zone_type, _result, _python in (
 # ---- the clock
 
 
-def _to_precision(moment: datetime, digits: int | None) -> datetime:
+def _to_precision(timestamp: datetime, digits: int | None) -> datetime:
     if digits is None or digits >= 6:
-        return moment
+        return timestamp
     if digits < 0:
         raise InvalidParameterValue(f"TIMESTAMP({digits}) precision must not be negative")
-    rounded: datetime = cast_digits.rounded(moment, digits)
+    rounded: datetime = cast_digits.rounded(timestamp, digits)
     return rounded
 
 
@@ -624,7 +624,7 @@ _scalar(
     utc_now,
     None,
     VOLATILE,
-    summary="the current moment, which moves within a statement",
+    summary="the current timestamp, which moves within a statement",
     is_traceless=True,
     depends_on=Source.CLOCK,
 )
@@ -753,19 +753,19 @@ _scalar(
     "local time start",
     (TIMESTAMPTZ,),
     TIMESTAMP,
-    lambda moment: local_bound(moment, -1),
+    lambda timestamp: local_bound(timestamp, -1),
     None,
     STABLE,
-    summary="a local time that is not after any of those that mean this moment or a later one",
+    summary="a local time that is not after any of those that mean this timestamp or a later one",
     is_internal=True,
 )
 _scalar(
     "local time end",
     (TIMESTAMPTZ,),
     TIMESTAMP,
-    lambda moment: local_bound(moment, 1),
+    lambda timestamp: local_bound(timestamp, 1),
     None,
     STABLE,
-    summary="a local time that is not before any of those that mean this moment or an earlier one",
+    summary="a local time that is not before any of those that mean this timestamp or an earlier one",
     is_internal=True,
 )

@@ -90,7 +90,7 @@ class _Fields(Struct):
     year_digits: int = 0
     has_12_hours: bool = False
     offset_sign: int = 0
-    fraction_digits: int = 6  # FF1 to FF6: the digits to which the moment is rounded
+    fraction_digits: int = 6  # FF1 to FF6: the digits to which the timestamp is rounded
 
     def get(self, name: str) -> int:
         return self.values.get(name, 0)
@@ -358,7 +358,7 @@ def parse_date(text: str, template: str) -> date:
 
 
 def parse_timestamp(text: str, template: str) -> datetime:
-    """Reads a moment in the session's zone, or at the offset that TZH reads. Errors as of parse_date()."""
+    """Reads a timestamp in the session's zone, or at the offset that TZH reads. Errors as of parse_date()."""
     fields = _read(text, template)
     day = _day(fields, text)
     step = 10 ** (6 - fields.fraction_digits)

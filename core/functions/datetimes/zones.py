@@ -1,4 +1,4 @@
-"""Converts between moments and the clocks of time zones.
+"""Converts between timestamps and the clocks of time zones.
 
     local 2024-03-10 02:30, America/New_York   skipped by the clock: read with the offset before the change, 07:30 UTC
     local 2024-11-03 01:30, America/New_York   shown twice: the second time, 06:30 UTC
@@ -37,26 +37,26 @@ def session_zone() -> tzinfo:
     return context.current().zone
 
 
-def is_session_time(moment: datetime) -> bool:
-    """Whether a finite moment needs no conversion, since it and the session are both in UTC."""
+def is_session_time(timestamp: datetime) -> bool:
+    """Whether a finite timestamp needs no conversion, since it and the session are both in UTC."""
     return (
-        moment.tzinfo is UTC
-        and moment.__class__ is datetime
-        and not moment.fold
+        timestamp.tzinfo is UTC
+        and timestamp.__class__ is datetime
+        and not timestamp.fold
         and ((running := context.running()) is not None and running.timezone == "UTC")
     )
 
 
-def to_local(moment: datetime, zone: tzinfo | None = None) -> datetime:
-    """What clocks in `zone` (None: the session's) show at `moment`."""
-    if zone is None and is_session_time(moment):
-        return datetime.combine(moment, moment.time())
+def to_local(timestamp: datetime, zone: tzinfo | None = None) -> datetime:
+    """What clocks in `zone` (None: the session's) show at `timestamp`."""
+    if zone is None and is_session_time(timestamp):
+        return datetime.combine(timestamp, timestamp.time())
     try:
-        return moment.astimezone(zone or session_zone()).replace(tzinfo=None, fold=0)
+        return timestamp.astimezone(zone or session_zone()).replace(tzinfo=None, fold=0)
     except (OverflowError, ValueError):
-        raise DatetimeOutOfRange(f"timestamp out of range: {moment}") from None
+        raise DatetimeOutOfRange(f"timestamp out of range: {timestamp}") from None
 
 
 def to_timestamptz(local: datetime, zone: tzinfo | None = None) -> datetime:
-    """The moment, in UTC, at which clocks in `zone` (None: the session's) show `local`."""
+    """The timestamp, in UTC, at which clocks in `zone` (None: the session's) show `local`."""
     return in_utc(local, zone or session_zone())

@@ -198,7 +198,7 @@ scalar(
     "clock in utc",
     (TIMESTAMPTZ,),
     TIMESTAMP,
-    lambda moment: moment.astimezone(datetime.UTC).replace(tzinfo=None),
+    lambda timestamp: timestamp.astimezone(datetime.UTC).replace(tzinfo=None),
     "make_timestamp(epoch_us({0}))",
     summary="what a clock in UTC shows",
     is_internal=True,
@@ -209,6 +209,6 @@ scalar(
     TIMESTAMPTZ,
     lambda clock: clock.replace(tzinfo=datetime.UTC),
     "make_timestamptz(epoch_us({0}))",
-    summary="the moment at which a clock in UTC shows a timestamp",
+    summary="the timestamptz that a timestamp means in UTC",
     is_internal=True,
 )

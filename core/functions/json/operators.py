@@ -3,7 +3,7 @@
     '{"a": [1, {"b": null}]}' #> '{a,1,b}'   ->   JSON null, which is JSON_NULL; a missing value is NULL, which is None
 
 A whole value that is JSON null is JSON_NULL; inside a value it is None. `outer` and `inner` convert between the two.
-DuckDB reads numbers with a fraction as floats, so its forms call the definition where the result has such a number.
+DuckDB reads numbers with a fraction as floats, so its SQL calls the definition where the result has such a number.
 """
 
 from __future__ import annotations
@@ -151,7 +151,7 @@ def _object(pairs_of: Callable[..., Iterable[tuple[str, str | None]]], *arrays: 
     return dict(pairs_of(*arrays))
 
 
-# the text of a moment depends on the session's zone
+# the text of a timestamp depends on the session's zone
 _register(
     "to_jsonb",
     (Like.ANY,),

@@ -139,7 +139,7 @@ def _row_to_json(types: Sequence[Type]) -> Type | None:
 
 
 def _define(name: str, arguments: tuple[Pattern, ...], made: Any, summary: str, **properties: Any) -> None:
-    """The functions are not immutable, since the text of a moment depends on the session's zone."""
+    """The functions are not immutable, since the text of a timestamp depends on the session's zone."""
     scalar(
         name,
         arguments,

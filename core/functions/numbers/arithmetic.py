@@ -129,10 +129,10 @@ _OPERAND_DIGITS = 32  # of the types whose quotients DuckDB computes
 _SMALL_DIGITS = 18  # DuckDB computes decimals of up to this many digits in 64 bits, and raises on overflow
 
 
-def _exact_form(symbol: str) -> DuckDBSql:
+def _exact_sql(symbol: str) -> DuckDBSql:
     """DuckDB is exact up to 38 digits, but uses 128 bits only if an argument has them already."""
 
-    def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         left, right = arguments
         if result.precision is None:
             # a product needs a known number of digits after the point
@@ -144,7 +144,7 @@ def _exact_form(symbol: str) -> DuckDBSql:
             left = f"CAST({left} AS DECIMAL({_SMALL_DIGITS + 1}/*for {types[0].precision}*/,{types[0].scale or 0}))"
         return f"({left} {symbol} {right})"
 
-    return form
+    return to_sql
 
 
 def numeric_quotient(a: Decimal, b: Decimal) -> Decimal:
@@ -186,13 +186,13 @@ for _symbol, _exact, _exact_type, _summary in (
         _numerics,
         _exact_type,
         lambda a, b, _exact=_exact: numeric_in_range(_exact(a, b)),
-        _exact_form(_symbol),
+        _exact_sql(_symbol),
         _summary,
         operation=Operation(_symbol),
     )
 
 
-def _quotient_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _quotient_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     """Divides 128-bit integers, and rounds to the digits that scales.of_quotient() gives. The definition gets the rows
     whose divisor is zero, and those whose digits do not fit."""
     if not all(_is_native_operand(type_) for type_ in types):
@@ -256,7 +256,7 @@ scalar(
     _numerics,
     NUMERIC,
     numeric_quotient,
-    _quotient_form,
+    _quotient_sql,
     "the quotient; numerics have at least 16 significant digits",
     operation=Operation.DIVIDE,
     digits=Digits.ROUNDED,
@@ -431,20 +431,20 @@ scalar("sign", (DOUBLE,), DOUBLE, _float_sign, fast("NOT isnan({0})", "CAST(sign
 scalar("sign", (NUMERIC,), NUMERIC, _numeric_sign, "CAST(sign({0}) AS DECIMAL(38,16))", "-1, 0 or 1")
 
 
-def _declared(form: str) -> DuckDBSql:
-    """A form for decimals whose number of digits is known; DuckDB's result is cast to our result type."""
+def _declared(template: str) -> DuckDBSql:
+    """SQL for decimals whose number of digits is known; DuckDB's result is cast to our result type."""
 
     def filled(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         if types[0].precision is None or types[0].precision > 37 or (types[0].scale or 0) > 38:
             return None
         if result.precision is None or result.precision > 38:
             return None
-        return f"CAST({form.format(*arguments)} AS DECIMAL({result.precision},{result.scale or 0}))"
+        return f"CAST({template.format(*arguments)} AS DECIMAL({result.precision},{result.scale or 0}))"
 
     return filled
 
 
-for _names, _rounding, _whole_float, _form, _summary in (
+for _names, _rounding, _whole_float, _duckdb_sql, _summary in (
     (("ceil", "ceiling"), ROUND_CEILING, math.ceil, "ceil({0})", "the nearest whole number above"),
     (("floor",), ROUND_FLOOR, math.floor, "floor({0})", "the nearest whole number below"),
     (("trunc",), ROUND_DOWN, math.trunc, "trunc({0})", "the whole number toward zero"),
@@ -456,7 +456,7 @@ for _names, _rounding, _whole_float, _form, _summary in (
             (NUMERIC,),
             _whole_type,
             lambda a, _rounding=_rounding: _to_whole(a, _rounding),
-            _declared(_form),
+            _declared(_duckdb_sql),
             _summary,
         )
         # floats round half to even
@@ -465,7 +465,7 @@ for _names, _rounding, _whole_float, _form, _summary in (
             (DOUBLE,),
             DOUBLE,
             lambda a, _whole=_whole_float: math.copysign(float(_whole(a)), a) if math.isfinite(a) else a,
-            "round_even({0}, 0)" if _name == "round" else _form,
+            "round_even({0}, 0)" if _name == "round" else _duckdb_sql,
             _summary,
         )
 
@@ -482,17 +482,17 @@ def _bounded(digits: int) -> int:
     return max(-DIGITS_BEFORE_POINT_MAX - 1, min(DIGITS_AFTER_POINT_MAX, digits))
 
 
-def _digits_form(name: str) -> DuckDBSql:
+def _digits_sql(name: str) -> DuckDBSql:
     """DuckDB's round() and trunc() agree with ours for decimals and a literal number of digits. The result is cast,
     since its scale would be that number, and neighbouring values would be rounded to it."""
 
-    def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         digits = int_of(arguments[1])
         if digits is None or not 0 < digits <= FREE_SCALE or not 0 <= (types[0].scale or 0) <= 38:
             return None
         return f"CAST({name}({arguments[0]}, {digits}) AS {duckdb_type(result)})"
 
-    return form
+    return to_sql
 
 
 scalar(
@@ -500,7 +500,7 @@ scalar(
     (NUMERIC, INT),
     NUMERIC,
     lambda a, n: numeric_in_range(round_half_away(a, _bounded(n))),
-    _digits_form("round"),
+    _digits_sql("round"),
     "the number rounded to n digits after the point",
     operation=Operation.ROUND,
 )
@@ -509,7 +509,7 @@ scalar(
     (NUMERIC, INT),
     NUMERIC,
     lambda a, n: _cut(a, _bounded(n)),
-    _digits_form("trunc"),
+    _digits_sql("trunc"),
     "the number cut to n digits after the point",
     operation=Operation.ROUND,
 )

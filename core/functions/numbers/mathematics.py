@@ -377,7 +377,7 @@ _ANGLES: list[tuple[str, Callable[..., float], DuckDBSql | None, str]] = [
     ("acosd", _within_one(_acosd), None, "inverse cosine in degrees"),
     ("atand", _atand, None, "inverse tangent in degrees"),
 ]
-for _name, _python, _form, _summary in _ANGLES:
-    scalar(_name, (DOUBLE,), DOUBLE, _python, _form, _summary)
+for _name, _python, _duckdb_sql, _summary in _ANGLES:
+    scalar(_name, (DOUBLE,), DOUBLE, _python, _duckdb_sql, _summary)
 scalar("atan2", (DOUBLE, DOUBLE), DOUBLE, math.atan2, "atan2({0}, {1})", "inverse tangent of y/x")
 scalar("atan2d", (DOUBLE, DOUBLE), DOUBLE, _atan2d, None, "inverse tangent of y/x in degrees")

@@ -1,4 +1,4 @@
-"""DuckDB's forms of regular expressions, for constant patterns that its library, RE2, reads as we do.
+"""DuckDB's SQL for regular expressions, for constant patterns that its library, RE2, reads as we do.
 
 Those have plain characters, brackets of them, groups, alternatives, anchors and greedy quantifiers. RE2 knows \\d, \\w
 and the cases of letters otherwise outside ASCII, so with these the definition gets the texts that are not ASCII.
@@ -14,7 +14,7 @@ from phantomdb.core.functions.text.pattern_syntax import regular_expression
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Type
 
-Form = Callable[[Sequence[str], Sequence[Type], Type], str | None]
+SqlWriter = Callable[[Sequence[str], Sequence[Type], Type], str | None]
 
 _CHARACTERS_MAX = 500
 _ESCAPE = r"\\[dDwW!-/:-@\[-^`{-~]"
@@ -47,10 +47,10 @@ def _for_its_texts(arguments: Sequence[str], native: Callable[[str], str], *, ne
     return once(arguments[:1], body) if needs_ascii else native(arguments[0])
 
 
-def match_sql(*, ignores_case: bool, is_negated: bool) -> Form:
+def match_sql(*, ignores_case: bool, is_negated: bool) -> SqlWriter:
     """Of the operator ~ and its kin."""
 
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
         if (source := _common(arguments[1])) is None:
             return None
         return _for_its_texts(
@@ -59,7 +59,7 @@ def match_sql(*, ignores_case: bool, is_negated: bool) -> Form:
             needs_ascii=ignores_case or _OF_ASCII.search(source) is not None,
         )
 
-    return form
+    return to_sql
 
 
 def replace_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:

@@ -58,32 +58,32 @@ def like_end(pattern: str, escape: str = "\\") -> Any:
     return start[:-1] + chr(0xE000 if last == 0xD800 else last)  # half a surrogate pair is not a character
 
 
-def _like_form(prefix: str) -> Any:
-    def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+def _like_sql(prefix: str) -> Any:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         if len(arguments) > 2:
             return None
         if _LITERAL.fullmatch(arguments[1]) and "\\" not in arguments[1]:
             return f"({arguments[0]} {prefix}LIKE {arguments[1]})"  # DuckDB optimizes a plain LIKE
         return fast(_NO_ESCAPE, f"({{0}} {prefix}LIKE {{1}})")(arguments, types, result)
 
-    return form
+    return to_sql
 
 
-def _ilike_form(prefix: str) -> Any:
-    def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+def _ilike_sql(prefix: str) -> Any:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         test = f"{ASCII} AND strlen({{1}}) = length({{1}}) AND {_NO_ESCAPE}"
         return fast(test, f"({{0}} {prefix}ILIKE {{1}})")(arguments, types, result) if len(arguments) == 2 else None
 
-    return form
+    return to_sql
 
 
 def _not(function: Callable[..., bool]) -> Callable[..., bool]:
     return lambda *arguments: not function(*arguments)
 
 
-for _names, _python, _form, _summary in (
-    (("like", "~~"), _like, _like_form, "whether the text matches; % is any text, _ any character"),
-    (("ilike", "~~*"), _ilike, _ilike_form, "LIKE that ignores case"),
+for _names, _python, _duckdb_sql, _summary in (
+    (("like", "~~"), _like, _like_sql, "whether the text matches; % is any text, _ any character"),
+    (("ilike", "~~*"), _ilike, _ilike_sql, "LIKE that ignores case"),
 ):
     for _name in _names:
         _is_symbol = _name.startswith("~")
@@ -93,7 +93,7 @@ for _names, _python, _form, _summary in (
             _arguments,
             BOOL,
             _python,
-            _form(""),
+            _duckdb_sql(""),
             _summary,
             optional=len(_arguments) - 2,
             operation=Operation.LIKE if _python is _like else Operation.OTHER,
@@ -105,7 +105,7 @@ for _names, _python, _form, _summary in (
             _arguments,
             BOOL,
             _not(_python),
-            _form("NOT "),
+            _duckdb_sql("NOT "),
             "the opposite of " + _name,
             optional=len(_arguments) - 2,
             searches_text=True,

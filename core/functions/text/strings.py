@@ -31,7 +31,7 @@ def _joined(types: Sequence[Type], *values: Any) -> str:
     return "".join(casts.cast(value, type_, TEXT, True) for value, type_ in zip(values, types, strict=True))
 
 
-def _joined_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _joined_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     texts = [
         duckdb_casts.native_cast(argument, type_, TEXT, True) for argument, type_ in zip(arguments, types, strict=True)
     ]
@@ -51,7 +51,7 @@ for _arguments in ((TEXT, Like.SINGLE), (Like.SINGLE, TEXT)):
         _arguments,
         TEXT,
         _joined,
-        _joined_form,
+        _joined_sql,
         "the two joined as text",
         takes_types=True,
         writes_arguments=True,
@@ -74,13 +74,13 @@ def _concat_ws(types: Sequence[Type], separator: str | None, *values: Any) -> st
     )
 
 
-def _concat_form(name: str) -> Any:
-    def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+def _concat_sql(name: str) -> Any:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if not all(type_ == TEXT for type_ in types) or len(arguments) < 2:
             return None
         return f"{name}({', '.join(arguments)})"
 
-    return form
+    return to_sql
 
 
 scalar(
@@ -88,7 +88,7 @@ scalar(
     (Like.ANY, Like.ANY),
     TEXT,
     _concat,
-    _concat_form("concat"),
+    _concat_sql("concat"),
     "the arguments joined as text, without NULLs",
     is_variadic=True,
     is_strict=False,
@@ -101,7 +101,7 @@ scalar(
     (TEXT, Like.ANY),
     TEXT,
     _concat_ws,
-    _concat_form("concat_ws"),
+    _concat_sql("concat_ws"),
     "the arguments joined by a separator, without NULLs",
     is_variadic=True,
     is_strict=False,
@@ -141,7 +141,7 @@ def _initcap(text: str) -> str:
     return "".join(letters)
 
 
-def _define_case(name: str, case: str, plain: Callable[[str], str], form: str, summary: str) -> None:
+def _define_case(name: str, case: str, plain: Callable[[str], str], template: str, summary: str) -> None:
     """Adds a function that changes the case of a text: as the language does, if the text has a collation."""
 
     def for_types(types: Sequence[Type]) -> Callable[[str], str]:
@@ -152,10 +152,17 @@ def _define_case(name: str, case: str, plain: Callable[[str], str], form: str, s
         return in_case(case, collation.locale)
 
     def duckdb(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
-        return fast(ASCII, form)(arguments, types, result) if not types[0].has_key else None
+        return fast(ASCII, template)(arguments, types, result) if not types[0].has_key else None
 
     scalar(
-        name, (TEXT,), TEXT, for_types, duckdb if form else None, summary, is_made_for_types=True, is_not_longer=True
+        name,
+        (TEXT,),
+        TEXT,
+        for_types,
+        duckdb if template else None,
+        summary,
+        is_made_for_types=True,
+        is_not_longer=True,
     )
 
 
@@ -305,12 +312,12 @@ def _rpad(text: str, length: int, fill: str = " ") -> str:
     return text[:length] if 0 < length <= len(text) else "" if length <= 0 else text + _fill(fill, length - len(text))
 
 
-def _pad_form(name: str) -> Any:
-    def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str:
+def _pad_sql(name: str) -> Any:
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str:
         fill, is_filled = ("' '", "") if len(arguments) == 2 else ("{2}", " AND {2} <> ''")
         return fast("{1} >= 0 AND {1} < 1000000" + is_filled, f"{name}({{0}}, {{1}}, {fill})")(arguments, types, result)
 
-    return form
+    return to_sql
 
 
 scalar(
@@ -318,7 +325,7 @@ scalar(
     (TEXT, INT, TEXT),
     TEXT,
     _lpad,
-    _pad_form("lpad"),
+    _pad_sql("lpad"),
     "the text padded on the left, or cut, to a length",
     optional=1,
 )
@@ -327,17 +334,17 @@ scalar(
     (TEXT, INT, TEXT),
     TEXT,
     _rpad,
-    _pad_form("rpad"),
+    _pad_sql("rpad"),
     "the text padded on the right, or cut, to a length",
     optional=1,
 )
 
 
-def _trim_form(name: str) -> Any:
-    def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+def _trim_sql(name: str) -> Any:
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return f"{name}({', '.join([*arguments, chr(39) + ' ' + chr(39)][:2])})"
 
-    return form
+    return to_sql
 
 
 for _name, _trim, _where in (
@@ -351,7 +358,7 @@ for _name, _trim, _where in (
         (TEXT, TEXT),
         TEXT,
         lambda text, letters=" ", _trim=_trim: _trim(text, letters),
-        _trim_form("trim" if _name == "btrim" else _name),
+        _trim_sql("trim" if _name == "btrim" else _name),
         f"the text without blanks, or the characters listed, at {_where}",
         optional=1,
         is_not_longer=True,
@@ -448,11 +455,11 @@ scalar("to_hex", (INT,), TEXT, lambda n: f"{n & 0xFFFFFFFF:x}", None, "the numbe
 scalar("to_hex", (BIGINT,), TEXT, lambda n: f"{n & 0xFFFFFFFFFFFFFFFF:x}", None, "the number in hexadecimal")
 scalar("pg_client_encoding", (), TEXT, lambda: "UTF8", "'UTF8'", "the encoding of texts", volatility=Volatility.STABLE)
 
-_FORMS = ("NFC", "NFD", "NFKC", "NFKD")
+_NORMAL_FORMS = ("NFC", "NFD", "NFKC", "NFKD")
 
 
-def _form_named(name: str) -> Any:
-    if name.upper() not in _FORMS:
+def _normal_form(name: str) -> Any:
+    if name.upper() not in _NORMAL_FORMS:
         raise InvalidParameterValue(f"invalid normalization form: {name}")
     return name.upper()
 
@@ -461,7 +468,7 @@ scalar(
     "normalize",
     (TEXT, TEXT),
     TEXT,
-    lambda text, form="NFC": unicodedata.normalize(_form_named(form), text),
+    lambda text, form="NFC": unicodedata.normalize(_normal_form(form), text),
     None,
     "the text in a Unicode normal form",
     optional=1,
@@ -470,7 +477,7 @@ scalar(
     "is_normalized",
     (TEXT, TEXT),
     BOOL,
-    lambda text, form="NFC": unicodedata.is_normalized(_form_named(form), text),
+    lambda text, form="NFC": unicodedata.is_normalized(_normal_form(form), text),
     None,
     "whether the text is in a Unicode normal form",
     optional=1,

@@ -151,9 +151,9 @@ class _RangeLine(Line):
         self._middle = 1 << self.bits - 1
 
     def _point(self, bound: Bound) -> int:
-        rank, element, side = bound
-        if rank != FINITE:
-            return FIRST_POINT if rank < FINITE else self.last_point
+        finiteness, element, side = bound
+        if finiteness != FINITE:
+            return FIRST_POINT if finiteness < FINITE else self.last_point
         place = self._place(element)
         return self._middle + (place if place & 1 else place + side)
 
@@ -216,7 +216,7 @@ def _places(type_: Type) -> tuple[Callable[[Any], int], int]:
             return lambda value: 2 * clock_of(value), 39
         case Kind.TIMESTAMP | Kind.TIMESTAMPTZ:
             epoch = _EPOCH.replace(tzinfo=datetime.UTC if type_.kind is Kind.TIMESTAMPTZ else None)
-            return partial(_moment_place, epoch), 61
+            return partial(_timestamp_place, epoch), 61
         case Kind.FLOAT:
             return lambda value: 2 * _float_number(value), 66
         case Kind.DECIMAL:
@@ -227,8 +227,10 @@ def _places(type_: Type) -> tuple[Callable[[Any], int], int]:
     return lambda value: 2 * int.from_bytes(key(value)[:15].ljust(15, b"\0")) + 1, 123
 
 
-def _moment_place(epoch: datetime.datetime, moment: datetime.datetime) -> int:
-    return 2 * (_FOR_EVER_US * moment.infinity if isinstance(moment, Infinite) else (moment - epoch) // _MICROSECOND)
+def _timestamp_place(epoch: datetime.datetime, timestamp: datetime.datetime) -> int:
+    return 2 * (
+        _FOR_EVER_US * timestamp.infinity if isinstance(timestamp, Infinite) else (timestamp - epoch) // _MICROSECOND
+    )
 
 
 def _float_number(value: float) -> int:

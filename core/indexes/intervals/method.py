@@ -119,13 +119,13 @@ class Intervals(IndexMethod):
         self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], searches: Sequence[Search]
     ) -> Iterable[bytes]:
         roles: Parts = parts  # type: ignore[assignment]
-        known, extents = {}, None
+        equal_keys, extents = {}, None
         for condition, values in searches:
             if condition.part in roles.front:
-                known[condition.part] = roles.front_key(condition.part, values[0])
+                equal_keys[condition.part] = roles.front_key(condition.part, values[0])
             elif condition.part == roles.interval and (extents is None or condition.operator not in ONE_SIDED):
                 extents = roles.line.probes(condition.operator, condition.arguments[0].type, values[0])
-        front = tuple(map(known.get, takewhile(known.__contains__, roles.front))) if known else ()
+        front = tuple(map(equal_keys.get, takewhile(equal_keys.__contains__, roles.front))) if equal_keys else ()
         if extents is None:
             extents = [(0, roles.line.last_point)]
         return roles.grid.row_keys(reader.suffixes, keys, front, extents)

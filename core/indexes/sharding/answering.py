@@ -62,20 +62,20 @@ class _Attachments:
     """What has been made of attachments, the least recently used first. A digest means the same in all databases."""
 
     def __init__(self) -> None:
-        self._known: dict[bytes, tuple[Any, int]] = {}  # with its size
+        self._cached: dict[bytes, tuple[Any, int]] = {}  # with its size
         self._bytes, self._lock = 0, threading.Lock()
 
     def read(self, attachment: Attachment, make: Callable[[bytes], T]) -> T:
-        if (found := self._known.get(attachment.digest)) is None:
+        if (found := self._cached.get(attachment.digest)) is None:
             if not attachment.data:
                 raise _LacksAttachment
             found = make(attachment.data), attachment.nbytes + ATTACHMENT_BYTES
         with self._lock:
-            if self._known.pop(attachment.digest, None) is None:
+            if self._cached.pop(attachment.digest, None) is None:
                 self._bytes += found[1]
-            while self._bytes > KEPT_BYTES and self._known:
-                self._bytes -= self._known.pop(next(iter(self._known)))[1]
-            self._known[attachment.digest] = found
+            while self._bytes > KEPT_BYTES and self._cached:
+                self._bytes -= self._cached.pop(next(iter(self._cached)))[1]
+            self._cached[attachment.digest] = found
         made: T = found[0]
         return made
 

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from phantomdb.core.indexes.implication import Premises
 
 STRUCTURE = "bm25"
-SCORE = "bm25 score"  # `<@>` once its index is known: (text, query, table, index, number of the column[, moment])
+SCORE = "bm25 score"  # `<@>` once its index is known: (text, query, table, index, number of the column[, as of])
 LISTED_SHARE = 0.03  # of the rows, assumed to be in the lists of a search
 POSTING_COST = 0.05  # of scoring one of them, in rows read in key order
 _LARGEST = {"k1": 1000.0, "b": 1.0}

@@ -66,7 +66,7 @@ class VectorLayout(IndexLayout):
         self.start_of_entries = self._pointers
         # What follows is shared by all transactions. Each tests whether it sees the set before it uses it.
         self._newest: CentreSet | None = None
-        self._known: Bounded[bytes, CentreSet] = Bounded(MOST_SETS)
+        self._cached: Bounded[bytes, CentreSet] = Bounded(MOST_SETS)
         self._training = b"", 0, -math.inf  # the last long one: the name of the set before it, its thread and start
 
     def _tuples(self, row: Sequence[Value]) -> list[Row]:
@@ -141,7 +141,7 @@ class VectorLayout(IndexLayout):
     # ---------------------------------------------------------------- sets
 
     def _set(self, space: TransactionKeySpace, name: bytes) -> CentreSet:
-        return self._known.get(name) or self._known.put(name, CentreSet.read(name, space.get(self._sets + name)))
+        return self._cached.get(name) or self._cached.put(name, CentreSet.read(name, space.get(self._sets + name)))
 
     def _last_set(self, space: TransactionKeySpace) -> CentreSet | None:
         marks = list(space.scan(self._marks, after(self._marks), True, 1))

@@ -1,7 +1,8 @@
 """The range and multirange types.
 
 A value is stored as its canonical text: a discrete range as `[a,b)`, the ranges of a multirange merged and in order,
-and moments in UTC. Clients get the same text in the session's time zone. Both kinds are computed on as lists of spans.
+and timestamps in UTC. Clients get the same text in the session's time zone. Both kinds are computed on as lists of
+spans.
 """
 
 from __future__ import annotations
@@ -77,7 +78,7 @@ class SpanType(DataType):
         return subtype_of(self.element_type, self.is_discrete)
 
     @property
-    def _reads_moments(self) -> bool:
+    def _reads_datetimes(self) -> bool:
         """Whether the text of a bound may depend on the time zone, or be "now"."""
         inner = self.element_type.innermost
         return inner.is_datetime or inner.kind is Kind.TIME or inner.needs_format
@@ -144,7 +145,7 @@ class SpanType(DataType):
 
     def cast_from(self, source: Type) -> Cast | None:
         if source.is_text:
-            return Cast(Context.EXPLICIT, self.parse, is_immutable=not self._reads_moments)
+            return Cast(Context.EXPLICIT, self.parse, is_immutable=not self._reads_datetimes)
         return None
 
     def cast_to(self, target: Type) -> Cast | None:
@@ -252,7 +253,7 @@ class MultirangeType(SpanType):
 
     def cast_from(self, source: Type) -> Cast | None:
         if source.element is not None and (source.element.is_text or source.element.kind is Kind.NULL):
-            return Cast(Context.EXPLICIT, self._of_list, is_immutable=not self._reads_moments)
+            return Cast(Context.EXPLICIT, self._of_list, is_immutable=not self._reads_datetimes)
         return Cast(Context.EXPLICIT, self.of_range) if source == self.range_type else super().cast_from(source)
 
     def _of_list(self, texts: list[str | None]) -> str:

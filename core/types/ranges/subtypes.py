@@ -88,10 +88,10 @@ class Subtype:
 
     def key(self, bound: Bound) -> bytes:
         """Returns bytes that compare as the bounds do, and after which more may follow."""
-        rank, element, side = bound
-        if rank != FINITE:
-            return bytes((rank + 2,))
-        return b"%c%b%c" % (rank + 2, self._key(element) if self.is_plain else element, side + 1)
+        finiteness, element, side = bound
+        if finiteness != FINITE:
+            return bytes((finiteness + 2,))
+        return b"%c%b%c" % (finiteness + 2, self._key(element) if self.is_plain else element, side + 1)
 
     def spans(self, lower: Any, upper: Any, bounds: str) -> list[Span]:
         """Returns the canonical span between two values, of which None is infinite; or nothing if it is empty.

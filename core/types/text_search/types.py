@@ -79,8 +79,8 @@ class _BuiltInName(DataType):
     oid_by_name: ClassVar[dict[str, int]]
 
     def name_of(self, number: int) -> str:
-        for name, known in self.oid_by_name.items():
-            if known == number:
+        for name, oid in self.oid_by_name.items():
+            if oid == number:
                 return name
         raise UndefinedObject(f"there is no {self.name} with the oid {number}")
 

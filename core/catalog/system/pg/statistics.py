@@ -1,4 +1,4 @@
-"""pg_catalog: the views of statistics. They have a row for each object, and NULL for figures that are not collected."""
+"""pg_catalog: the views of statistics. They have a row for each object, and NULL for numbers that are not collected."""
 
 from __future__ import annotations
 
