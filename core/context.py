@@ -80,7 +80,7 @@ class Routines(Protocol):
     def call(
         self,
         function: int,
-        arguments: Sequence[Any],
+        arguments: Sequence[object],
         may_write: bool,
         columns: Sequence[Type] | None = None,
         types: Sequence[Type] = (),

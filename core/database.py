@@ -147,7 +147,7 @@ class Database(Resource):
         name: str = "main",
         user: str | None = None,
         role: AnyRole = Role.ADMIN,
-        claims: Mapping[str, Any] | str | None = None,
+        claims: Mapping[str, object] | str | None = None,
     ) -> ProgramSession:
         """A new session on the logical database `name`, with the rights of `role` (docs/guides/access.md). Policies
         read `claims`, a mapping or its JSON, as the setting request.jwt.claims. `user` is what current_user returns;
@@ -162,7 +162,7 @@ class Database(Resource):
             session.backend.is_user = True
         return session
 
-    def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
+    def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
         """Runs SQL. All statements of `text` run in one transaction, unless the text has its own BEGIN. Parameters are
         written `?`, `$1` or `:name`. Each thread has its own session."""
         execute: Callable[..., Result] | None = getattr(self._threads, "sql", None)
@@ -170,14 +170,14 @@ class Database(Resource):
             execute = self._threads.sql = self.frontend("sql").execute_stored
         return execute(text, parameters).for_programs()
 
-    def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:
+    def executemany(self, text: str, rows: Iterable[Sequence[object] | Mapping[str, object]]) -> Result:
         """Runs one INSERT, UPDATE, DELETE or MERGE for each row of parameters: for all of them, or for none. The result
         has the total `row_count`, and the rows of RETURNING in the order of the parameters."""
         result: Result = self.frontend("sql").execute_each(text, list(rows))
         return result.for_programs()
 
     def graphql(
-        self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
     ) -> GraphqlResponse:
         """Runs a GraphQL operation on the schema that is derived from the tables. The result has `.data`, `.errors`,
         and `.json`, which is the whole response as bytes."""
@@ -234,7 +234,7 @@ class Database(Resource):
     def load(
         self,
         table: str,
-        data: Any,
+        data: object,
         columns: Sequence[str] | None = None,
         *,
         schema: str | None = None,
@@ -264,7 +264,7 @@ class Database(Resource):
         execute = self.sql if create else None
         return load(self._thread_session(), table, data, columns, schema=schema or "", execute=execute)
 
-    def register(self, name: str, data: Any) -> None:
+    def register(self, name: str, data: object) -> None:
         """Lets the admin's SQL read a data frame, or Arrow data, under `name`, until unregister() or close(). Nothing
         is stored, and a table of that name comes first. Raises DatatypeMismatch."""
         from phantomdb.core.files.queried import repeatable
@@ -278,7 +278,7 @@ class Database(Resource):
     def create_function(
         self,
         name: str,
-        function: Callable[..., Any],
+        function: Callable[..., object],
         *,
         parameters: Sequence[object] | None = None,
         returns: object = None,
@@ -301,7 +301,7 @@ class Database(Resource):
     def create_aggregate(
         self,
         name: str,
-        aggregate: type[Any],
+        aggregate: type,
         *,
         parameters: Sequence[object] | None = None,
         returns: object = None,
@@ -437,7 +437,7 @@ class Database(Resource):
 
         return Listener(self.queries, "main", channels, None, timeout_s)
 
-    def live(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> LiveQuery:
+    def live(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> LiveQuery:
         """Subscribes to the result of a SQL query. The first update is the whole result; later ones say what commits
         have changed in it. Iterate over it (in asyncio with phantomdb.aio.each()), and end it with close(). Raises the
         errors of the query."""

@@ -119,7 +119,7 @@ class Instance:
         with self._mutex:
             return {} if self._queries is None else vars(self._queries)
 
-    def options_of_copy(self, named: Mapping[str, Any]) -> Options:
+    def options_of_copy(self, named: Mapping[str, object]) -> Options:
         """The options that this instance was opened with, and `named`. Stored ones reach a copy with its files."""
         of_original = {*STORED, "create", "read_only", "replicated"}
         if self.store.is_in_memory:

@@ -43,7 +43,7 @@ class Transaction(KeyTransaction):
         self._has_early_savepoint = False  # one was set before there was a session
         super().__init__(store, prefix, isolation, age)
 
-    def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
+    def _begin_holding(self, function: Callable[..., object] | None = None) -> None:
         super()._begin_holding(function)
         if self._joined is not None:
             self._joined.follow(self)
@@ -100,18 +100,18 @@ class Transaction(KeyTransaction):
                     self._session.return_to(savepoint, mark)
             raise
 
-    def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
+    def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
         """Runs SQL in this transaction. A statement that fails is undone, and the transaction stays open."""
         result: Result = self.frontend("sql").execute_stored(text, parameters)
         return result.for_programs()
 
-    def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:
+    def executemany(self, text: str, rows: Iterable[Sequence[object] | Mapping[str, object]]) -> Result:
         """Like Database.executemany(), in this transaction."""
         result: Result = self.frontend("sql").execute_each(text, list(rows))
         return result.for_programs()
 
     def graphql(
-        self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
     ) -> GraphqlResponse:
         """Like Database.graphql(), in this transaction."""
         result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)

@@ -92,13 +92,13 @@ _SCALARS: dict[type, tuple[str, Callable[[Any], Collection[object]], Callable[..
 }
 
 
-def _read_uuid(data: Any) -> object:
+def _read_uuid(data: bytes) -> object:
     from uuid import UUID
 
     return UUID(bytes=data)
 
 
-def _read_infinite(has_clock: Any, has_zone: Any, sign: Any) -> object:
+def _read_infinite(has_clock: bool, has_zone: bool, sign: int) -> object:
     from phantomdb.core.values.infinite import infinite
 
     return infinite(has_clock, has_zone, sign)

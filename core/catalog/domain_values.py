@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import lru_cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.catalog import Catalog
@@ -19,6 +19,9 @@ from phantomdb.core.errors.statements import CheckViolation, NotNullViolation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 from phantomdb.core.values import INT, Composite, Type
+
+if TYPE_CHECKING:
+    from phantomdb.core.values import Value
 
 
 def _dimensions(type_: Type) -> int:
@@ -78,7 +81,7 @@ def require_domains(catalog: Catalog, value: Any, type_: Type, domain: int | Non
         require_domains(catalog, item, field, own)
 
 
-def _require(domain: Domain, value: Any) -> None:
+def _require(domain: Domain, value: Value) -> None:
     if value is None and not domain.is_nullable:
         raise NotNullViolation(f"domain {domain.name} does not allow null values")
     for name, holds in _conditions(domain):

@@ -6,7 +6,7 @@ Release 799e944 reads nothing of format 3 (_CLASSES, _FIELDS), and release f251e
 from __future__ import annotations
 
 from functools import cache
-from typing import Any, TypeVar, cast
+from typing import TypeVar, cast
 
 from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
@@ -167,20 +167,20 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
     return found
 
 
-def _is_before_statement(stored: dict[str, Any]) -> bool:
+def _is_before_statement(stored: dict[str, object]) -> bool:
     """Older releases would fire such a trigger after the statement."""
     is_for_rows = stored["on_insert"] or stored["on_update"] or stored.get("on_delete")
     return bool(is_for_rows and stored.get("for_statement") and not stored.get("is_after"))
 
 
-def _newer_type(stored: dict[str, Any]) -> str | None:
+def _newer_type(stored: dict[str, object]) -> str | None:
     if stored.get("form", "") not in _RELEASED_TYPE_NAMES:
         return f"type {stored['form']}"
     has_fields = "precision" in stored and stored["kind"][1] == Kind.INTERVAL
     return "interval with fields" if has_fields else None
 
 
-def _part_among(item: list[Any], classes: frozenset[str], names: dict[str, frozenset[str]]) -> str | None:
+def _part_among(item: list[object], classes: frozenset[str], names: dict[str, frozenset[str]]) -> str | None:
     tag = item[0]
     if tag in classes:
         return str(tag)

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct
@@ -360,7 +360,7 @@ class CatalogCache:
         data = self._keys.get(shown_fields_key(table))
         return {} if data is None else decode(data, dict)
 
-    def save_shown_fields(self, table: int, fields: dict[str, Any]) -> None:
+    def save_shown_fields(self, table: int, fields: Mapping[str, object]) -> None:
         self._keys.put(shown_fields_key(table), encode(fields))
 
     def _cached_or_loaded(self, reader: Reader) -> Catalog:

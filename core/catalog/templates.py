@@ -107,7 +107,7 @@ class _Renumbering:
         renumbered: T = result
         return renumbered
 
-    def _fields(self, part: Struct) -> dict[str, Any]:
+    def _fields(self, part: Struct) -> dict[str, object]:
         fields = asdict(part)
         id_fields = ID_FIELDS.get(type(part), ("id", "schema") if type(part) in KINDS else ())
         for name, value in fields.items():

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after
 
 # The statistics that core/tables/upkeep.py reports, for databases where it does not run.
-NO_UPKEEP: dict[str, Any] = {
+NO_UPKEEP: dict[str, object] = {
     "index_builds": [],
     "expired_rows_removed": 0,
     "expired_rows_kept": 0,

@@ -36,7 +36,7 @@ class PhantomError(Exception):
         super().__init__("; ".join(parts))
         self.path, self.offset, self.errno = path, offset, errno  # after OSError.__init__, which resets errno
 
-    def __reduce__(self) -> tuple[Any, ...]:
+    def __reduce__(self) -> tuple[object, ...]:
         """A copy does not pass through __init__, whose parameters differ by class. OSError keeps `errno` outside of the
         instance's dictionary."""
         return _blank, (type(self), self.args), {**vars(self), "errno": getattr(self, "errno", None)}
@@ -194,7 +194,7 @@ def unless_exiting(error: BaseException) -> BaseException:
     return SystemExit() if is_exiting else error
 
 
-def database_closed(*arguments: Any, **more: Any) -> BaseException:
+def database_closed(*arguments: object, **more: object) -> BaseException:
     return unless_exiting(DatabaseClosed(*arguments, **more))
 
 

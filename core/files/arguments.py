@@ -4,7 +4,7 @@ or refused, never ignored. detection/source.py has their meanings."""
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypedDict
+from typing import TypedDict
 
 from phantomdb.core.errors import InvalidArgument
 
@@ -41,7 +41,7 @@ _OBEYED: Mapping[str, tuple[str, tuple[str, ...]]] = {
 _ALWAYS_TRUE: Mapping[str, tuple[object, ...]] = {"header": (True,), "skip": (0,), "encoding": ("utf-8", "utf8")}
 
 
-def require_obeyed(kind: str, options: Mapping[str, Any], spell: Callable[[str, str], str]) -> None:
+def require_obeyed(kind: str, options: Mapping[str, object], spell: Callable[[str, str], str]) -> None:
     """Raises InvalidArgument for an option that this kind of source would ignore. `spell` writes an option as the
     caller does."""
     source, obeyed = _OBEYED[kind]
@@ -61,7 +61,7 @@ def option_of_load(name: str, value: str) -> str:
     return f"skip={value}" if name == "skip" else f"{name}={value!r}"
 
 
-def check_load(columns: object, options: Mapping[str, Any], *, is_file: bool) -> None:
+def check_load(columns: object, options: Mapping[str, object], *, is_file: bool) -> None:
     """Raises InvalidArgument for arguments of load() that no source, or no frame, would obey."""
     accepted = DialectArguments.__annotations__
     if unknown := options.keys() - accepted.keys():

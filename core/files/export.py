@@ -101,7 +101,7 @@ def _ignore(_count: int) -> None:
     pass
 
 
-def _batches(result: RowStream, report: Report) -> Iterator[list[tuple[Any, ...]]]:
+def _batches(result: RowStream, report: Report) -> Iterator[list[tuple[object, ...]]]:
     count = 0
     while rows := result.fetchmany(BATCH_ROWS):
         yield rows
@@ -109,11 +109,11 @@ def _batches(result: RowStream, report: Report) -> Iterator[list[tuple[Any, ...]
         report(count)
 
 
-def _texts(types: Sequence[Type], file_format: FileFormat) -> list[Callable[[Any], str]]:
+def _texts(types: Sequence[Type], file_format: FileFormat) -> list[Callable[[object], str]]:
     return [_bool_text if type_.kind is Kind.BOOL else writer(type_, file_format.styles) for type_ in types]
 
 
-def _bool_text(value: Any) -> str:
+def _bool_text(value: object) -> str:
     return output_text(value, BOOL)
 
 

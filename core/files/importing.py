@@ -131,7 +131,7 @@ class Done(Struct):
     refused: list[str]  # the location of each rejected row, and why
     created: str  # the CREATE TABLE statement, if there was one
     notes: Sequence[str] = ()  # what was guessed
-    shown: Sequence[Sequence[Any]] = ()  # of a dry run: names of columns, then the first rows
+    shown: Sequence[Sequence[object]] = ()  # of a dry run: names of columns, then the first rows
 
 
 class FileGuess(UserWarning):
@@ -219,7 +219,7 @@ class Importer:
             rows, size, time.perf_counter() - started, self.refused, self.created, [*source.notes, *self.notes], preview
         )
 
-    def into_table(self, table: Table | None, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
+    def into_table(self, table: Table | None, mode: str, progress: Progress) -> tuple[int, list[Sequence[object]]]:
         """(the number of rows, the first rows of a dry run)"""
         if mode == "create":
             table = self.create()
@@ -230,7 +230,7 @@ class Importer:
             self.keep_schema()
         return rows, self.first_rows() if self.job.is_dry_run else []
 
-    def into_collection(self, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
+    def into_collection(self, mode: str, progress: Progress) -> tuple[int, list[Sequence[object]]]:
         from phantomdb.core.files.documents import WHOLE, documents_of, import_documents
 
         job, source = self.job, self.source
@@ -410,8 +410,8 @@ class Importer:
             columns = [batch.columns[position] for position in self.fields]
             yield Batch(self.targets, columns, batch.row_count, batch.locate)
 
-    def first_rows(self) -> list[Sequence[Any]]:
-        preview: list[Sequence[Any]] = [self.targets]
+    def first_rows(self) -> list[Sequence[object]]:
+        preview: list[Sequence[object]] = [self.targets]
         for batch in self.chosen(self.source.batches()):
             columns = [
                 column[:SHOWN_ROWS] if isinstance(column, list) else column.slice(0, SHOWN_ROWS).to_pylist()

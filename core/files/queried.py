@@ -81,7 +81,7 @@ def _array(batch: Batch, position: int, type_: Type) -> pa.Array:
     return to_arrow(batch.values_of(column, type_), type_)
 
 
-def arrow_table(data: Any) -> pa.Table:
+def arrow_table(data: object) -> pa.Table:
     """The columns of anything that load() takes. Raises DatatypeMismatch."""
     table = reader_of(data).read_all()
     names = columnar.columns_of(table.schema)
@@ -89,7 +89,7 @@ def arrow_table(data: Any) -> pa.Table:
     return table.select(names)
 
 
-def frame_of(data: Any) -> Frame:
+def frame_of(data: object) -> Frame:
     """A data frame or Arrow data. Raises DatatypeMismatch or FeatureNotSupported."""
     table = arrow_table(data)
 
@@ -142,7 +142,7 @@ def _option(name: str, value: str) -> str:
     return f"skip => {value}" if name == "skip" else f"{label} => '{value}'"
 
 
-def repeatable(data: Any) -> Any:
+def repeatable(data: object) -> object:
     """`data` itself if it is a data frame, whose later changes queries then see; else a table, since a stream can be
     read only once. Raises DatatypeMismatch."""
     table = arrow_table(data)

@@ -14,7 +14,7 @@ import math
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeAlias
 from uuid import UUID
 
 from msgspec import Struct
@@ -53,6 +53,8 @@ from phantomdb.core.values.parameters import own_value
 if TYPE_CHECKING:
     import pyarrow as pa
 
+    ColumnData: TypeAlias = pa.Array | pa.ChunkedArray | list[object]
+
 _EXTENSIONS = {"arrow.uuid": UUID_TYPE, "arrow.json": JSON}
 SAMPLE_ROWS = 512  # examined to see whether a column has few distinct values
 FEW_VALUES = 128
@@ -68,7 +70,7 @@ class Batch(Struct):
     """Some rows of a load. A column is Arrow data, or a list of Python values."""
 
     names: Sequence[str]
-    columns: Sequence[Any]
+    columns: Sequence[ColumnData]
     row_count: int
     locate: Callable[[int], str]  # a row's location, for messages: "line 7"
     is_converted: bool = False  # its columns are lists of values of the stored types
@@ -78,9 +80,9 @@ class Batch(Struct):
         """Its columns as values of these types. Raises as values_of()."""
         return [self.values_of(column, type_) for column, type_ in zip(self.columns, types, strict=True)]
 
-    def values_of(self, column: Any, type_: Type) -> list[Any]:
+    def values_of(self, column: ColumnData, type_: Type) -> list[Any]:
         """The same for one of its columns."""
-        values: list[Any] = column if self.is_converted else values_of(column, type_, self.locate)
+        values: list[object] = column if self.is_converted else values_of(column, type_, self.locate)
         return values
 
     def part(self, start: int, count: int) -> Batch:
@@ -108,7 +110,7 @@ class RowInErrors:
             error.args = (f"{self.batch.locate(self.row)}: {error}", *error.args[1:])
 
 
-def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[Any]:
+def values_of(column: ColumnData, target: Type, locate: Callable[[int], str]) -> list[Any]:
     """A column of a batch as values of a stored column's type. DatatypeMismatch, FeatureNotSupported, and the errors of
     casts."""
     if isinstance(column, list):
@@ -145,8 +147,8 @@ def typed_by_arrow(column: pa.Array, target: Type) -> tuple[pa.Array, Type]:
 
 
 def values_or_errors(
-    column: Any, target: Type, locate: Callable[[int], str]
-) -> tuple[list[Any], dict[int, QueryError]]:
+    column: ColumnData, target: Type, locate: Callable[[int], str]
+) -> tuple[list[object], dict[int, QueryError]]:
     """As values_of(), but returns the errors by row; those rows get None."""
     try:
         return values_of(column, target, locate), {}
@@ -154,8 +156,8 @@ def values_or_errors(
         pass
     values = column if isinstance(column, list) else plain_array(column).to_pylist()
     convert = _of_any_class(target)
-    cache: dict[Any, Any] = {}  # most columns have few distinct texts
-    converted: list[Any] = []
+    cache: dict[object, object] = {}  # most columns have few distinct texts
+    converted: list[object] = []
     errors: dict[int, QueryError] = {}
     for row, value in enumerate(values):
         is_text = value.__class__ is str
@@ -173,11 +175,11 @@ def values_or_errors(
     return converted, errors
 
 
-def _of_any_class(target: Type) -> Callable[[Any], Any]:
+def _of_any_class(target: Type) -> Callable[[object], object]:
     """A cast for Python values of any class; it is chosen once for each class."""
     if target.is_json:
         return partial(_as_document, target.data_type.parse)
-    casts: dict[type, Callable[[Any], Any]] = {type(None): _same}
+    casts: dict[type, Callable[[object], object]] = {type(None): _same}
     element = None if target.element is None else _of_any_class(target.element)
 
     def convert(value: Any) -> Any:
@@ -194,7 +196,7 @@ def _of_any_class(target: Type) -> Callable[[Any], Any]:
     return convert
 
 
-def _as_document(parse: Callable[[str], Any], value: Any) -> Any:
+def _as_document(parse: Callable[[str], object], value: object) -> object:
     """A value from a JSON file, unchanged: the string "x" stays a JSON string. null is NULL."""
     return None if value is None else parse(write_in_order(value))
 
@@ -213,7 +215,7 @@ def _is_list(kind: pa.DataType) -> bool:
     ) and not pa.types.is_map(kind)
 
 
-def json_text(value: Any, *, nan_is_null: bool = False) -> str:
+def json_text(value: object, *, nan_is_null: bool = False) -> str:
     """Dicts, lists and NumPy arrays of any Python values, as JSON. In pandas, NaN stands for a missing value."""
 
     def plain(value: Any) -> Any:
@@ -230,7 +232,7 @@ def json_text(value: Any, *, nan_is_null: bool = False) -> str:
     return write_in_order(plain(value))
 
 
-def _documents(column: pa.Array, target: Type) -> list[Any]:
+def _documents(column: pa.Array, target: Type) -> list[object]:
     """Nested data as JSON."""
     try:
         values = column.to_pylist(maps_as_pydicts="strict")
@@ -259,11 +261,13 @@ def _has_few_values(column: pa.Array, source: Type) -> bool:
     return len(column.slice(0, SAMPLE_ROWS).unique()) <= FEW_VALUES
 
 
-def _same(value: Any) -> Any:
+def _same(value: object) -> object:
     return value
 
 
-def _converted(values: Sequence[Any], convert: Callable[[Any], Any], locate: Callable[[int], str]) -> list[Any]:
+def _converted(
+    values: Sequence[object], convert: Callable[[object], object], locate: Callable[[int], str]
+) -> list[object]:
     try:
         return [convert(value) for value in values]
     except QueryError:
@@ -276,8 +280,8 @@ def _converted(values: Sequence[Any], convert: Callable[[Any], Any], locate: Cal
 
 
 def _by_dictionary(
-    column: pa.Array, source: Type, convert: Callable[[Any], Any], locate: Callable[[int], str]
-) -> list[Any]:
+    column: pa.Array, source: Type, convert: Callable[[object], object], locate: Callable[[int], str]
+) -> list[object]:
     encoded = column.dictionary_encode()
     try:
         distinct = [convert(value) for value in _python(encoded.dictionary, source)]
@@ -288,26 +292,26 @@ def _by_dictionary(
     return [distinct[at] for at in indices]
 
 
-def _python(column: pa.Array, type_: Type) -> list[Any]:
+def _python(column: pa.Array, type_: Type) -> list[object]:
     if type_.kind is Kind.DECIMAL and type_.precision is not None and type_.precision <= SHORT_DECIMAL_DIGITS:
         return _short_decimals(column, type_)
     return to_python(column, type_)
 
 
-def _short_decimals(column: pa.Array, type_: Type) -> list[Any]:
+def _short_decimals(column: pa.Array, type_: Type) -> list[object]:
     """Three times as fast as through pyarrow's objects."""
     import numpy
 
     low = numpy.frombuffer(column.buffers()[1], dtype=numpy.int64)[::2][column.offset : column.offset + len(column)]
     unit = Decimal((0, (1,), -(type_.scale or 0)))
-    values: list[Any] = [value * unit for value in map(Decimal, low.tolist())]
+    values: list[object] = [value * unit for value in map(Decimal, low.tolist())]
     if column.null_count:
         for row in numpy.flatnonzero(column.is_null().to_numpy(zero_copy_only=False)).tolist():
             values[row] = None
     return values
 
 
-def plain_array(column: Any) -> pa.Array:
+def plain_array(column: pa.Array | pa.ChunkedArray) -> pa.Array:
     """One array, without dictionaries and views; uuids and JSON are text."""
     import pyarrow as pa
     import pyarrow.compute as pc
@@ -360,14 +364,14 @@ def plain_array(column: Any) -> pa.Array:
     return column
 
 
-def _has_16_bytes(column: Any) -> bool:
+def _has_16_bytes(column: pa.Array) -> bool:
     """Writers of Parquet often give uuids no other type."""
     import pyarrow as pa
 
     return bool(column.type == pa.binary(16))
 
 
-def _uuid_texts(column: Any) -> pa.Array:
+def _uuid_texts(column: pa.Array) -> pa.Array:
     import pyarrow as pa
 
     return pa.array([None if value is None else str(UUID(bytes=value)) for value in column.to_pylist()], pa.string())

@@ -15,7 +15,7 @@ import math
 import operator
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Any
+from typing import Any, AnyStr, Generic, TypeVar
 
 from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
@@ -50,12 +50,14 @@ from phantomdb.core.values import (
 from phantomdb.core.values.numbers import EXACT, WITH_NAN, int_in_range, numeric_in_range, to_real
 from phantomdb.core.values.ordering import sort_key
 
+T = TypeVar("T")
+
 
 def aggregate(
     name: str,
     arguments: tuple[Pattern, ...],
-    result: Any,
-    python: Callable[..., Any],
+    result: Pattern | Callable[[Sequence[Type]], Type],
+    python: Callable[..., object],
     duckdb: DuckDBSql | None = None,
     summary: str = "",
     **properties: Any,
@@ -84,11 +86,11 @@ class Count:
     def __init__(self) -> None:
         self.count = 0
 
-    def add(self, *values: Any) -> None:
+    def add(self, *values: object) -> None:
         if not values or values[0] is not None:
             self.count += 1
 
-    def remove(self, *values: Any) -> None:
+    def remove(self, *values: object) -> None:
         if not values or values[0] is not None:
             self.count -= 1
 
@@ -378,28 +380,28 @@ aggregate(
 class Extreme:
     def __init__(self, is_better: Callable[[Any, Any], bool], types: Sequence[Type]) -> None:
         self.key, self.is_better = sort_key(types[0]), is_better
-        self.best: Any = None
-        self.best_key: Any = None
+        self.best: object = None
+        self.best_key: object = None
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if value is not None:
             key = self.key(value)
             if self.best is None or self.is_better(key, self.best_key):
                 self.best, self.best_key = value, key
 
-    def result(self) -> Any:
+    def result(self) -> object:
         return self.best
 
 
 class AnyValue:
     def __init__(self) -> None:
-        self.value: Any = None
+        self.value: object = None
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if self.value is None:
             self.value = value
 
-    def result(self) -> Any:
+    def result(self) -> object:
         return self.value
 
 
@@ -407,13 +409,13 @@ class FirstValue:
     """The first row's value, which may be NULL."""
 
     def __init__(self) -> None:
-        self.values: list[Any] = []
+        self.values: list[object] = []
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if not self.values:
             self.values.append(value)
 
-    def result(self) -> Any:
+    def result(self) -> object:
         return self.values[0] if self.values else None
 
 
@@ -495,22 +497,22 @@ aggregate(
 # -------------------------------------------------------------------- folding
 
 
-class Fold:
+class Fold(Generic[T]):
     """Combines the values that are not NULL one by one; NULL if there are none."""
 
-    def __init__(self, combine: Callable[[Any, Any], Any]) -> None:
+    def __init__(self, combine: Callable[[T, T], T]) -> None:
         self.combine = combine
-        self.value: Any = None
+        self.value: T | None = None
 
-    def add(self, value: Any) -> None:
+    def add(self, value: T | None) -> None:
         if value is not None:
             self.value = value if self.value is None else self.combine(self.value, value)
 
-    def result(self) -> Any:
+    def result(self) -> T | None:
         return self.value
 
 
-def _folding(combine: Callable[[Any, Any], Any]) -> Callable[[], Fold]:
+def _folding(combine: Callable[[int, int], int]) -> Callable[[], Fold[int]]:
     return lambda: Fold(combine)
 
 
@@ -539,31 +541,31 @@ for _type in INTEGERS:
 # -------------------------------------------------------------------- collecting
 
 
-class StringAggregate:
+class StringAggregate(Generic[AnyStr]):
     """Joins texts or bytes; each value but the first follows its own delimiter."""
 
-    def __init__(self, empty: Any) -> None:
-        self.pieces: list[Any] = []
-        self.empty = empty
+    def __init__(self, empty: AnyStr) -> None:
+        self.pieces: list[AnyStr] = []
+        self.empty: AnyStr = empty
 
-    def add(self, value: Any, delimiter: Any) -> None:
+    def add(self, value: AnyStr | None, delimiter: AnyStr | None) -> None:
         if value is not None:
             if self.pieces and delimiter is not None:
                 self.pieces.append(delimiter)
             self.pieces.append(value)
 
-    def result(self) -> Any:
+    def result(self) -> AnyStr | None:
         return self.empty.join(self.pieces) if self.pieces else None
 
 
 class ArrayAggregate:
     def __init__(self) -> None:
-        self.values: list[Any] = []
+        self.values: list[object] = []
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         self.values.append(value)
 
-    def result(self) -> list[Any] | None:
+    def result(self) -> list[object] | None:
         return self.values or None
 
 
@@ -572,16 +574,16 @@ class JsonArray(ArrayAggregate):
         super().__init__()
         self.type = types[0]
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         self.values.append(document_of(value, self.type))
 
 
 class JsonObject:
     def __init__(self, types: Sequence[Type]) -> None:
         self.types, self.count = types, 0
-        self.pairs: dict[str, Any] = {}
+        self.pairs: dict[str, object] = {}
 
-    def add(self, key: Any, value: Any) -> None:
+    def add(self, key: object, value: object) -> None:
         if key is None:
             raise InvalidParameterValue("field name must not be null")
         from phantomdb.core.values.casts import to_text
@@ -589,7 +591,7 @@ class JsonObject:
         self.count += 1
         self.pairs[to_text(key, self.types[0])] = document_of(value, self.types[1])
 
-    def result(self) -> dict[str, Any] | None:
+    def result(self) -> dict[str, object] | None:
         return self.pairs if self.count else None
 
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache, partial
-from typing import Any
+from typing import Any, TypeVar
 
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
 from phantomdb.core.functions import long_arrays
@@ -23,6 +23,8 @@ from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import writer
 from phantomdb.core.values.lengths import joined
 from phantomdb.core.values.ordering import sort_key
+
+T = TypeVar("T")
 
 TEXTS = array(TEXT)
 MAX_ITEMS = 134_217_727  # as PostgreSQL
@@ -38,7 +40,7 @@ def base_type(type_: Type) -> Type:
     return type_
 
 
-def flat(items: list[Any], type_: Type) -> Iterator[Any]:
+def flat(items: Sequence[Any], type_: Type) -> Iterator[object]:
     """The elements below all dimensions, row by row."""
     assert type_.element is not None
     if type_.element.kind is not Kind.ARRAY:
@@ -49,7 +51,7 @@ def flat(items: list[Any], type_: Type) -> Iterator[Any]:
             yield from flat(item, type_.element)
 
 
-def lengths(items: list[Any], type_: Type) -> list[int]:
+def lengths(items: Sequence[Any], type_: Type) -> list[int]:
     """The length of each dimension; an empty array has no dimensions."""
     sizes: list[int] = []
     level, kind = items, type_
@@ -65,7 +67,7 @@ def _is_nested(type_: Type) -> bool:
     return type_.element is not None and type_.element.kind is Kind.ARRAY
 
 
-def _length(types: Sequence[Type], items: list[Any], dimension: int) -> int | None:
+def _length(types: Sequence[Type], items: list[object], dimension: int) -> int | None:
     sizes = lengths(items, types[0])
     return sizes[dimension - 1] if 1 <= dimension <= len(sizes) else None
 
@@ -76,19 +78,19 @@ def _length_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) 
     return f"CASE WHEN {arguments[1]} = 1 THEN CAST(nullif(len({arguments[0]}), 0) AS INTEGER) END"
 
 
-def _lower(types: Sequence[Type], items: list[Any], dimension: int) -> int | None:
+def _lower(types: Sequence[Type], items: list[object], dimension: int) -> int | None:
     return None if _length(types, items, dimension) is None else 1
 
 
-def _dimensions(types: Sequence[Type], items: list[Any]) -> str | None:
+def _dimensions(types: Sequence[Type], items: list[object]) -> str | None:
     return "".join(f"[1:{length}]" for length in lengths(items, types[0])) or None
 
 
-def _dimension_count(types: Sequence[Type], items: list[Any]) -> int | None:
+def _dimension_count(types: Sequence[Type], items: list[object]) -> int | None:
     return len(lengths(items, types[0])) or None
 
 
-def _item_count(types: Sequence[Type], items: list[Any]) -> int:
+def _item_count(types: Sequence[Type], items: list[object]) -> int:
     return sum(1 for _ in flat(items, types[0]))
 
 
@@ -123,7 +125,7 @@ def _construct(types: Sequence[Type], *items: Any) -> list[Any]:
     return [] if types and types[0].kind is Kind.ARRAY and not any(items) else list(items)
 
 
-def _rectangular(types: Sequence[Type], items: list[Any]) -> list[Any]:
+def _rectangular(types: Sequence[Type], items: list[list[object] | None]) -> list[list[object] | None]:
     assert types[0].element is not None
     if len({tuple(lengths(item, types[0].element)) for item in items if item is not None}) > 1:
         raise ArraySubscriptError("cannot accumulate arrays of different dimensionality; jsonb takes any")
@@ -153,11 +155,11 @@ scalar(
 )
 
 
-def _append(types: Sequence[Type], items: list[Any] | None, item: Any) -> list[Any]:
+def _append(types: Sequence[Type], items: list[object] | None, item: object) -> list[object]:
     return _with_item(types[0], items, item, at_end=True)
 
 
-def _prepend(types: Sequence[Type], item: Any, items: list[Any] | None) -> list[Any]:
+def _prepend(types: Sequence[Type], item: object, items: list[object] | None) -> list[object]:
     return _with_item(types[1], items, item, at_end=False)
 
 
@@ -168,7 +170,7 @@ def _with_item(type_: Type, items: list[Any] | None, item: Any, *, at_end: bool)
     return [*(items or []), item] if at_end else [item, *(items or [])]
 
 
-def _concatenate(types: Sequence[Type], a: list[Any] | None, b: list[Any] | None) -> list[Any] | None:
+def _concatenate(types: Sequence[Type], a: list[T] | None, b: list[T] | None) -> list[T] | None:
     if a is None or b is None:
         return b if a is None else a
     if a and b and lengths(a, types[0])[1:] != lengths(b, types[1])[1:]:
@@ -191,7 +193,7 @@ def _construct_sql(arguments: Sequence[str], types: Sequence[Type], _result: Typ
     return None if not types or types[0].kind is Kind.ARRAY else f"[{', '.join(arguments)}]"
 
 
-def _filled(value: Any, sizes: list[int | None], lower_bounds: list[int] | None = None) -> list[Any]:
+def _filled(value: T, sizes: list[int | None], lower_bounds: list[int] | None = None) -> list[T]:
     if lower_bounds is not None and any(bound != 1 for bound in lower_bounds):
         raise FeatureNotSupported("arrays whose subscripts do not begin at 1 are not supported")
     if len(sizes) > 1:
@@ -206,7 +208,7 @@ def _filled(value: Any, sizes: list[int | None], lower_bounds: list[int] | None 
 
 def _fill(
     types: Sequence[Type], value: Any, sizes: list[int | None] | None, lower_bounds: list[int] | None = None
-) -> list[Any]:
+) -> list[object]:
     if sizes is None or (len(types) > 2 and lower_bounds is None):
         raise NullValueNotAllowed("dimension array or low bound array cannot be null")
     items = _filled(value, sizes, lower_bounds)
@@ -287,7 +289,7 @@ scalar(
 # ---- elements
 
 
-def _subscript(items: list[Any], index: int) -> Any:
+def _subscript(items: list[T], index: int) -> T | None:
     return items[index - 1] if 1 <= index <= len(items) else None
 
 
@@ -300,7 +302,7 @@ def _element_type(types: Sequence[Type]) -> Type:
     return types[0].element
 
 
-def _slice(items: list[Any] | None, has_bounds: int, low: int | None, high: int | None) -> list[Any] | None:
+def _slice(items: list[T] | None, has_bounds: int, low: int | None, high: int | None) -> list[T] | None:
     """`has_bounds`: 1 for the lower bound, 2 for the upper, 3 for both; a missing bound is the array's own."""
     if items is None or (has_bounds & 1 and low is None) or (has_bounds & 2 and high is None):
         return None
@@ -384,7 +386,7 @@ scalar(
 )
 
 
-def _equal_to(type_: Type, wanted: Any) -> Callable[[Any], bool]:
+def _equal_to(type_: Type, wanted: object) -> Callable[[object], bool]:
     """A test for elements equal to `wanted`, where NULL equals NULL."""
     if wanted is None:
         return lambda item: item is None
@@ -400,7 +402,7 @@ def _refuse_dimensions(type_: Type, doing: str) -> Type:
     return type_.element
 
 
-def _position(types: Sequence[Type], items: list[Any] | None, wanted: Any, start: int | None = 1) -> int | None:
+def _position(types: Sequence[Type], items: list[object] | None, wanted: object, start: int | None = 1) -> int | None:
     element = _refuse_dimensions(types[0], "searching for elements in")
     if items is None:
         return None
@@ -413,7 +415,7 @@ def _position(types: Sequence[Type], items: list[Any] | None, wanted: Any, start
     return next((index for index, item in enumerate(items[first - 1 :], first) if is_wanted(item)), None)
 
 
-def _positions(types: Sequence[Type], items: list[Any] | None, wanted: Any) -> list[int] | None:
+def _positions(types: Sequence[Type], items: list[object] | None, wanted: object) -> list[int] | None:
     element = _refuse_dimensions(types[0], "searching for elements in")
     if items is None:
         return None
@@ -423,7 +425,7 @@ def _positions(types: Sequence[Type], items: list[Any] | None, wanted: Any) -> l
     return [index for index, item in enumerate(items, 1) if is_wanted(item)]
 
 
-def _remove(types: Sequence[Type], items: list[Any] | None, unwanted: Any) -> list[Any] | None:
+def _remove(types: Sequence[Type], items: list[T] | None, unwanted: T) -> list[T] | None:
     element = _refuse_dimensions(types[0], "removing elements from")
     if items is None:
         return None
@@ -431,7 +433,7 @@ def _remove(types: Sequence[Type], items: list[Any] | None, unwanted: Any) -> li
     return [item for item in items if not is_unwanted(item)]
 
 
-def _replace(types: Sequence[Type], items: list[Any] | None, old: Any, new: Any) -> list[Any] | None:
+def _replace(types: Sequence[Type], items: list[T] | None, old: T, new: T) -> list[T] | None:
     if items is None:
         return None
     element = types[0].element
@@ -441,7 +443,7 @@ def _replace(types: Sequence[Type], items: list[Any] | None, old: Any, new: Any)
     return [new if is_old(item) else item for item in items]
 
 
-def _trim(items: list[Any], count: int) -> list[Any]:
+def _trim(items: list[T], count: int) -> list[T]:
     if not 0 <= count <= len(items):
         raise ArraySubscriptError(f"number of elements to trim must be between 0 and {len(items)}")
     return items[: len(items) - count]
@@ -502,7 +504,7 @@ scalar(
 # ---- sets
 
 
-def _of_elements(test: Callable[..., bool], types: Sequence[Type]) -> Callable[[list[Any], list[Any]], bool]:
+def _of_elements(test: Callable[..., bool], types: Sequence[Type]) -> Callable[[list[object], list[object]], bool]:
     """Makes the function of two arrays that calls `test` with the elements of both, and their sort key."""
     key = sort_key(base_type(types[0]).for_equality)
     if _is_nested(types[0]) or _is_nested(types[1]):
@@ -510,7 +512,7 @@ def _of_elements(test: Callable[..., bool], types: Sequence[Type]) -> Callable[[
     return partial(test, key=key)
 
 
-def _contained(types: Sequence[Type]) -> Callable[[list[Any], list[Any]], bool]:
+def _contained(types: Sequence[Type]) -> Callable[[list[object], list[object]], bool]:
     contains = _of_elements(long_arrays.has_all, (types[1], types[0]))
     return lambda part, items: contains(items, part)
 
@@ -561,7 +563,7 @@ def _comparison(operator: str, left: Type, right: Type) -> Callable[[Any, Any], 
 def _quantified(operator: str, *, is_any: bool) -> Callable[..., bool | None]:
     """ANY or ALL in three-valued logic: a NULL element makes the result NULL unless another element decides it."""
 
-    def python(types: Sequence[Type], value: Any, items: list[Any] | None) -> bool | None:
+    def python(types: Sequence[Type], value: object, items: list[object] | None) -> bool | None:
         if items is None:
             return None
         compare = _comparison(operator, types[0], base_type(types[1]))
@@ -643,7 +645,9 @@ for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~
         )
 
 
-def _of_any_operator(types: Sequence[Type], value: Any, items: list[Any] | None, operator: str, is_any: bool) -> Any:
+def _of_any_operator(
+    types: Sequence[Type], value: object, items: list[object] | None, operator: str, is_any: bool
+) -> bool | None:
     return _quantified(operator, is_any=is_any)(types, value, items)
 
 
@@ -670,7 +674,7 @@ def _write_bool(value: bool) -> str:
 
 
 def _to_text(
-    types: Sequence[Type], items: list[Any] | None, separator: str | None, null_text: str | None = None
+    types: Sequence[Type], items: list[object] | None, separator: str | None, null_text: str | None = None
 ) -> str | None:
     if items is None or separator is None:
         return None

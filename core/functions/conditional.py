@@ -3,45 +3,47 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import TypeVar
 
 from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported, NotNullViolation
 from phantomdb.core.functions.properties import Digits, Operation
-from phantomdb.core.functions.registry import FunctionKind, Like, Overload, register
+from phantomdb.core.functions.registry import DuckDBSql, FunctionKind, Like, Overload, register
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type
 from phantomdb.core.values.ordering import sort_key
 
+T = TypeVar("T")
 
-def _coalesce(*values: Any) -> Any:
+
+def _coalesce(*values: T | None) -> T | None:
     return next((value for value in values if value is not None), None)
 
 
-def _nullif(types: Sequence[Type], value: Any, other: Any) -> Any:
+def _nullif(types: Sequence[Type], value: T | None, other: T | None) -> T | None:
     if value is None or other is None:
         return value
     key = sort_key(types[0].for_equality)
     return None if key(value) == key(other) else value
 
 
-def _first_equal(types: Sequence[Type], value: Any, *others: Any) -> int:
+def _first_equal(types: Sequence[Type], value: object, *others: object) -> int:
     return next(
         (place for place, other in enumerate(others) if value is not None and _nullif(types, value, other) is None),
         len(others),
     )
 
 
-def _greatest(types: Sequence[Type], *values: Any) -> Any:
+def _greatest(types: Sequence[Type], *values: T | None) -> T | None:
     there = [value for value in values if value is not None]
     return max(there, key=sort_key(types[0])) if there else None
 
 
-def _least(types: Sequence[Type], *values: Any) -> Any:
+def _least(types: Sequence[Type], *values: T | None) -> T | None:
     there = [value for value in values if value is not None]
     return min(there, key=sort_key(types[0])) if there else None
 
 
-def _under_condition(value: Any, holds: bool | None, message: str) -> Any:
+def _under_condition(value: T, holds: bool | None, message: str) -> T:
     if holds is not False:
         return value
     raise (NotNullViolation if value is None else CheckViolation)(message)
@@ -54,7 +56,7 @@ def _is_ordered_alike(types: Sequence[Type]) -> bool:
     )
 
 
-def _call(name: str) -> Any:
+def _call(name: str) -> DuckDBSql:
     def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         return f"{name}({', '.join(arguments)})" if _is_ordered_alike(types) else None
 
@@ -65,7 +67,7 @@ def _coalesce_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Typ
     return f"coalesce({', '.join(arguments)})"
 
 
-def _count_sql(test: str) -> Any:
+def _count_sql(test: str) -> DuckDBSql:
     def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return "(" + " + ".join(f"CAST(({argument}) {test} AS INTEGER)" for argument in arguments) + ")"
 

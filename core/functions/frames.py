@@ -55,7 +55,7 @@ def shift_of(type_: Type) -> Shift:
 
 
 def _of_numbers(number: Callable[[Any], Any], add: Callable[[Any, Any], Any], key: Key) -> Shift:
-    def limit(value: Any, offset: Any, sign: int, is_upper: bool) -> Any:
+    def limit(value: object, offset: Any, sign: int, is_upper: bool) -> object:
         if offset == math.inf and value == -sign * math.inf:  # infinitely far from infinity is any number
             return key(number(math.inf if is_upper else -math.inf))
         offset = number(offset)

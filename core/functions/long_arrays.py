@@ -8,38 +8,38 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from threading import local
-from typing import Any
+from typing import Any, TypeVar
 
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values.ordering import same
+from phantomdb.core.values.ordering import Key, same
+
+T = TypeVar("T")
 
 LONG_ARRAY = 20  # arrays of this length or more get an index
 _CACHED_MAX = 4  # arrays per thread
 
-Key = Callable[[Any], Any]
-
 
 class _Cache(local):
     def __init__(self) -> None:
-        self.by_array: Bounded[tuple[int, Any], tuple[list[Any], Key, Any]] = Bounded(_CACHED_MAX)
+        self.by_array: Bounded[tuple[int, object], tuple[Sequence[object], Key, object]] = Bounded(_CACHED_MAX)
 
 
 _cache = _Cache()
-_ABSENT: Any = object()
+_ABSENT = object()
 
 
-def _cached(items: list[Any], key: Key, make: Callable[[list[Any], Key], Any]) -> Any:
+def _cached(items: Sequence[object], key: Key, make: Callable[[Sequence[object], Key], object]) -> Any:
     """The index that `make` built of this very list; _ABSENT: there is none yet."""
     array, by, index = _cache.by_array.get((id(items), make), (None, None, _ABSENT))
     return index if array is items and by is key else _ABSENT
 
 
-def _store(items: list[Any], key: Key, make: Callable[[list[Any], Key], Any], index: Any) -> Any:
+def _store(items: Sequence[object], key: Key, make: Callable[[Sequence[object], Key], object], index: T) -> T:
     _cache.by_array.put((id(items), make), (items, key, index))
     return index
 
 
-def _elements(items: list[Any], key: Key) -> Collection[Any]:
+def _elements(items: Sequence[object], key: Key) -> Collection[object]:
     keys = [None if item is None else key(item) for item in items]
     try:
         return frozenset(keys)
@@ -47,8 +47,8 @@ def _elements(items: list[Any], key: Key) -> Collection[Any]:
         return keys
 
 
-def _positions(items: list[Any], key: Key) -> dict[Any, list[int]] | None:
-    positions: dict[Any, list[int]] = {}
+def _positions(items: Sequence[object], key: Key) -> dict[object, list[int]] | None:
+    positions: dict[object, list[int]] = {}
     try:
         for position, item in enumerate(items, 1):
             positions.setdefault(None if item is None else key(item), []).append(position)
@@ -57,15 +57,15 @@ def _positions(items: list[Any], key: Key) -> dict[Any, list[int]] | None:
     return positions
 
 
-def elements(items: list[Any], key: Key) -> Collection[Any]:
+def elements(items: Sequence[object], key: Key) -> Collection[object]:
     """The sort keys of the elements, for `in`; a set if the array is long."""
     if len(items) < LONG_ARRAY:
         return items if key is same else [None if item is None else key(item) for item in items]
-    keys: Collection[Any] = _cached(items, key, _elements)
+    keys: Collection[object] = _cached(items, key, _elements)
     return _store(items, key, _elements, _elements(items, key)) if keys is _ABSENT else keys
 
 
-def has_all(items: list[Any], wanted: list[Any], key: Key, *, is_null_equal: bool = False) -> bool:
+def has_all(items: Sequence[object], wanted: Sequence[object], key: Key, *, is_null_equal: bool = False) -> bool:
     sought = elements(wanted, key)
     if None in sought and not is_null_equal:
         return False
@@ -75,13 +75,13 @@ def has_all(items: list[Any], wanted: list[Any], key: Key, *, is_null_equal: boo
     return all(map(there.__contains__, sought))
 
 
-def has_any(items: list[Any], wanted: list[Any], key: Key, *, is_null_equal: bool = False) -> bool:
+def has_any(items: Sequence[object], wanted: Sequence[object], key: Key, *, is_null_equal: bool = False) -> bool:
     some, others = sorted((items, wanted), key=len)
     there = elements(others, key)
     return any(item in there and (is_null_equal or item is not None) for item in elements(some, key))
 
 
-def positions_of(items: list[Any], wanted: Any, key: Key) -> Sequence[int] | None:
+def positions_of(items: Sequence[object], wanted: object, key: Key) -> Sequence[int] | None:
     """The positions of an element, from 1, in order. None: the array is short, or this is its first lookup, for which
     an index does not pay."""
     if len(items) < LONG_ARRAY:

@@ -36,8 +36,8 @@ _SUMMARIES = {
 }
 
 
-def _compare(compare: Callable[[Any, Any], bool]) -> Callable[[Sequence[Type]], Callable[[Any, Any], bool]]:
-    def for_types(types: Sequence[Type]) -> Callable[[Any, Any], bool]:
+def _compare(compare: Callable[[Any, Any], bool]) -> Callable[[Sequence[Type]], Callable[[object, object], bool]]:
+    def for_types(types: Sequence[Type]) -> Callable[[object, object], bool]:
         if is_plain(types[0]) and is_plain(types[1]):
             return compare
         key = sort_key(types[0])
@@ -148,14 +148,14 @@ for _name, _test, _duckdb_sql in (
     _scalar(_name, (BOOL,), _test, _duckdb_sql, is_strict=False, summary=_summary, operation=_operation)
 
 
-def _differ(types: Sequence[Type], left: Any, right: Any) -> bool:
+def _differ(types: Sequence[Type], left: object, right: object) -> bool:
     if left is None or right is None:
         return left is not right
     key = sort_key(types[0].for_equality)
     return bool(key(left) != key(right))
 
 
-def _agree(types: Sequence[Type], left: Any, right: Any) -> bool:
+def _agree(types: Sequence[Type], left: object, right: object) -> bool:
     return not _differ(types, left, right)
 
 
@@ -184,7 +184,7 @@ _scalar(
 # ---- in, between
 
 
-def _in(types: Sequence[Type], value: Any, *others: Any) -> bool | None:
+def _in(types: Sequence[Type], value: object, *others: object) -> bool | None:
     if value is None:
         return None if others else False
     key = sort_key(types[0].for_equality)
@@ -203,14 +203,14 @@ def _in_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> s
     return f"({arguments[0]} IN ({', '.join(arguments[1:])}))"
 
 
-def _between(types: Sequence[Type], value: Any, low: Any, high: Any) -> bool | None:
+def _between(types: Sequence[Type], value: object, low: object, high: object) -> bool | None:
     key = sort_key(types[0])
     above = None if value is None or low is None else key(value) >= key(low)
     below = None if value is None or high is None else key(value) <= key(high)
     return _and(above, below)
 
 
-def _between_symmetric(types: Sequence[Type], value: Any, low: Any, high: Any) -> bool | None:
+def _between_symmetric(types: Sequence[Type], value: object, low: object, high: object) -> bool | None:
     return _or(_between(types, value, low, high), _between(types, value, high, low))
 
 

@@ -190,7 +190,7 @@ def scalar(
     name: str,
     arguments: tuple[Pattern, ...],
     result: Pattern | Callable[[Sequence[Type]], Type],
-    python: Callable[..., Any],
+    python: Callable[..., object],
     duckdb: DuckDBSql | None = None,
     summary: str = "",
     **properties: Any,

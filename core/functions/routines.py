@@ -30,16 +30,16 @@ def _routines() -> context.Routines:
     return routines
 
 
-def _caller(types: Sequence[Type]) -> Callable[..., Any]:
+def _caller(types: Sequence[Type]) -> Callable[..., object]:
     own_types = types[2:]
 
-    def call(function: int, may_write: bool, _type: None, *arguments: Any) -> Any:
+    def call(function: int, may_write: bool, _type: None, *arguments: object) -> object:
         return _routines().call(function, arguments, may_write, None, own_types)
 
     return call
 
 
-def _rows(types: Sequence[Type], function: int, may_write: bool, _type: None, *arguments: Any) -> Any:
+def _rows(types: Sequence[Type], function: int, may_write: bool, _type: None, *arguments: object) -> object:
     return _routines().call(function, arguments, may_write, types[2].parts, types[2:])
 
 
@@ -47,7 +47,7 @@ def _columns(row: Type) -> tuple[tuple[str, Type], ...]:
     return tuple([(f"column{number}", part) for number, part in enumerate(row.parts, 1)])
 
 
-def _transition_rows(are_new: bool, _type: None) -> Any:
+def _transition_rows(are_new: bool, _type: None) -> object:
     routines: Any = _routines()  # those of a session, since only the body of a trigger names such a table
     return routines.transition_rows(are_new)
 
@@ -61,24 +61,24 @@ class _Fold:
     def __init__(self, types: Sequence[Type], function: int, may_write: bool, is_moving: bool) -> None:
         self._types, self._function, self._may_write, self._is_moving = types[2:], function, may_write, is_moving
         self._state: object = None
-        self._waiting: list[tuple[Any, ...]] = []
+        self._waiting: list[tuple[object, ...]] = []
 
-    def add(self, *values: Any) -> None:
+    def add(self, *values: object) -> None:
         self._waiting.append(values[3:])
         if len(self._waiting) >= FOLDED_ROWS:
             self._run("add")
 
-    def remove(self, *values: Any) -> bool:
+    def remove(self, *values: object) -> bool:
         """Takes the oldest row out of the state. False: the aggregate cannot, and the state is of no further use."""
         if self._waiting:
             self._run("add")
         self._waiting.append(values[3:])
         return bool(self._run("remove"))
 
-    def result(self) -> Any:
+    def result(self) -> object:
         return self._run("finish")
 
-    def _run(self, action: str) -> Any:
+    def _run(self, action: str) -> object:
         arguments, self._waiting = (self._state, self._waiting, action, self._is_moving), []
         self._state, value = _routines().call(self._function, arguments, self._may_write, None, self._types)
         return value

@@ -4,7 +4,6 @@ them, and so does Builder.rank(). The vector executor uses "sorted by rank"."""
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.types.keys import part_key
@@ -14,29 +13,29 @@ from phantomdb.core.values.casts import cast, to_text
 _SIZE_BYTES = 4
 
 
-def _sort_key(types: Sequence[Type], value: Any) -> bytes:
+def _sort_key(types: Sequence[Type], value: object) -> bytes:
     return part_key(types[0])(value)
 
 
-def _sort_keys(types: Sequence[Type], items: list[Any]) -> list[bytes | None]:
+def _sort_keys(types: Sequence[Type], items: list[object]) -> list[bytes | None]:
     assert types[0].element is not None
     key = part_key(types[0].element)
     return [None if item is None else key(item) for item in items]
 
 
-def _key_and_text(types: Sequence[Type], value: Any) -> bytes:
+def _key_and_text(types: Sequence[Type], value: object) -> bytes:
     text = to_text(value, types[0]).encode()
     return _sort_key(types, value) + text + len(text).to_bytes(_SIZE_BYTES, "big")
 
 
-def _value_of_key(types: Sequence[Type], data: bytes | None, _null: None) -> Any:
+def _value_of_key(types: Sequence[Type], data: bytes | None, _null: None) -> object:
     if data is None:
         return None
     size = int.from_bytes(data[-_SIZE_BYTES:], "big")
     return cast(data[-_SIZE_BYTES - size : -_SIZE_BYTES].decode(), TEXT, types[1])
 
 
-def _sorted(types: Sequence[Type], items: list[Any], is_descending: bool, nulls_first: bool) -> list[Any]:
+def _sorted(types: Sequence[Type], items: list[object], is_descending: bool, nulls_first: bool) -> list[object]:
     assert types[0].element is not None
     values = sorted([item for item in items if item is not None], key=part_key(types[0].element), reverse=is_descending)
     nulls = [None] * (len(items) - len(values))

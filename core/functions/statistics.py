@@ -245,27 +245,27 @@ class _Sorted:
     """`fraction` is one number or a list; the values come sorted."""
 
     def __init__(self) -> None:
-        self.fraction: Any = None
-        self.values: list[Any] = []
+        self.fraction: float | list[float | None] | None = None
+        self.values: list[object] = []
 
-    def add(self, fraction: Any, value: Any) -> None:
+    def add(self, fraction: float | list[float | None] | None, value: object) -> None:
         self.fraction = fraction
         if value is not None:
             self.values.append(value)
 
-    def result(self) -> Any:
+    def result(self) -> object:
         if not self.values or self.fraction is None:
             return None
         if isinstance(self.fraction, list):
             return [None if fraction is None else self.pick(_check(fraction)) for fraction in self.fraction]
         return self.pick(_check(self.fraction))
 
-    def pick(self, fraction: float) -> Any:
+    def pick(self, fraction: float) -> object:
         raise NotImplementedError
 
 
 class ContinuousPercentile(_Sorted):
-    def pick(self, fraction: float) -> Any:
+    def pick(self, fraction: float) -> object:
         position = fraction * (len(self.values) - 1)
         below = math.floor(position)
         above = math.ceil(position)
@@ -273,7 +273,7 @@ class ContinuousPercentile(_Sorted):
 
 
 class DiscretePercentile(_Sorted):
-    def pick(self, fraction: float) -> Any:
+    def pick(self, fraction: float) -> object:
         return self.values[max(math.ceil(fraction * len(self.values)) - 1, 0)]
 
 
@@ -284,7 +284,7 @@ class Mode:
         self.key = sort_key(types[0])
         self.runs: list[list[Any]] = []  # [key, value, count]
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if value is None:
             return
         key = self.key(value)
@@ -293,7 +293,7 @@ class Mode:
         else:
             self.runs.append([key, value, 1])
 
-    def result(self) -> Any:
+    def result(self) -> object:
         return max(self.runs, key=lambda run: run[2])[1] if self.runs else None
 
 

@@ -7,8 +7,6 @@ with member({"a": 1}, {b,0}, 2)       {"a": 1, "b": [2]}     a number creates an
 
 from __future__ import annotations
 
-from typing import Any
-
 from phantomdb.core.errors.statements import ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed
 from phantomdb.core.functions.arrays import MAX_ITEMS, TEXTS
 from phantomdb.core.functions.json.documents import inner
@@ -16,11 +14,13 @@ from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.values import INT, JSON
 
 
-def _with_element(items: list[Any] | None, index: int | None, item: Any) -> list[Any]:
+def _with_element(items: list[object] | None, index: int | None, item: object) -> list[object]:
     return _with_slice(items, index, index, [item])
 
 
-def _with_slice(items: list[Any] | None, low: int | None, high: int | None, part: list[Any] | None) -> list[Any]:
+def _with_slice(
+    items: list[object] | None, low: int | None, high: int | None, part: list[object] | None
+) -> list[object]:
     if low is None or high is None:
         raise NullValueNotAllowed("array subscript in assignment must not be null")
     if part is None:  # as in PostgreSQL, this assigns nothing
@@ -35,13 +35,13 @@ def _with_slice(items: list[Any] | None, low: int | None, high: int | None, part
     return result
 
 
-def _with_member(document: Any, path: list[str | None], value: Any) -> Any:
+def _with_member(document: object, path: list[str | None], value: object) -> object:
     if any(key is None for key in path):
         raise NullValueNotAllowed("jsonb subscript in assignment must not be null")
     return _set(inner(document), [key or "" for key in path], inner(value))
 
 
-def _set(document: Any, path: list[str], value: Any) -> Any:
+def _set(document: object, path: list[str], value: object) -> object:
     if not path:
         return value
     key, *rest = path

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 from decimal import Decimal
 from itertools import zip_longest
-from typing import Any
+from typing import Any, TypeVar
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
@@ -33,6 +33,8 @@ from phantomdb.core.values import BIGINT, BOOL, INT, INTERVAL, NUMERIC, TEXT, TI
 from phantomdb.core.values.numbers import EXACT
 from phantomdb.core.values.ordering import interval_key
 
+Step = TypeVar("Step", Decimal, datetime)
+
 _NOT_ZERO = pattern(r"\(?-?[1-9]\d*\)?")
 
 
@@ -40,7 +42,7 @@ def _table(
     name: str,
     arguments: tuple[Pattern, ...],
     result: Pattern | Callable[[Sequence[Type]], Type],
-    python: Callable[..., Iterable[Any]],
+    python: Callable[..., Iterable[object]],
     duckdb: DuckDBSql | None,
     summary: str,
     **more: Any,
@@ -77,7 +79,7 @@ def _numbers(start: Decimal, stop: Decimal, step: Decimal = Decimal(1)) -> Itera
     return _steps(start, stop, lambda value: EXACT.add(value, step), is_up=step > 0)
 
 
-def _steps(start: Any, stop: Any, following: Callable[[Any], Any], *, is_up: bool) -> Iterator[Any]:
+def _steps(start: Step, stop: Step, following: Callable[[Step], Step], *, is_up: bool) -> Iterator[Step]:
     value = start
     while value <= stop if is_up else value >= stop:
         yield value
@@ -148,7 +150,7 @@ _table(
 # ---- arrays
 
 
-def _unnest(types: Sequence[Type], items: list[Any]) -> Iterable[Any]:
+def _unnest(types: Sequence[Type], items: list[object]) -> Iterable[object]:
     return flat(items, types[0])
 
 
@@ -159,7 +161,7 @@ def _unnest_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) 
     return text
 
 
-def _unnest_all(types: Sequence[Type], *arrays: list[Any] | None) -> Iterable[tuple[Any, ...]]:
+def _unnest_all(types: Sequence[Type], *arrays: list[object] | None) -> Iterable[tuple[object, ...]]:
     return zip_longest(*(flat(items or [], type_) for items, type_ in zip(arrays, types, strict=True)))
 
 
@@ -167,7 +169,7 @@ def _unnested_columns(types: Sequence[Type]) -> tuple[tuple[str, Type], ...] | N
     return tuple(("unnest", base_type(type_)) for type_ in types) if all(type_.element for type_ in types) else None
 
 
-def _subscripts(types: Sequence[Type], items: list[Any], dimension: int, is_backward: bool = False) -> Iterable[int]:
+def _subscripts(types: Sequence[Type], items: list[object], dimension: int, is_backward: bool = False) -> Iterable[int]:
     sizes = lengths(items, types[0])
     if not 1 <= dimension <= len(sizes):
         return range(0)

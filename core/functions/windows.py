@@ -26,8 +26,8 @@ Frames = Sequence[Sequence[int]]
 def _window(
     name: str,
     arguments: tuple[Pattern, ...],
-    result: Any,
-    python: Callable[..., list[Any]],
+    result: Pattern | Callable[[Sequence[Type]], Type],
+    python: Callable[..., Sequence[object]],
     duckdb: DuckDBSql,
     summary: str,
     optional: int = 0,
@@ -89,9 +89,9 @@ def _ntile(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[int | No
     return tiles
 
 
-def _shifted(sign: int) -> Callable[[Rows, Sequence[int], Frames], list[Any]]:
-    def compute(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[Any]:
-        values: list[Any] = []
+def _shifted(sign: int) -> Callable[[Rows, Sequence[int], Frames], list[object]]:
+    def compute(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[object]:
+        values: list[object] = []
         for index, (_, *more) in enumerate(rows):
             offset = more[0] if more else 1
             other = None if offset is None else index + sign * offset
@@ -106,15 +106,15 @@ def _shifted(sign: int) -> Callable[[Rows, Sequence[int], Frames], list[Any]]:
     return compute
 
 
-def _first_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[Any]:
+def _first_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[object]:
     return [rows[frame[0]][0] if frame else None for frame in frames]
 
 
-def _last_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[Any]:
+def _last_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[object]:
     return [rows[frame[-1]][0] if frame else None for frame in frames]
 
 
-def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[Any]:
+def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[object]:
     values = []
     for (_, n), frame in zip(rows, frames, strict=True):
         if n is not None and n <= 0:

@@ -177,7 +177,7 @@ def _conversion(type_: Type, recorded: str) -> Callable[[Any], Any] | None:
         return _without_blanks if type_.is_padded else None
     key = key_of(type_) if recorded == key_format(type_) else None
 
-    def sort_key(value: Any) -> bytes:
+    def sort_key(value: object) -> bytes:
         if type(value) is SortKey:
             return bytes(value)
         if key is None:
@@ -190,7 +190,7 @@ def _conversion(type_: Type, recorded: str) -> Callable[[Any], Any] | None:
     return sort_key
 
 
-def _without_blanks(text: Any) -> Any:
+def _without_blanks(text: object) -> object:
     """The trailing blanks of character(n) are not significant."""
     return text.rstrip(" ") if isinstance(text, str) else text
 

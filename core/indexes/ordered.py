@@ -188,7 +188,7 @@ def _elements(value: Any) -> list[Any]:
     return [None if item is JSON_NULL else item for item in value] or [None]
 
 
-def value_at(document: Any, path: Sequence[str | int]) -> Any:
+def value_at(document: object, path: Sequence[str | int]) -> Any:
     """The value at `path`; None if it is missing or null. A name applied to an array selects from each object in it,
     and the result is an array."""
     for depth, step in enumerate(path):

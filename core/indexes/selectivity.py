@@ -101,7 +101,7 @@ def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
         return BOUND_FRACTION
 
 
-def _slices_below(histogram: Sequence[Any], key: Callable[[Any], Any], value: Any) -> float:
+def _slices_below(histogram: Sequence[object], key: Callable[[Any], Any], value: object) -> float:
     """The number of histogram slices below a value, with a fraction for the slice that contains it."""
     at = key(value)
     first = bisect_left(histogram, at, key=key)
@@ -117,7 +117,7 @@ def _slices_below(histogram: Sequence[Any], key: Callable[[Any], Any], value: An
 
 def fraction_of_rest(conditions: list[plan.Expression], terms: list[KeyTerm], columns: StatisticsOfColumn) -> float:
     """The fraction of the rows read that meet all `conditions`. `terms` has the terms of some of these."""
-    by_condition: Mapping[int, Any] = {id(term.condition): term for term in terms}
+    by_condition: Mapping[int, KeyTerm] = {id(term.condition): term for term in terms}
     fraction = 1.0
     for condition in conditions:
         term = by_condition.get(id(condition))

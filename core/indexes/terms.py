@@ -20,7 +20,7 @@ import json
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from decimal import Decimal
-from typing import Any
+from typing import Any, NoReturn
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -300,7 +300,7 @@ def _local_range(
             yield KeyTerm(condition, stored_expression(column, sources), bound_operator, bound, exact=False)
 
 
-def _sample_value(item: plan.Expression) -> Any:
+def _sample_value(item: plan.Expression) -> object:
     """The value of a literal, or True in place of a parameter that cannot be a document; None: it may be anything."""
     while isinstance(item, plan.Cast) and item.type.kind is Kind.ANY:
         item = item.argument
@@ -390,7 +390,7 @@ def _has_elements(
     yield KeyTerm(condition, plan.Column(ANY, source.stored), "=", value, source.path, is_element=True, exact=False)
 
 
-def _members(value: Any, path: tuple[str | int, ...]) -> Iterator[tuple[tuple[str | int, ...], Any, bool]]:
+def _members(value: object, path: tuple[str | int, ...]) -> Iterator[tuple[tuple[str | int, ...], Any, bool]]:
     """(path, value, is it an element of an array there) for scalars that every document containing `value` has."""
     if isinstance(value, dict):
         for name, inner in value.items():
@@ -427,7 +427,7 @@ def stored_expression(expression: plan.Expression, sources: Sources) -> plan.Exp
     if isinstance(expression, plan.Column) and isinstance(source := sources.get(expression.id), int):
         return plan.Column(expression.type, source)
 
-    def stored(part: Any, _: bool) -> plan.Expression | None:
+    def stored(part: plan.Part, _: bool) -> plan.Expression | None:
         if not isinstance(part, plan.Column) or part.id not in sources:
             return None
         source = sources[part.id]
@@ -547,7 +547,7 @@ def document_values(value: Any, is_text: bool) -> list[Any]:
     return [item for item in values if item is not None and item is not JSON_NULL and _has_key(item)]
 
 
-def _scalars_written_as(text: str) -> Iterator[Any]:
+def _scalars_written_as(text: str) -> Iterator[object]:
     """The values of a program's document that JSON lacks, and may write as this string."""
     if not _OF_A_SCALAR.match(text):
         return
@@ -558,7 +558,7 @@ def _scalars_written_as(text: str) -> Iterator[Any]:
             yield caster(TEXT, type_)(text)
 
 
-def _refused(name: str) -> Any:
+def _refused(name: str) -> NoReturn:
     raise ValueError(name)
 
 

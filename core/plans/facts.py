@@ -53,7 +53,7 @@ class Facts(Struct, eq=False, gc=False):  # it holds only numbers, and a cached 
 NOTHING = Facts(_NONE, 0)
 _OF_NULL = Facts(_NONE, NULL)
 _OF_PARAMETER = Facts(_NONE, PARAMETER)
-_keep: Callable[[Any, Facts], None] = vars(plan.Part)["facts"].__set__  # plans are frozen
+_keep: Callable[[plan.Part, Facts], None] = vars(plan.Part)["facts"].__set__  # plans are frozen
 
 
 def facts(part: plan.Part) -> Facts:
@@ -106,11 +106,11 @@ def has_guarded_subquery(tree: plan.Part) -> bool:
     )
 
 
-def _of_literal(literal: Any) -> Facts:
+def _of_literal(literal: plan.Literal) -> Facts:
     return _OF_NULL if literal.value is None else NOTHING
 
 
-def _of_column(column: Any) -> Facts:
+def _of_column(column: plan.Column) -> Facts:
     return Facts(frozenset((column.id,)), 0)
 
 
@@ -125,7 +125,7 @@ def writes_in_zone(result: Type, arguments: Iterable[Type]) -> bool:
     return any(not type_.is_text and not is_immutable_cast(type_, TEXT) for type_ in arguments)
 
 
-def _of_call(call: Any) -> Facts:
+def _of_call(call: plan.Call) -> Facts:
     overload = call.overload
     volatility = overload.volatility
     traits = (
@@ -179,19 +179,19 @@ def _of_python(call: Any) -> int:
     return CONTEXT | ROUTINE | (BATCHES if declaration.is_for_any_thread else RECORD)
 
 
-def _of_cast(cast: Any) -> Facts:
+def _of_cast(cast: plan.Cast) -> Facts:
     argument_facts = facts(cast.argument)
     if is_immutable_cast(cast.argument.type, cast.type):
         return argument_facts
     return Facts(argument_facts.columns, argument_facts.traits | CONTEXT)
 
 
-def _of_field(field: Any) -> Facts:
+def _of_field(field: plan.Field) -> Facts:
     document_facts = facts(field.document)
     return Facts(document_facts.columns, document_facts.traits | FIELD)
 
 
-def _of_subquery(subquery: Any) -> Facts:
+def _of_subquery(subquery: plan.Subquery) -> Facts:
     plan_facts = facts(subquery.plan)
     columns, traits = plan_facts.columns, plan_facts.traits | SUBQUERY
     if subquery.kind is not plan.SubqueryKind.SCALAR:
@@ -202,7 +202,7 @@ def _of_subquery(subquery: Any) -> Facts:
     return Facts(columns, traits)
 
 
-def _of_scan(scan: Any) -> Facts:
+def _of_scan(scan: plan.Scan) -> Facts:
     created = frozenset([item.column.id for item in scan.columns])
     traits = 0
     for item in scan.columns:
@@ -213,14 +213,14 @@ def _of_scan(scan: Any) -> Facts:
     return Facts(facts(scan.as_of).columns, traits | ELSEWHERE, created)
 
 
-def _of_filter(node: Any) -> Facts:
+def _of_filter(node: plan.Filter) -> Facts:
     below, condition_facts = facts(node.input), facts(node.condition)
     return Facts(
         (condition_facts.columns | below.columns) - below.created, condition_facts.traits | below.traits, below.created
     )
 
 
-def _of_project(node: Any) -> Facts:
+def _of_project(node: plan.Project) -> Facts:
     below = facts(node.input)
     traits = below.traits
     columns = set(below.columns)
@@ -233,17 +233,17 @@ def _of_project(node: Any) -> Facts:
     )
 
 
-def _of_aggregate(node: Any) -> Facts:
+def _of_aggregate(node: plan.Aggregate) -> Facts:
     below = _above(node.input, [item.expression for item in (*node.keys, *node.aggregates)])
     created = below.created.union([column.id for column in outputs(node)])
     return Facts(below.columns - created, below.traits, created)
 
 
-def _of_sort(node: Any) -> Facts:
+def _of_sort(node: plan.Sort) -> Facts:
     return _above(node.input, [key.expression for key in node.keys])
 
 
-def _of_limit(node: Any) -> Facts:
+def _of_limit(node: plan.Limit) -> Facts:
     bounds = [part for part in (node.count, node.offset) if part is not None]
     limited = _above(node.input, bounds)
     if any(facts(part).columns for part in bounds):  # the vector executor takes no bound from an outer row
@@ -251,12 +251,12 @@ def _of_limit(node: Any) -> Facts:
     return limited
 
 
-def _of_common_scan(scan: Any) -> Facts:
+def _of_common_scan(scan: plan.CommonScan) -> Facts:
     traits = COMMON | (LOCKS if scan.is_locking else 0)
     return Facts(frozenset(scan.outer), traits, frozenset([column.id for column in scan.columns]))
 
 
-def _of_modify(node: Any) -> Facts:
+def _of_modify(node: plan.Modify) -> Facts:
     traits = _of_parts(node.change).traits | MODIFIES | RECORD | VOLATILE
     return Facts(_NONE, traits, frozenset([column.id for column in created_columns(node)]))
 
@@ -271,7 +271,7 @@ def _above(source: plan.Node, expressions: list[plan.Expression]) -> Facts:
     return Facts(columns - below.created, traits, below.created)
 
 
-def _of_join(node: Any) -> Facts:
+def _of_join(node: plan.Join) -> Facts:
     left, right = facts(node.left), facts(node.right)
     on = NOTHING if node.condition is None else facts(node.condition)
     created = left.created | right.created

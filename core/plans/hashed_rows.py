@@ -8,14 +8,13 @@ Neither can be a semi-join, and comparing each row with each would take quadrati
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.values import Type, Value
 from phantomdb.core.values.ordering import row_key
 
 Row = Sequence[Value]
-Keys = tuple[Any, ...]  # of the values of a row; None for NULL
+Keys = tuple[object, ...]  # of the values of a row; None for NULL
 
 
 class _HashedRows:

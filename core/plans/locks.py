@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -52,7 +51,7 @@ def with_keys(node: plan.Node, new_lock: NewLock) -> tuple[plan.Node, list[plan.
 def carrying(node: plan.Node, locks: Sequence[plan.RowLock]) -> plan.Node:
     """The node with projections that hand on the keys of the locks, which a node inside it gives."""
 
-    def widened(part: Any) -> Any:
+    def widened(part: plan.Part) -> plan.Part:
         if not isinstance(part, plan.Project):
             return part
         dropped = set(outputs(part.input)) - set(outputs(part))

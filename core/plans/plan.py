@@ -78,7 +78,7 @@ class Calling:
         return self
 
 
-_keep_overload: Callable[[Any, Overload], None] = vars(Part)["_overload"].__set__  # plans are frozen
+_keep_overload: Callable[[Calling, Overload], None] = vars(Part)["_overload"].__set__  # plans are frozen
 
 
 # -------------------------------------------------------------------- expressions

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
@@ -27,7 +25,7 @@ def _without_steps(steps: plan.Steps) -> plan.Statement:
     tables: list[plan.CommonTable] = []
     values: dict[int, plan.Subquery] = {}  # by the index of the parameter
 
-    def with_value(part: Any) -> Any:
+    def with_value(part: plan.Part) -> plan.Part:
         if not isinstance(part, plan.Parameter) or part.index not in values:
             return part
         return replace(values[part.index], type=part.type)

@@ -46,7 +46,7 @@ class _PartNames(dict[type, tuple[str, ...]]):
 _PART_NAMES = _PartNames()
 
 
-def transform(tree: T, function: Callable[[Any], Any]) -> T:
+def transform(tree: T, function: Callable[[Any], object]) -> T:
     """`tree` with `function` applied to every expression and node in it, from the leaves up."""
 
     def changed(part: Any) -> Any:
@@ -93,7 +93,9 @@ def chain(call: plan.Call) -> list[plan.Expression]:
     return terms
 
 
-def with_operands(call: plan.Call, first: Any, function: Callable[[Any], Any]) -> plan.Call:
+def with_operands(
+    call: plan.Call, first: plan.Expression | None, function: Callable[[plan.Expression], plan.Expression]
+) -> plan.Call:
     """`call` with `first` as its first argument, unless that is None, and `function` applied to the others."""
     arguments = call.arguments if first is None else call.arguments[1:]
     operands = tuple(map(function, arguments))
@@ -138,7 +140,7 @@ def walk(tree: Any) -> Iterator[Any]:
                 waiting.append(getattr(part, name))
 
 
-def columns_of(tree: Any) -> set[int]:
+def columns_of(tree: object) -> set[int]:
     """The ids of all columns in `tree`, whether it reads or creates them."""
     return {part.id for part in walk(tree) if isinstance(part, plan.Column)}
 
@@ -224,7 +226,7 @@ def created_columns(node: plan.Node) -> tuple[plan.Column, ...]:
     return outputs(node)
 
 
-def substitute(tree: T, function: Callable[[Any, bool], Any]) -> T:
+def substitute(tree: T, function: Callable[[Any, bool], object]) -> T:
     """Rewrites `tree` from the top down. A result of `function(part, inside)` other than None replaces the part and is
     not searched further. `inside`: the part belongs to a subquery of the expression."""
     result: T = _substitute(function, False, tree)
@@ -257,7 +259,7 @@ def apart_from_changes(
     """`function(tree)`, for which each Modify is a leaf, and with `of_change` applied to the change of each."""
     changes: dict[int, tuple[plan.Node, plan.Modify]] = {}  # by the id of the leaf, which the value keeps alive
 
-    def detached(part: Any) -> Any:
+    def detached(part: plan.Part) -> plan.Part:
         if not isinstance(part, plan.Modify):
             return part
         leaf = plan.Values(outputs(part), ())
@@ -275,7 +277,7 @@ def renumbered(
     columns: dict[int, plan.Column] = {}
     tables: dict[int, int] = {}
 
-    def fresh(part: Any) -> Any:
+    def fresh(part: plan.Part) -> plan.Part:
         if isinstance(part, plan.Column):
             if part.id not in columns:
                 columns[part.id] = new_column(part.type, part.name)

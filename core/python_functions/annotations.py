@@ -144,7 +144,7 @@ def hint_of(annotation: object) -> Hint:
     return Hint(type_, takes_null=type_ == v.ANY, is_timedelta=annotation is datetime.timedelta)
 
 
-def _signature(function: Callable[..., Any]) -> inspect.Signature | None:
+def _signature(function: Callable[..., object]) -> inspect.Signature | None:
     """None: the function is written in C, and does not tell."""
     try:
         return inspect.signature(function, eval_str=True)
@@ -157,7 +157,7 @@ def _signature(function: Callable[..., Any]) -> inspect.Signature | None:
 
 
 def parameters_of(
-    function: Callable[..., Any], given: Sequence[object] | None, *, is_method: bool = False
+    function: Callable[..., object], given: Sequence[object] | None, *, is_method: bool = False
 ) -> Parameters:
     """`given` replaces the annotations. `is_method`: the first parameter is self. May raise InvalidArgument."""
     if isinstance(given, str | type):
@@ -180,7 +180,7 @@ def parameters_of(
     return Parameters(tuple(named), rest)
 
 
-def returned_by(function: Callable[..., Any]) -> object:
+def returned_by(function: Callable[..., object]) -> object:
     """The annotation of the result."""
     signature = _signature(function)
     return MISSING if signature is None else signature.return_annotation

@@ -12,7 +12,7 @@ from phantomdb.core.query.vector.arrow.values import arrow_type
 from phantomdb.core.values import Type
 
 
-def arrays_of_rows(rows: Sequence[Sequence[Any]], types: Sequence[Type]) -> list[pa.Array]:
+def arrays_of_rows(rows: Sequence[Sequence[object]], types: Sequence[Type]) -> list[pa.Array]:
     return [pa.array(column, arrow_type(type_)) for column, type_ in zip(zip(*rows, strict=True), types, strict=True)]
 
 

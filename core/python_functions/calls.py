@@ -115,7 +115,7 @@ def registered(declaration: Declaration, types: Sequence[Type], running: Stateme
 
 
 def _invoker(
-    function: PythonFunction, target: Callable[..., Any], types: Sequence[Type], result: Type | None
+    function: PythonFunction, target: Callable[..., object], types: Sequence[Type], result: Type | None
 ) -> Invoker:
     """An invoker for arguments that are values of SQL. Without `result`, what it returns is not checked."""
     name, hints = function.declaration.name, function.parameters.hints(len(types))
@@ -157,7 +157,7 @@ def _timedelta(value: Interval) -> datetime.timedelta:
 # -------------------------------------------------------------------- scalar functions
 
 
-def _scalar(declaration: Declaration, types: Sequence[Type]) -> Callable[..., Any]:
+def _scalar(declaration: Declaration, types: Sequence[Type]) -> Callable[..., object]:
     if declaration.takes_batches:
         return _BatchCall(declaration, types)
     return _ValueCall(declaration, types)
@@ -173,7 +173,7 @@ class _ValueCall:
         function = registered(self._declaration, self._types, context.running())
         return _invoker(function, function.target, self._types, self._declaration.result)
 
-    def __call__(self, *values: Any) -> Any:
+    def __call__(self, *values: object) -> object:
         return self._invoker()(*values)
 
     def for_runs(self, arguments: Sequence[RowExpression], kept: dict[Any, Any]) -> RowExpression:
@@ -191,7 +191,7 @@ class _BatchCall:
     def __init__(self, declaration: Declaration, types: Sequence[Type]) -> None:
         self._declaration, self._types = declaration, types
 
-    def __call__(self, *values: Any) -> Any:
+    def __call__(self, *values: object) -> object:
         from phantomdb.core.python_functions.batches import arrays_of_rows
 
         returned = self._of_arrays(arrays_of_rows([values], self._types))
@@ -223,10 +223,10 @@ class _Group:
         self._guarded = partial(_guarded, declaration.name)
         self._state = self._guarded(function.target)
         self._step = _invoker(function, self._state.step, types, None)
-        self._rows: list[tuple[Any, ...]] = []  # of the next batch
+        self._rows: list[tuple[object, ...]] = []  # of the next batch
         self.add: Callable[..., None] = self._gather if declaration.takes_batches else self._step
 
-    def _gather(self, *values: Any) -> None:
+    def _gather(self, *values: object) -> None:
         self._rows.append(values)
         if len(self._rows) == STEP_ROWS:
             self._add_batch()
@@ -237,7 +237,7 @@ class _Group:
         rows, self._rows = self._rows, []
         self._guarded(self._state.step, *arrays_of_rows(rows, self._types))
 
-    def result(self) -> Any:
+    def result(self) -> object:
         if self._function.is_null_for_no_rows and not (self._step.count or self._function.declaration.takes_batches):
             return None
         if self._rows:
@@ -257,7 +257,7 @@ def _table(declaration: Declaration, types: Sequence[Type]) -> Callable[..., Ite
     name = declaration.name
     rows_in = results.row_reader(name, declaration.columns)
 
-    def rows(*values: Any) -> Iterator[results.Row]:
+    def rows(*values: object) -> Iterator[results.Row]:
         function = registered(declaration, types, context.running())
         returned = _invoker(function, function.target, types, None)(*values)
         if returned is None:
@@ -272,7 +272,7 @@ def _table(declaration: Declaration, types: Sequence[Type]) -> Callable[..., Ite
     return rows
 
 
-_MAKERS: dict[FunctionKind, Callable[[Declaration, Sequence[Type]], Callable[..., Any]]] = {
+_MAKERS: dict[FunctionKind, Callable[[Declaration, Sequence[Type]], Callable[..., object]]] = {
     FunctionKind.SCALAR: _scalar,
     FunctionKind.AGGREGATE: _aggregate,
     FunctionKind.TABLE: _table,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any
 
 from msgspec import Struct
 
@@ -32,7 +31,7 @@ class PythonFunction(Struct, frozen=True):
     `version`: only of an immutable function. `is_null_for_no_rows`: of an aggregate, as in sqlite3."""
 
     declaration: Declaration
-    target: Callable[..., Any]
+    target: Callable[..., object]
     parameters: Parameters
     roles: frozenset[str] = frozenset()
     version: str = ""
@@ -98,7 +97,7 @@ def sql_name(name: str) -> str:
 
 def described_function(
     name: str,
-    function: Callable[..., Any],
+    function: Callable[..., object],
     parameters: Sequence[object] | None = None,
     returns: object = None,
     volatility: str = "volatile",
@@ -141,7 +140,7 @@ def described_function(
 
 def described_aggregate(
     name: str,
-    aggregate: type[Any],
+    aggregate: type,
     parameters: Sequence[object] | None = None,
     returns: object = None,
     batches: bool = False,

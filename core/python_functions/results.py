@@ -33,7 +33,7 @@ PLAIN_CLASSES: Mapping[Type, type] = {
     v.ANY: int,
 }
 _PLAIN_ANY = frozenset({bool, float, str, bytes})
-Row = tuple[Any, ...]
+Row = tuple[object, ...]
 
 
 def translated(name: str, error: Exception) -> Exception:
@@ -51,12 +51,12 @@ def translated(name: str, error: Exception) -> Exception:
 
 
 @lru_cache(maxsize=256)
-def converter(name: str, target: Type) -> Callable[[Any], Any]:
+def converter(name: str, target: Type) -> Callable[[object], object]:
     """Makes a value of the type `target` from a result of the function `name`. It raises DatatypeMismatch where the
     value would change, and the errors of casts."""
     element = None if target.element is None else converter(name, target.element)
 
-    def convert(returned: Any) -> Any:
+    def convert(returned: object) -> object:
         if target.kind is Kind.ANY and type(returned) in _PLAIN_ANY:
             return returned
         value = own_value(returned)
@@ -104,7 +104,7 @@ def _mismatch(name: str, value: object, target: Type) -> DatatypeMismatch:
     )
 
 
-def row_reader(name: str, columns: Sequence[tuple[str, Type]]) -> Callable[[Any], Iterator[Row]]:
+def row_reader(name: str, columns: Sequence[tuple[str, Type]]) -> Callable[[object], Iterator[Row]]:
     """Gives the rows in an item that the table function `name` yields: one row, or a batch of Arrow or a data frame."""
     names = [column for column, _ in columns]
     converters = [converter(name, type_) for _, type_ in columns]
@@ -113,7 +113,7 @@ def row_reader(name: str, columns: Sequence[tuple[str, Type]]) -> Callable[[Any]
     def row(item: Any) -> Row:
         try:
             if is_value and (not isinstance(item, tuple) or columns[0][1].element is not None):
-                values: Sequence[Any] = (item,)
+                values: Sequence[object] = (item,)
             elif isinstance(item, tuple | list):
                 values = item
             elif isinstance(item, Mapping):

@@ -15,13 +15,12 @@ from contextlib import suppress
 from decimal import Decimal
 from functools import partial
 from types import CodeType, FunctionType, MethodType, ModuleType
-from typing import Any
 
 DIGEST_BYTES = 8
 _CONSTANTS = (type(None), bool, int, float, complex, Decimal, str, bytes)
 
 
-def version_of(function: Callable[..., Any]) -> str:
+def version_of(function: Callable[..., object]) -> str:
     """The same in each run of a program, as long as its code and the version of Python are."""
     text = "\n".join(_parts(function, set()))
     return hashlib.blake2b(text.encode(errors="backslashreplace"), digest_size=DIGEST_BYTES).hexdigest()

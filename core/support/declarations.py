@@ -92,7 +92,7 @@ class Declared:
         return "\n".join(lines) + "\n"
 
 
-def _allowed(item: Field[Any]) -> str:
+def _allowed(item: Field[object]) -> str:
     metadata = item.metadata
     if "choices" in metadata:
         return ", ".join(metadata["choices"])
@@ -101,7 +101,7 @@ def _allowed(item: Field[Any]) -> str:
     return f"{metadata['low']:,} to {metadata['high']:,}" + (", or None" if item.default is None else "")
 
 
-def _check(item: Field[Any], value: Any) -> None:
+def _check(item: Field[object], value: Any) -> None:
     name, kind = item.name, item.metadata["kind"]
     if kind is object or (value is None and item.default is None):
         return

@@ -21,7 +21,7 @@ from msgspec.structs import astuple, fields
 def _as_dataclass(kind: type[Struct]) -> type:
     """A dataclass with the same fields."""
 
-    def declared(default: Any, factory: Any) -> Any:
+    def declared(default: object, factory: Any) -> Any:
         if factory is not NODEFAULT:
             return dataclasses.field(default_factory=factory)
         return dataclasses.field() if default is NODEFAULT else dataclasses.field(default=default)

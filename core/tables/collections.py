@@ -40,12 +40,12 @@ def validator_document(text: str) -> dict[str, Any]:
     return document if any(name.startswith("$") for name in document) else {"$jsonSchema": document}
 
 
-def compile_validator(text: str) -> Callable[[Mapping[str, Any]], None]:
+def compile_validator(text: str) -> Callable[[Mapping[str, object]], None]:
     """The function that checks a document. PhantomError: the validator is invalid."""
     return _validator(validator_document(text)).check
 
 
-def _validator(document: Mapping[str, Any]) -> Validator:
+def _validator(document: Mapping[str, object]) -> Validator:
     from phantomdb.core.frontends.services import service
 
     return service("validator")(document)
@@ -79,7 +79,7 @@ class CollectionRules:
             self._validate(_document(identity, stored), None if old is None else _document(*old))
         return identity, stored
 
-    def _validate(self, document: dict[str, Any], old: dict[str, Any] | None) -> None:
+    def _validate(self, document: dict[str, object], old: dict[str, object] | None) -> None:
         if self._validator is None:
             from bson.json_util import loads
 
@@ -95,7 +95,7 @@ class CollectionRules:
             ) from error
 
 
-def _document(identity: object, fields: Mapping[str, Any]) -> dict[str, Any]:
+def _document(identity: object, fields: Mapping[str, object]) -> dict[str, object]:
     return {FLEXIBLE_KEY: None if identity is JSON_NULL else identity, **fields}
 
 

@@ -18,7 +18,7 @@ Methods that take `core` and `rows` need the latter only for tables whose rows e
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
@@ -433,5 +433,5 @@ def _conversion(
     return lambda values: tuple([cast(value) for cast, value in zip(casters, values, strict=True)])
 
 
-def _same(value: Any) -> Any:
+def _same(value: object) -> object:
     return value

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.values import Kind, Value
@@ -81,7 +81,7 @@ def _has_passed(timestamp: datetime.datetime, span: datetime.timedelta, now: dat
         return False
 
 
-def _timestamp_of(value: Any) -> datetime.datetime | None:
+def _timestamp_of(value: object) -> datetime.datetime | None:
     """Dates begin at midnight, and timestamps without a time zone are in UTC; other values are not timestamps."""
     if isinstance(value, datetime.datetime):
         return value if value.tzinfo is not None else value.replace(tzinfo=datetime.UTC)

@@ -12,12 +12,15 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from copy import copy
 from functools import cached_property
-from typing import Any, Literal, Protocol
+from typing import TYPE_CHECKING, Any, Literal, Protocol
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 from phantomdb.core.values.casts import output_text
+
+if TYPE_CHECKING:
+    from phantomdb.core.values import Value
 
 Row = tuple[Any, ...]
 Changes = Sequence[tuple[Row | None, Row | None]]  # (new, old) of each row that a statement has changed
@@ -73,7 +76,7 @@ class BlockTrigger:
         with routines.as_owner(self.table):
             return routines.fire(self.table, self.trigger, operation, new, old)
 
-    def _holds(self, routines: Routines, values: list[Any]) -> bool:
+    def _holds(self, routines: Routines, values: list[Value]) -> bool:
         """WHEN."""
         assert self._condition is not None
         if not self.is_of_action:
@@ -90,12 +93,12 @@ class BlockTrigger:
         role = self.trigger.role
         return role == "always" or routines.is_replica is (role == "replica")
 
-    def _is_due(self, routines: Routines, new: Sequence[Any] | None, old: Sequence[Any] | None) -> bool:
+    def _is_due(self, routines: Routines, new: Sequence[Value] | None, old: Sequence[Value] | None) -> bool:
         return self._is_active(routines) and (self._condition is None or self._holds(routines, _side_by_side(new, old)))
 
     def fire(
-        self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
-    ) -> Sequence[Any] | None:
+        self, routines: Routines | None, new: Sequence[Value] | None, old: Sequence[Value] | None
+    ) -> Sequence[Value] | None:
         """The row that the trigger returns; the unchanged row unless WHEN holds."""
         if routines is None or not self._is_due(routines, new, old):
             return old if new is None else new
@@ -113,7 +116,9 @@ class BlockTrigger:
         elif not (self.trigger.is_deferrable and routines.defer(self, new, old)):
             self.call(routines, new, old)
 
-    def call(self, routines: Routines, new: Sequence[Any] | None, old: Sequence[Any] | None) -> Sequence[Any] | None:
+    def call(
+        self, routines: Routines, new: Sequence[Value] | None, old: Sequence[Value] | None
+    ) -> Sequence[Value] | None:
         """Runs the function for a row, whatever WHEN says."""
         if new is None or old is None:
             return (
@@ -137,7 +142,9 @@ class BlockTrigger:
 class RedundancyTrigger(BlockTrigger):
     """Skips an update that would store the row as it is. Equal values may differ, as 1.0 and 1.00 do."""
 
-    def call(self, routines: Routines, new: Sequence[Any] | None, old: Sequence[Any] | None) -> Sequence[Any] | None:
+    def call(
+        self, routines: Routines, new: Sequence[Value] | None, old: Sequence[Value] | None
+    ) -> Sequence[Value] | None:
         assert new is not None and old is not None
         for column, one, other in zip(self.table.columns, new, old, strict=True):
             if one is other or column.generated:
@@ -152,7 +159,7 @@ class TsvectorTrigger(BlockTrigger):
     the texts. As in PostgreSQL they are checked only when it fires, and an update must assign one of the texts."""
 
     @cached_property
-    def _updated(self) -> Callable[[Sequence[Any]], Sequence[Any]]:
+    def _updated(self) -> Callable[[Sequence[Value]], Sequence[Value]]:
         from phantomdb.core.tables.tsvector_updates import TsvectorUpdate
 
         return TsvectorUpdate(self.table, self.trigger)
@@ -162,7 +169,9 @@ class TsvectorTrigger(BlockTrigger):
         keeps_texts = event == "UPDATE" and unassigned.issuperset(self.trigger.arguments[2:])
         return super().is_for(event, assigned) and not keeps_texts
 
-    def call(self, routines: Routines, new: Sequence[Any] | None, old: Sequence[Any] | None) -> Sequence[Any] | None:
+    def call(
+        self, routines: Routines, new: Sequence[Value] | None, old: Sequence[Value] | None
+    ) -> Sequence[Value] | None:
         assert new is not None
         return self._updated(new)
 
@@ -179,8 +188,8 @@ class CompiledTrigger(BlockTrigger):
         ]
 
     def fire(
-        self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
-    ) -> Sequence[Any] | None:
+        self, routines: Routines | None, new: Sequence[Value] | None, old: Sequence[Value] | None
+    ) -> Sequence[Value] | None:
         if routines is not None and not self._is_active(routines):
             return new
         whole = _side_by_side(new, old)
@@ -230,7 +239,7 @@ def fire_for_truncate(table: Table, routines: Routines | None, *, is_after: bool
             trigger.fire_once(routines, "TRUNCATE")
 
 
-def _side_by_side(new: Sequence[Any] | None, old: Sequence[Any] | None) -> list[Any]:
+def _side_by_side(new: Sequence[Value] | None, old: Sequence[Value] | None) -> list[Value]:
     nulls = [None] * len(new or old or ())
     return [*(new or nulls), *(old or nulls), "DELETE" if new is None else "INSERT" if old is None else "UPDATE"]
 

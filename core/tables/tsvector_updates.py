@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import Table, Trigger
 from phantomdb.core.errors.statements import (
@@ -15,6 +15,9 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.text_search.configurations import configuration
 from phantomdb.core.types.text_search.types import REGCONFIG, TSVECTOR
 from phantomdb.core.values import TEXT, Type
+
+if TYPE_CHECKING:
+    from phantomdb.core.values import Value
 
 
 class TsvectorUpdate:
@@ -33,7 +36,7 @@ class TsvectorUpdate:
             )
         self._texts = [_position(table, name, TEXT) for name in texts]
 
-    def __call__(self, row: Sequence[Any]) -> list[Any]:
+    def __call__(self, row: Sequence[Value]) -> list[Value]:
         language = self._language if self._language_at is None else row[self._language_at]
         if language is None:
             raise NullValueNotAllowed(f'configuration column "{self._language}" must not be null')

@@ -19,7 +19,7 @@ import math
 import threading
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core import context
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -129,7 +129,7 @@ class Upkeep:
                 self._swept = Swept(self._swept.removed + swept.removed, total.kept)
         return total
 
-    def statistics(self) -> dict[str, Any]:
+    def statistics(self) -> dict[str, object]:
         """For stats()."""
         catalog = self._tables.catalogs.as_of(0)
         with self._condition:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import struct
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation
 from phantomdb.core.support.pattern import pattern
@@ -44,7 +44,7 @@ class Boolean(Primitive):
     def send(self, value: bool, encoding: str) -> bytes:
         return b"\1" if value else b"\0"
 
-    def receive(self, data: bytes, encoding: str) -> Any:
+    def receive(self, data: bytes, encoding: str) -> object:
         return struct.unpack(">?", data)[0]
 
 
@@ -140,7 +140,7 @@ class Dynamic(_Pseudo):
     def graphql_scalar(self) -> str:  # type: ignore[override]
         return "ObjectId" if self.type.kind is Kind.OBJECT_ID else "JSON"
 
-    def format(self, value: Any) -> str:
+    def format(self, value: object) -> str:
         own = type_of(value)
         if own.kind < Kind.ANY:
             return own.data_type.format(value)

@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Callable
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -52,7 +51,7 @@ def _of_text(name: str, *types: Type) -> Overload:
     return resolve(name, types).overload
 
 
-def _define(name: str, like: Overload, python: Callable[..., Any] | None = None, second: Type = CITEXT) -> None:
+def _define(name: str, like: Overload, python: Callable[..., object] | None = None, second: Type = CITEXT) -> None:
     """Adds `name` for citext, with the arguments and the result of the function `like` of text."""
     registry.register(
         replace(
@@ -69,7 +68,7 @@ def _define(name: str, like: Overload, python: Callable[..., Any] | None = None,
     )
 
 
-def _with_flag(function: Callable[..., Any], place: int) -> Callable[..., Any]:
+def _with_flag(function: Callable[..., object], place: int) -> Callable[..., object]:
     """A function of regular expressions that ignores case, unless the flags at `place` ask for it by "c"."""
     return lambda *arguments: function(*arguments[:place], "i" + "".join(arguments[place:]))
 

@@ -54,10 +54,10 @@ class Array(DataType):
     def typmod(self) -> int:
         return self.element.data_type.typmod
 
-    def parse(self, text: str) -> list[Any]:
+    def parse(self, text: str) -> list[object]:
         return read_array(text, self.type, casts.reader)
 
-    def format(self, value: list[Any]) -> str:
+    def format(self, value: list[object]) -> str:
         return write_array(value, self.type, casts.writer)
 
     def styled_format(self, styles: Styles) -> Callable[[list[Any]], str] | None:
@@ -65,7 +65,7 @@ class Array(DataType):
             return None
         return partial(write_array, source=self.type, writer=partial(casts.writer, styles=styles))
 
-    def send(self, value: list[Any], encoding: str) -> bytes:
+    def send(self, value: list[object], encoding: str) -> bytes:
         sizes, items, inner = [len(value)], value, self.element
         while items and inner.element is not None:
             if any(item is None or len(item) != len(items[0]) for item in items):
@@ -84,7 +84,7 @@ class Array(DataType):
             ]
         )
 
-    def receive(self, data: bytes, encoding: str) -> list[Any]:
+    def receive(self, data: bytes, encoding: str) -> list[object]:
         """The result has as many dimensions as the data."""
         depth, _, named = _ARRAY.unpack_from(data)
         if not 0 <= depth <= MOST_DIMENSIONS:
@@ -118,14 +118,14 @@ class Array(DataType):
     def key_version(self) -> str:  # type: ignore[override]
         return f"1({key_format(self.element)})"
 
-    def key(self, value: list[Any]) -> bytes:
+    def key(self, value: list[object]) -> bytes:
         return joined(value, repeat(part_key(self.element)))
 
     @property
     def has_python_class(self) -> bool:
         return self.element.data_type.has_python_class
 
-    def to_python(self, value: list[Any]) -> list[Any]:
+    def to_python(self, value: list[object]) -> list[object]:
         convert = self.element.data_type.to_python
         return [None if item is None else convert(item) for item in value]
 
@@ -146,7 +146,7 @@ class _Vector(ArrayFromZero):
     def oids(self) -> tuple[int, int]:
         return self.oid, self.array_oid
 
-    def format(self, value: list[Any]) -> str:
+    def format(self, value: list[object]) -> str:
         return " ".join(map(str, value))
 
 
@@ -332,7 +332,7 @@ def _named_by_client(type_: Type, named: int) -> DataType:
 class _AsText(DataType):
     """Reads a value that a client has sent as a text."""
 
-    def parse(self, text: str) -> Any:
+    def parse(self, text: str) -> object:
         return casts.cast(text, TEXT, self.type)
 
 
@@ -354,7 +354,7 @@ def _fields(data: bytes, at: int, count: int, head: int = 0) -> Iterator[tuple[b
         raise ValueError
 
 
-def _nested(items: list[Any], sizes: Sequence[int]) -> list[Any]:
+def _nested(items: list[object], sizes: Sequence[int]) -> list[object]:
     for size in reversed(sizes[1:]):
         items = [items[at : at + size] for at in range(0, len(items), size)]
     return items

@@ -59,7 +59,7 @@ class Date(Primitive):
     def send(self, value: datetime.date, encoding: str) -> bytes:
         return _INT32.pack(_edge(_INT32, value.infinity) if isinstance(value, Infinite) else value.toordinal() - _DAY)
 
-    def receive(self, data: bytes, encoding: str) -> Any:
+    def receive(self, data: bytes, encoding: str) -> datetime.date:
         (days,) = _INT32.unpack(data)
         sign = 1 if days > 0 else -1
         if days == _edge(_INT32, sign):
@@ -133,7 +133,7 @@ class Timestamp(_WithSeconds):
             return _INT64.pack(_edge(_INT64, value.infinity))
         return _INT64.pack((value - (_EPOCH if value.tzinfo is None else _EPOCH_UTC)) // _MICROSECOND)
 
-    def receive(self, data: bytes, encoding: str) -> Any:
+    def receive(self, data: bytes, encoding: str) -> datetime.datetime:
         (count,) = _INT64.unpack(data)
         sign = 1 if count > 0 else -1
         if count == _edge(_INT64, sign):

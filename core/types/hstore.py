@@ -247,7 +247,12 @@ def _loose_json(stored: str) -> dict[str, object]:
 
 
 def _define(
-    names: str, arguments: tuple[Type | Like, ...], result: Any, python: Callable[..., Any], summary: str, **more: Any
+    names: str,
+    arguments: tuple[Type | Like, ...],
+    result: Type | Like | Callable[[Sequence[Type]], Type],
+    python: Callable[..., object],
+    summary: str,
+    **more: Any,
 ) -> None:
     for name in names.split():
         scalar(name, arguments, result, python, None, summary, extension=Hstore.extension, **more)

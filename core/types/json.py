@@ -7,7 +7,6 @@ function of jsonb that it does not define itself.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from phantomdb.core.errors.statements import InvalidBinaryRepresentation
 from phantomdb.core.types import Cast, Context, DataType, Kind, Primitive, Type
@@ -27,10 +26,10 @@ class JsonAsJsonb(Primitive):
     plain = JSON_AS_JSONB
     graphql_scalar = "JSON"
 
-    def parse(self, text: str) -> Any:
+    def parse(self, text: str) -> object:
         return read_json(text)
 
-    def format(self, value: Any) -> str:
+    def format(self, value: object) -> str:
         return write_json(value)
 
 
@@ -39,10 +38,10 @@ class Jsonb(JsonAsJsonb):
     name, oid, array_oid = "jsonb", 3802, 3807
     plain = JSON
 
-    def send(self, value: Any, encoding: str) -> bytes:
+    def send(self, value: object, encoding: str) -> bytes:
         return b"\1" + super().send(value, encoding)
 
-    def receive(self, data: bytes, encoding: str) -> Any:
+    def receive(self, data: bytes, encoding: str) -> object:
         if data[0] != 1:
             raise InvalidBinaryRepresentation(f"unsupported jsonb version number {data[0]}")
         return super().receive(data[1:], encoding)
@@ -88,7 +87,7 @@ class Json(DataType):
         convert = caster(JSON, target, context is Context.EXPLICIT)
         return Cast(context, lambda value: convert(read_stored(value)))
 
-    def to_python(self, value: str) -> Any:
+    def to_python(self, value: str) -> object:
         return read_stored(value)
 
     def to_json(self, value: str) -> object:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from decimal import Decimal
-from typing import Any
 
 from phantomdb.core.errors.statements import (
     InvalidBinaryRepresentation,
@@ -40,7 +39,7 @@ class JsonPath(DataType):
     def send(self, value: str, encoding: str) -> bytes:
         return b"\1" + super().send(value, encoding)
 
-    def receive(self, data: bytes, encoding: str) -> Any:
+    def receive(self, data: bytes, encoding: str) -> object:
         if data[0] != 1:
             raise InvalidBinaryRepresentation(f"unsupported jsonpath version number: {data[0]}")
         return super().receive(data[1:], encoding)

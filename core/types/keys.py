@@ -44,7 +44,7 @@ def part_key(type_: Type) -> Key:
     return lambda value: encode((convert(value),))
 
 
-def joined(values: Iterable[Any], keys: Iterable[Key]) -> bytes:
+def joined(values: Iterable[object], keys: Iterable[Key]) -> bytes:
     """Returns the key of a sequence of values, given the part keys for them. NULL sorts after all values."""
     parts = [b"\2" if value is None else b"\1" + key(value) for value, key in zip(values, keys, strict=False)]
     return b"".join(parts) + b"\0"

@@ -11,7 +11,6 @@ import struct
 from collections.abc import Sequence
 from decimal import ROUND_HALF_UP, Decimal
 from fractions import Fraction
-from typing import Any
 
 from phantomdb.core.errors.statements import DivisionByZero, InvalidTextRepresentation, NumericValueOutOfRange
 from phantomdb.core.functions.aggregates import Fold, aggregate
@@ -102,18 +101,18 @@ def _exact(number: float | Decimal) -> Fraction:
         raise NumericValueOutOfRange("money out of range") from None
 
 
-def _product(a: Any, b: Any) -> Decimal:
+def _product(a: int | float | Decimal, b: int | float | Decimal) -> Decimal:
     """Half a cent is rounded to the even one."""
     return _of_cents(round(100 * _exact(a) * _exact(b)))
 
 
-def _ratio(amount: Decimal, divisor: Any) -> Fraction:
+def _ratio(amount: Decimal, divisor: int | float | Decimal) -> Fraction:
     if not divisor:
         raise DivisionByZero("division by zero")
     return Fraction(amount) / _exact(divisor)
 
 
-def _quotient(amount: Decimal, divisor: Any) -> Decimal:
+def _quotient(amount: Decimal, divisor: int | float | Decimal) -> Decimal:
     """A division by an integer cuts the rest off, and any other rounds."""
     cents = 100 * _ratio(amount, divisor)
     return _of_cents(int(cents) if isinstance(divisor, int) else round(cents))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import cached_property
-from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, StringTooLong
 from phantomdb.core.support.pattern import pattern
@@ -140,5 +139,5 @@ class OneByte(_Cut):
     def send(self, value: str, encoding: str) -> bytes:
         return bytes([int(value[1:], 8)]) if _OCTAL.fullmatch(value) else value.encode()[:1] or b"\0"
 
-    def receive(self, data: bytes, encoding: str) -> Any:
+    def receive(self, data: bytes, encoding: str) -> str:
         return self.parse(data.rstrip(b"\0").decode("latin-1"))

@@ -16,7 +16,7 @@ _ITEM = pattern(r'"(?P<quoted>(?:[^"\\]|\\.)*)"|(?P<plain>(?:[^"\\{},]|\\.)+)', 
 _MUST_QUOTE = pattern(r'[\s{},"\\]|^$|^null$', re.IGNORECASE | re.ASCII)
 
 
-def read_array(text: str, target: Type, reader: Callable[[Type], Callable[[str], Any]]) -> list[Any]:
+def read_array(text: str, target: Type, reader: Callable[[Type], Callable[[str], object]]) -> list[object]:
     def bad() -> InvalidTextRepresentation:
         return InvalidTextRepresentation(f'malformed array literal: "{text}"')
 
@@ -36,15 +36,19 @@ def _skip(text: str, position: int) -> int:
 
 
 def _read(
-    text: str, position: int, target: Type, reader: Callable[[Type], Callable[[str], Any]], bad: Callable[[], Exception]
-) -> tuple[list[Any], int]:
+    text: str,
+    position: int,
+    target: Type,
+    reader: Callable[[Type], Callable[[str], object]],
+    bad: Callable[[], Exception],
+) -> tuple[list[object], int]:
     """One {...} from `position`: its elements, and where it ends."""
     if text[position : position + 1] != "{":
         raise bad()
     assert target.element is not None
     element = target.element
     read = None if element.kind is Kind.ARRAY else reader(element)
-    items: list[Any] = []
+    items: list[object] = []
     position = _skip(text, position + 1)
     if text[position : position + 1] == "}":
         return items, position + 1
@@ -72,7 +76,7 @@ def _read(
         position += 1
 
 
-def _read_plain(raw: str, read: Callable[[str], Any], bad: Callable[[], Exception]) -> Any:
+def _read_plain(raw: str, read: Callable[[str], object], bad: Callable[[], Exception]) -> object:
     plain = raw.rstrip(_BLANKS)
     if not plain:
         raise bad()

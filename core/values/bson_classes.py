@@ -6,6 +6,7 @@ Importing this module makes core read and write them (core/_ext/values/objects.p
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from decimal import Context
 from typing import Any
 
@@ -35,7 +36,7 @@ def write_regex(value: Any) -> tuple[int, bytes]:
     return Kind.REGEX, pattern + b"\0" + options.encode()
 
 
-def _read_regex(payload: bytes) -> Any:
+def _read_regex(payload: bytes) -> object:
     pattern, zero, options = payload.partition(b"\0")
     if not zero:
         raise CorruptionError("a regex is damaged")
@@ -71,8 +72,8 @@ def _write_decimal(value: Decimal128) -> tuple[int, str]:
     return Kind.DECIMAL, "NaN" if number.is_nan() else str(number)
 
 
-def _sized(size: int, make: Any) -> Any:
-    def read(payload: bytes) -> Any:
+def _sized(size: int, make: Callable[[bytes], object]) -> Callable[[bytes], object]:
+    def read(payload: bytes) -> object:
         if len(payload) != size:
             raise CorruptionError("a value has a wrong size")
         return make(payload)

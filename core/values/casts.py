@@ -45,7 +45,7 @@ Caster = Callable[[Any], Any]  # None stays None
 _Factory = Callable[[Type, Type, bool], Caster]
 
 
-def cast(value: Any, source: Type, target: Type, is_explicit: bool = False) -> Any:
+def cast(value: object, source: Type, target: Type, is_explicit: bool = False) -> Any:
     """CannotCoerce: there is no such cast. A value that does not fit raises PostgreSQL's error:
     InvalidTextRepresentation, NumericValueOutOfRange, StringTooLong, InvalidDatetime, DatetimeOutOfRange, ..."""
     return caster(source, target, is_explicit)(value)
@@ -101,7 +101,7 @@ def _declared_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
     return lambda value: limit(convert(value))
 
 
-def keeps_values(function: Callable[[Any], Any]) -> bool:
+def keeps_values(function: Caster) -> bool:
     """Whether a function from caster() returns every value as it is."""
     return function is unchanged
 
@@ -137,19 +137,19 @@ def reader(target: Type) -> Caster:
     return data_type.parse
 
 
-def writer(source: Type, styles: Styles | None = None) -> Callable[[Any], str]:
+def writer(source: Type, styles: Styles | None = None) -> Callable[[object], str]:
     """The function that writes a value in its text form."""
     if styles is not None and (styled := source.data_type.styled_format(styles)) is not None:
         return styled
     return unchanged if source.is_text else source.data_type.format
 
 
-def to_text(value: Any, type_: Type) -> str:
+def to_text(value: object, type_: Type) -> str:
     """The text that PostgreSQL casts `value` to; a boolean is true or false. `value` is not None."""
     return writer(type_)(value)
 
 
-def output_text(value: Any, type_: Type, styles: Styles | None = None) -> str:
+def output_text(value: object, type_: Type, styles: Styles | None = None) -> str:
     """The text that clients and concat() get: like to_text(), but a boolean is t or f."""
     return ("t" if value else "f") if type_.kind is Kind.BOOL else writer(type_, styles)(value)
 
@@ -165,7 +165,7 @@ def fields_of(text: str, composite: Composite) -> tuple[Any, ...]:
     return tuple([cast(field, TEXT, type_) for field, type_ in zip(fields, composite.types, strict=True)])
 
 
-def record_of(values: Sequence[Any], composite: Composite, styles: Styles | None = None) -> str:
+def record_of(values: Sequence[object], composite: Composite, styles: Styles | None = None) -> str:
     """The inverse of fields_of()."""
     return write_record(
         [

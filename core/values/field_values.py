@@ -16,11 +16,11 @@ FLOAT_DIGITS = 15
 FLOAT_POWER = 22
 
 
-def field_reader(path: Sequence[str], type_: Type, reading: int = EQUAL) -> Callable[[Any], Any]:
+def field_reader(path: Sequence[str], type_: Type, reading: int = EQUAL) -> Callable[[object], Any]:
     """A function from a document to the value at `path`. FieldMismatch: the value has another type."""
     label, kind, class_ = tuple(path), type_.kind, class_of(type_.kind)
 
-    def read(document: Any) -> Any:
+    def read(document: object) -> object:
         for name in label:
             if not isinstance(document, dict):
                 if reading != EQUAL and isinstance(document, list):
@@ -34,7 +34,7 @@ def field_reader(path: Sequence[str], type_: Type, reading: int = EQUAL) -> Call
     return read
 
 
-def _typed(value: Any, kind: Kind, class_: type | None, label: tuple[str, ...], reading: int) -> Any:
+def _typed(value: Any, kind: Kind, class_: type | None, label: tuple[str, ...], reading: int) -> object:
     if reading == LONG and kind is Kind.BOOL:
         if type(value) is not int and not is_small_long(value):
             raise FieldMismatch(label)

@@ -9,7 +9,7 @@ adding a span leaves them as they are. Storage has the day, or the microsecond, 
 from __future__ import annotations
 
 import datetime
-from typing import Any
+from typing import Any, Self
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 
@@ -19,7 +19,7 @@ class Infinite:
 
     infinity = 0
 
-    def _sign_of(self, other: Any) -> int | None:
+    def _sign_of(self, other: object) -> int | None:
         """The number to compare with `infinity`; None: `other` is neither a date nor a timestamp."""
         if isinstance(other, Infinite):
             return other.infinity
@@ -36,28 +36,28 @@ class Infinite:
     def __hash__(self) -> int:
         return hash((Infinite, self.infinity))
 
-    def __lt__(self, other: Any) -> bool:
+    def __lt__(self, other: object) -> bool:
         sign = self._sign_of(other)
         return NotImplemented if sign is None else self.infinity < sign
 
-    def __gt__(self, other: Any) -> bool:
+    def __gt__(self, other: object) -> bool:
         sign = self._sign_of(other)
         return NotImplemented if sign is None else self.infinity > sign
 
-    def __le__(self, other: Any) -> bool:
+    def __le__(self, other: object) -> bool:
         sign = self._sign_of(other)
         return NotImplemented if sign is None else self.infinity <= sign
 
-    def __ge__(self, other: Any) -> bool:
+    def __ge__(self, other: object) -> bool:
         sign = self._sign_of(other)
         return NotImplemented if sign is None else self.infinity >= sign
 
-    def __add__(self, _span: datetime.timedelta) -> Any:
+    def __add__(self, _span: datetime.timedelta) -> Self:
         return self
 
     __radd__ = __add__
 
-    def __sub__(self, other: Any) -> Any:
+    def __sub__(self, other: object) -> Any:
         if isinstance(other, datetime.timedelta):
             return self
         raise DatetimeOutOfRange("cannot subtract infinite timestamps")
@@ -75,10 +75,10 @@ class Infinite:
     def __format__(self, _format: str) -> str:
         return str(self)
 
-    def __reduce__(self) -> Any:
+    def __reduce__(self) -> tuple[object, ...]:
         return infinite, (isinstance(self, datetime.datetime), getattr(self, "tzinfo", None) is not None, self.infinity)
 
-    def __reduce_ex__(self, _version: Any) -> Any:
+    def __reduce_ex__(self, _version: object) -> tuple[object, ...]:
         return self.__reduce__()
 
 
@@ -95,7 +95,7 @@ class InfiniteTimestamp(Infinite, datetime.datetime):
     def astimezone(self, _zone: datetime.tzinfo | None = None) -> Any:
         return infinite(True, True, self.infinity)
 
-    def replace(self, **parts: Any) -> Any:  # type: ignore[override]
+    def replace(self, **parts: object) -> Any:  # type: ignore[override]
         """Only the zone can change."""
         return infinite(True, parts.get("tzinfo", self.tzinfo) is not None, self.infinity)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 import json
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from decimal import Decimal
 from typing import Any
 
@@ -110,7 +110,7 @@ def scalar_text(value: object) -> str:
     return _ENCODE(value if isinstance(value, str | int) else text_of_json_string(value))
 
 
-def keys_in_order(document: dict[str, Any]) -> list[str]:
+def keys_in_order(document: Mapping[str, object]) -> list[str]:
     """The keys in jsonb's order: shorter ones first."""
     if "".join(document).isascii():
         return sorted(sorted(document), key=len)

@@ -20,7 +20,7 @@ _NUMBERS = KeyCodec([(int(Kind.DECIMAL), False, False)])
 _VALUES = KeyCodec([(int(Kind.ANY), False, True)])  # null comes first
 
 
-def json_bytes(value: Any) -> bytes:
+def json_bytes(value: object) -> bytes:
     """The bytes of a jsonb value."""
     pieces = bytearray()
     if value != []:

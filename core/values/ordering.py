@@ -22,10 +22,12 @@ import datetime
 import math
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Any
+from typing import Any, TypeVar
 
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.values import Interval, JsonNull, Kind, Type, is_uuid
+
+T = TypeVar("T")
 
 MICROSECONDS_PER_DAY = 86_400_000_000
 Key = Callable[[Any], Any]
@@ -57,7 +59,7 @@ def float_key(value: float) -> tuple[bool, float]:
     return (True, 0.0) if value != value else (False, value)
 
 
-def same(value: Any) -> Any:
+def same(value: T) -> T:
     """The key of values that Python compares in our order."""
     return value
 
@@ -66,12 +68,12 @@ def _char_key(value: str) -> str:
     return value.rstrip(" ")
 
 
-def json_key(value: Any) -> Any:
+def json_key(value: object) -> tuple[Any, ...]:
     """The sort key of a document, in jsonb's order."""
     return (-1,) if value == [] else _part_key(value)
 
 
-def _part_key(value: Any) -> Any:
+def _part_key(value: object) -> tuple[object, ...]:
     if value is None or isinstance(value, JsonNull):
         return (0,)
     if isinstance(value, str):
@@ -108,7 +110,7 @@ _CLASS_ORDER = {
 _KEY = KeyCodec([(int(Kind.ANY), False, True)])
 
 
-def any_key(value: Any) -> Any:
+def any_key(value: Any) -> tuple[Any, ...]:
     """The sort key of a field of a flexible table."""
     if value is None or isinstance(value, JsonNull):
         return (0,)
@@ -176,11 +178,11 @@ def equated_by(type_: Type) -> Key | None:
     return compared_by(type_.for_equality)
 
 
-def row_key(types: Sequence[Type]) -> Callable[[Sequence[Any]], tuple[Any, ...]]:
+def row_key(types: Sequence[Type]) -> Callable[[Sequence[object]], tuple[object, ...]]:
     """A function from a row to a hashable key of its first values, for which NULLs are equal."""
     functions = [equated_by(type_) for type_ in types]
 
-    def key(row: Sequence[Any]) -> tuple[Any, ...]:
+    def key(row: Sequence[object]) -> tuple[object, ...]:
         return tuple(
             [
                 value if value is None or function is None else _hashable(function(value))
@@ -191,5 +193,5 @@ def row_key(types: Sequence[Type]) -> Callable[[Sequence[Any]], tuple[Any, ...]]
     return key
 
 
-def _hashable(value: Any) -> Any:
+def _hashable(value: object) -> object:
     return tuple(map(_hashable, value)) if isinstance(value, list | tuple) else value

@@ -71,7 +71,7 @@ def own_value(value: Any) -> Any:
 register_conversion(own_value)  # for what is inside documents
 
 
-def _of_subclass(value: Any) -> Any:
+def _of_subclass(value: Any) -> object:
     """By the methods of the base class: str() of an enum is its name."""
     match value:
         case str():
@@ -102,7 +102,7 @@ def _of_subclass(value: Any) -> Any:
     return uuids(int=value.int) if uuids is not None and is_uuid(value) else _of_data_type(value)
 
 
-def _of_data_type(value: Any) -> Any:
+def _of_data_type(value: object) -> object:
     """The text of an instance of a data type's Python class, such as an address; any other value is unchanged."""
     definition = type_registry().of_class(type(value))
     return value if definition is None else definition.from_python(value)
@@ -116,19 +116,19 @@ def bound_value(value: Any) -> Any:
     return value if convert is None else convert(value)
 
 
-def is_wide(value: Any) -> bool:
+def is_wide(value: object) -> bool:
     """Whether it is a whole number over 64 bits: it was bound as a numeric."""
     return type(value) is int and not -1 << 63 <= value < 1 << 63
 
 
-def _items(items: Sequence[Any]) -> list[Any]:
+def _items(items: Sequence[Any]) -> list[object]:
     classes = classes_of(items)
     if classes in ({str}, {float}) or (classes == {int} and not is_wide(min(items)) and not is_wide(max(items))):
         return list(items)  # long lists of identifiers, and vectors
     return [bound_value(item) for item in items]
 
 
-_CONVERSIONS: dict[type, Callable[[Any], Any]] = {
+_CONVERSIONS: dict[type, Callable[[Any], object]] = {
     datetime.timedelta: lambda value: Interval(0, value.days, value.seconds * 1_000_000 + value.microseconds),
     bytearray: bytes,
     memoryview: bytes,
@@ -137,7 +137,7 @@ _CONVERSIONS: dict[type, Callable[[Any], Any]] = {
 }
 
 
-def foreign(value: Any) -> str:
+def foreign(value: object) -> str:
     """The words of an error for a value that cannot be a parameter, with the conversion that helps."""
     from enum import Enum
     from os import PathLike
@@ -159,7 +159,7 @@ def foreign(value: Any) -> str:
     return f"a parameter of type {name}" + (f"; give {instead}" if instead else "")
 
 
-def _of_datetime(value: Any) -> Any:
+def _of_datetime(value: object) -> object:
     """A time with a zone becomes a text, which the statement converts to the type it needs; a timestamp with one is
     given in UTC. DatetimeOutOfRange: there it is outside Python's years."""
     if type(value) is datetime.time:
@@ -172,7 +172,7 @@ def _of_datetime(value: Any) -> Any:
     return value
 
 
-def _of_numpy(value: Any) -> Any:
+def _of_numpy(value: Any) -> object:
     """Converts a number, a timestamp, a span or an array of them. NaT is None."""
     if not hasattr(value, "tolist"):
         return value
@@ -181,7 +181,7 @@ def _of_numpy(value: Any) -> Any:
     return own_value(value.tolist()) if value.dtype.kind == "O" else value.tolist()
 
 
-def _of_pandas(value: Any) -> Any:
+def _of_pandas(value: Any) -> object:
     match type(value).__name__:
         case "NaTType" | "NAType":
             return None

@@ -34,7 +34,7 @@ class ConstantShape(JsonShape):
 class ConvertedShape(JsonShape):
     """Writes the result of `function` as `shape`; an exception becomes the error at this path."""
 
-    def __init__(self, function: Callable[[Any], Any], shape: JsonShape, is_nullable: bool) -> None: ...
+    def __init__(self, function: Callable[[Any], object], shape: JsonShape, is_nullable: bool) -> None: ...
 
 class ObjectShape(JsonShape):
     """A row as an object. `members`: (name; the value's position in the row, or -1 for the row itself; a position whose
@@ -47,5 +47,5 @@ class ListShape(JsonShape):
 
     def __init__(self, element: JsonShape, is_nullable: bool) -> None: ...
 
-def write(shape: JsonShape, value: Any) -> tuple[bytes, list[tuple[list[str | int], Exception]]]:
+def write(shape: JsonShape, value: object) -> tuple[bytes, list[tuple[list[str | int], Exception]]]:
     """(JSON text, errors): each is (path, exception). A None, or a value whose error reaches the top, is null."""

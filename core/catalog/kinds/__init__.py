@@ -13,7 +13,7 @@ the binder of its CREATE. Another object depends on it by containing the struct,
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, NamedTuple, get_args
+from typing import NamedTuple, get_args
 
 from phantomdb.core.catalog.objects import (
     CatalogObject,
@@ -63,7 +63,7 @@ def _relation(word: str, *keywords: str) -> ObjectKind:
     return ObjectKind(word, keywords, "pg_class", missing=UndefinedTable, duplicate=DuplicateTable)
 
 
-KINDS: Mapping[type[Any], ObjectKind] = {
+KINDS: Mapping[type, ObjectKind] = {
     RoleDefinition: ObjectKind("role", ("ROLE",), "pg_authid"),
     Database: ObjectKind(
         "database", ("DATABASE",), "pg_database", missing=UndefinedSchema, duplicate=DuplicateDatabase

@@ -16,7 +16,7 @@ from phantomdb.core.types import Type
 from phantomdb.core.types.containers import as_named, shown_oid
 
 
-def binary_writer(type_: Type, encoding: str = "utf-8") -> Callable[[Any], bytes]:
+def binary_writer(type_: Type, encoding: str = "utf-8") -> Callable[[object], bytes]:
     """The function raises UntranslatableCharacter if `encoding` lacks a character."""
     send = type_.data_type.send
     return lambda value: send(value, encoding)
@@ -28,7 +28,7 @@ def binary_reader(type_: Type, encoding: str = "utf-8", oid: int | None = None) 
     data_type = as_named(type_, oid or shown_oid(type_))
     is_fitted = not type_.is_primitive and type_.has_modifiers
 
-    def read(data: bytes) -> Any:
+    def read(data: bytes) -> object:
         try:
             value = data_type.receive(data, encoding)
         except (struct.error, IndexError, ValueError):

@@ -52,7 +52,7 @@ class VirtualContext(Struct, frozen=True):
         return self.selection or self.directory.everything
 
 
-Row = Mapping[str, Any]
+Row = Mapping[str, object]
 Values = tuple[Any, ...]
 _Maker = Callable[[VirtualContext], Iterable[Row]]
 Keys = dict[str, Callable[[Directory, Any], Collection[int]]]  # by column: from its value to the ids of objects

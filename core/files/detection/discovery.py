@@ -48,6 +48,8 @@ from phantomdb.core.values import (
 if TYPE_CHECKING:
     import pyarrow as pa
 
+    from phantomdb.core.files.values import ColumnData
+
 DOUBLE_DIGITS = 15  # significant digits that double precision always keeps
 NUMERIC_DIGITS = 38  # longer numbers stay text: the vector executor supports no more
 SHOWN_CHARACTERS = 40
@@ -164,7 +166,7 @@ class Column:
         self.odd_sign = ""  # the first number such as (12) or 12-
         self.tests = _TESTS
 
-    def add(self, data: Any, locate: Callable[[int], str]) -> None:
+    def add(self, data: ColumnData, locate: Callable[[int], str]) -> None:
         if not self.start:
             value = (
                 next((value for value in data if value is not None), "")
@@ -287,7 +289,7 @@ class Column:
         return self.possible[0] if self.possible else TEXT
 
 
-def texts_of(values: Sequence[Any]) -> pa.Array:
+def texts_of(values: Sequence[object]) -> pa.Array:
     """The strings among JSON values, with NULL in place of the others."""
     return _array([value if value.__class__ is str else None for value in values])
 
@@ -333,7 +335,7 @@ def _fitting(values: pa.Array, types: Sequence[Type], tests: dict[Type, Callable
     return fitting
 
 
-def _class_of(value: Any) -> tuple[Type, ...]:
+def _class_of(value: object) -> tuple[Type, ...]:
     """The types that can hold a JSON value other than a string."""
     if value.__class__ is bool:
         return (BOOL, JSON)
@@ -418,7 +420,7 @@ def _is_double(values: pa.Array) -> bool:
 
 
 # Narrowest first.
-_TESTS: dict[Type, Callable[[Any], bool]] = {
+_TESTS: dict[Type, Callable[[pa.Array], bool]] = {
     BOOL: _matches("^((?i:true|false)|t|f)$"),
     INT: _is_int,
     BIGINT: _matches(_INTEGER),

@@ -164,7 +164,7 @@ def _apart(names: Sequence[str], member: str, items: Iterator[Item]) -> Iterator
         yield from _labelled(whole.get("index"), names, whole[member])
 
 
-def _labelled(index: Any, names: Sequence[str], rows: Sequence[Sequence[Any]]) -> Iterator[Item]:
+def _labelled(index: object, names: Sequence[str], rows: Sequence[Sequence[object]]) -> Iterator[Item]:
     """`index`: the row labels of pandas. They become a column unless they just count from 0."""
     if isinstance(index, list) and len(index) == len(rows) and index != list(range(len(rows))):
         names, rows = ["index", *names], [[label, *row] for label, row in zip(index, rows, strict=True)]
@@ -232,7 +232,7 @@ def _values(names: Sequence[str], has_names: bool, items: Iterator[Item]) -> Ite
         yield _row(names, row if isinstance(row, list) else [row], item.location)
 
 
-def _row(names: Sequence[str], values: Sequence[Any], location: str) -> Item:
+def _row(names: Sequence[str], values: Sequence[object], location: str) -> Item:
     if len(values) > len(names):
         raise BadFileFormat(f"{location}: {len(values)} values for {len(names)} columns")
     return Item(dict(zip(names, values, strict=False)), location)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors.statements import AmbiguousFile
 from phantomdb.core.files.detection.discovery import NOT_A_NUMBER, NULL_WORDS, Column, first, texts_of, without_nulls
@@ -27,6 +27,9 @@ from phantomdb.core.files.detection.spellings import (
 )
 from phantomdb.core.files.values import Batch
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type
+
+if TYPE_CHECKING:
+    from phantomdb.core.files.values import ColumnData
 
 _OF_DATES = re.compile(
     r"(^|[\W_])(dates?|datum|fecha|day|tag|jour|dia|time|timestamp|ts|when|start|end|begin|from|"
@@ -48,7 +51,7 @@ class Reading(NamedTuple):
     spelling: Spelling | None = None
     nulls: tuple[str, ...] = ()
 
-    def texts(self, data: Any) -> Any:
+    def texts(self, data: ColumnData) -> ColumnData:
         """A column in the spelling that our casts read. A date in the wrong spelling is marked, so that they reject
         it."""
         import pyarrow as pa
@@ -94,7 +97,7 @@ class TypedColumn(Column):
         self.spellings = {}
         self.is_plain = True  # all values so far are spelled as our casts read them
 
-    def add(self, data: Any, locate: Callable[[int], str]) -> None:
+    def add(self, data: ColumnData, locate: Callable[[int], str]) -> None:
         import pyarrow as pa
 
         if self.target.kind in (Kind.TEXT, Kind.JSON, Kind.BYTES, Kind.ARRAY, Kind.ANY):

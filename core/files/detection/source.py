@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import cached_property, partial
-from typing import IO, Any
+from typing import IO
 from urllib.parse import quote
 
 from msgspec import Struct
@@ -437,7 +437,7 @@ class _Excel(SourceFile):
             yield Batch(self.names, columns, len(part), partial(_row_of, part))
 
 
-def _row_of(part: Sequence[tuple[int, Any]], row: int) -> str:
+def _row_of(part: Sequence[tuple[int, object]], row: int) -> str:
     return location_of("row", part[row][0], 0)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import IO, Any
+from typing import IO
 
 from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer
 from phantomdb.core.errors.statements import BadFileFormat, QueryError
@@ -22,10 +22,10 @@ HEADER, TRAILER = SIGNATURE + bytes(8), b"\xff\xff"
 _INT16, _INT32 = struct.Struct(">h"), struct.Struct(">i")
 
 
-def row_writer(types: Sequence[Type], encoding: str) -> Callable[[Sequence[Any]], bytes]:
+def row_writer(types: Sequence[Type], encoding: str) -> Callable[[Sequence[object]], bytes]:
     writers, count = [binary_writer(type_, encoding) for type_ in types], _INT16.pack(len(types))
 
-    def write(row: Sequence[Any]) -> bytes:
+    def write(row: Sequence[object]) -> bytes:
         parts = [count]
         for value, writer in zip(row, writers, strict=True):
             if value is None:
@@ -45,7 +45,7 @@ def batches(path: str, names: Sequence[str], types: Sequence[Type], encoding: st
         _skip_header(file)
         first, is_ended = 1, False
         while not is_ended:
-            columns: list[list[Any]] = [[] for _ in names]
+            columns: list[list[object]] = [[] for _ in names]
             count, start = 0, file.tell()
             while count < BATCH_ROWS and file.tell() - start < BLOCK_BYTES:
                 try:
@@ -69,7 +69,7 @@ def _skip_header(file: IO[bytes]) -> None:
     _exactly(file, size)
 
 
-def _read_row(file: IO[bytes], readers: Sequence[Callable[[bytes], Any]], columns: list[list[Any]]) -> bool:
+def _read_row(file: IO[bytes], readers: Sequence[Callable[[bytes], object]], columns: list[list[object]]) -> bool:
     """Appends a row to the columns. False: the file has ended."""
     head = file.read(2)
     if head in (b"", TRAILER):

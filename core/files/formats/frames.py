@@ -49,7 +49,7 @@ def reader_of(data: Any) -> pa.RecordBatchReader:
     return pa.RecordBatchReader.from_batches(schema, (batch.rename_columns(names) for batch in reader))
 
 
-def _table_of_dicts(rows: Sequence[Mapping[Any, Any]]) -> pa.Table:
+def _table_of_dicts(rows: Sequence[Mapping[Any, object]]) -> pa.Table:
     """A column for each key, which is NULL where a dict lacks the key. GAPS tells these rows from those with None."""
     import pyarrow as pa
 
@@ -64,7 +64,7 @@ def _table_of_dicts(rows: Sequence[Mapping[Any, Any]]) -> pa.Table:
     return pa.table(arrays, pa.schema(fields))
 
 
-def _exact_array(name: str, values: list[Any]) -> pa.Array:
+def _exact_array(name: str, values: list[object]) -> pa.Array:
     """Arrow would give all values the type of the first, such as a date, or one zone to timestamps with and without."""
     import pyarrow as pa
 
@@ -154,7 +154,7 @@ def _exact_objects(column: pandas.Series) -> Any:
     return column
 
 
-def _elements(values: Iterable[Any]) -> Iterator[Any]:
+def _elements(values: Iterable[object]) -> Iterator[object]:
     """The values, with the elements of lists in place of the lists, and without None."""
     for value in values:
         if (isinstance(value, list | tuple) and not isinstance(value, Interval)) or getattr(value, "ndim", 0) > 0:

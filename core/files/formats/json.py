@@ -140,7 +140,7 @@ def _one_by_one(data: bytes) -> Iterator[Item]:
         line, at = line + text.count("\n", at, end), end
 
 
-def _decoded(decoder: msgspec.json.Decoder[dict[str, Any]], item: Item) -> dict[str, Any]:
+def _decoded(decoder: msgspec.json.Decoder[dict[str, Any]], item: Item) -> dict[str, object]:
     import msgspec
 
     if item.data.__class__ is dict:
@@ -163,7 +163,7 @@ def batches(path: str, names: Sequence[str], report: Report | None = None, arran
 
     decoder = msgspec.json.Decoder(dict[str, Any], float_hook=Decimal)
     expected = set(names)
-    rows: list[dict[str, Any]] = []
+    rows: list[dict[str, object]] = []
     locations: list[str] = []
     for item in arrange(items(path, report)):
         row = _decoded(decoder, item)
@@ -181,7 +181,7 @@ def batches(path: str, names: Sequence[str], report: Report | None = None, arran
         yield _batch(names, rows, locations)
 
 
-def _batch(names: Sequence[str], rows: Sequence[dict[str, Any]], locations: Sequence[str]) -> Batch:
+def _batch(names: Sequence[str], rows: Sequence[dict[str, object]], locations: Sequence[str]) -> Batch:
     return Batch(names, [[row.get(name) for row in rows] for name in names], len(rows), locations.__getitem__)
 
 

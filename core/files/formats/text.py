@@ -10,7 +10,7 @@ import codecs
 import re
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.core.files.files import (
@@ -23,6 +23,9 @@ from phantomdb.core.files.files import (
     right_width,
 )
 from phantomdb.core.files.values import Batch
+
+if TYPE_CHECKING:
+    import pyarrow as pa
 
 _ESCAPES = {b"b": b"\b", b"f": b"\f", b"n": b"\n", b"r": b"\r", b"t": b"\t", b"v": b"\v"}
 _ESCAPE = re.compile(rb"\\(?:x([0-9A-Fa-f]{1,2})|([0-7]{1,3})|(.))", re.DOTALL)
@@ -85,7 +88,7 @@ class TextFile:
             yield Batch(self.names, columns, count, partial(location_of, "line", self.line))
         self.line += count
 
-    def by_arrow(self, block: bytes) -> list[Any] | None:
+    def by_arrow(self, block: bytes) -> list[pa.Array] | None:
         """None: the block must be read line by line."""
         import pyarrow as pa
         import pyarrow.compute as pc

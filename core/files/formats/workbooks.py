@@ -78,7 +78,7 @@ def lacks_results(file: IO[bytes]) -> bool:
         )
 
 
-def text_of(cell: Any) -> str | None:
+def text_of(cell: object) -> str | None:
     """The cell's text as a CSV file would have it; None for an empty cell."""
     if cell is None or cell == "":
         return None
@@ -100,7 +100,7 @@ def text_of(cell: Any) -> str | None:
 
 
 def write_sheet(
-    names: Sequence[str], types: Sequence[Type], batches: Iterable[Sequence[Sequence[Any]]], file: IO[bytes]
+    names: Sequence[str], types: Sequence[Type], batches: Iterable[Sequence[Sequence[object]]], file: IO[bytes]
 ) -> int:
     """Returns the number of rows. Cells are typed, so a text such as =1+1 or 007 stays text. May raise
     FeatureNotSupported."""

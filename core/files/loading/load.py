@@ -69,7 +69,7 @@ CACHED_PARENTS = 1_000_000  # parent keys cached for each foreign key
 def load(
     session: Session,
     table: str,
-    data: Any,
+    data: object,
     columns: Sequence[str] | None = None,
     *,
     schema: str = "",
@@ -123,7 +123,7 @@ def column_definitions(reader: pa.RecordBatchReader, columns: Sequence[str] | No
     )
 
 
-def _arrow_batches(reader: Any, fields: Sequence[str], names: Sequence[str]) -> Iterator[Batch]:
+def _arrow_batches(reader: pa.RecordBatchReader, fields: Sequence[str], names: Sequence[str]) -> Iterator[Batch]:
     done = 0
     positions = [position for position, name in enumerate(reader.schema.names) if name in fields]
     all_gaps = [(reader.schema.field(position).metadata or {}).get(GAPS, b"") for position in positions]

@@ -9,7 +9,8 @@ The values and the errors are those of values.py, which decides whatever is in d
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.arrow.writer import value_bytes
 from phantomdb.core.errors.statements import QueryError
@@ -19,6 +20,8 @@ from phantomdb.core.values import Kind, Type
 
 if TYPE_CHECKING:
     import pyarrow as pa
+
+    from phantomdb.core.files.values import ColumnData
 
 _DAY_MICROSECONDS = 86_400_000_000
 _DAYS = (-719_162, 2_932_897)  # of the years 1 to 9999
@@ -33,7 +36,7 @@ _AS_THEY_ARE = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.BYTES})
 _UUID = "^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$"
 
 
-def by_arrow(column: Any, target: Type) -> pa.Array | None:
+def by_arrow(column: ColumnData, target: Type) -> pa.Array | None:
     """A column of a batch for a stored column of this type; None: by_python() must convert it. Any thread may call
     it."""
     import pyarrow as pa
@@ -83,7 +86,7 @@ def _uuids(column: pa.Array) -> pa.Array | None:
     return column if column.type == pa.string() and pc.all(pc.match_substring_regex(column, _UUID)).as_py() else None
 
 
-def by_python(batch: Batch, column: Any, target: Type) -> pa.Array:
+def by_python(batch: Batch, column: ColumnData, target: Type) -> pa.Array:
     """The same for any column. Errors as for values_of()."""
     import pyarrow as pa
 
@@ -100,7 +103,7 @@ def by_python(batch: Batch, column: Any, target: Type) -> pa.Array:
     return of_values(batch.values_of(column, target), target)
 
 
-def of_values(values: list[Any], type_: Type) -> pa.Array:
+def of_values(values: Sequence[object], type_: Type) -> pa.Array:
     """Values of a stored column's type."""
     import pyarrow as pa
 

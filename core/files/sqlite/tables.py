@@ -159,7 +159,7 @@ def batches(path: str, table: str, names: Sequence[str], types: Sequence[Type | 
         first += len(part)
 
 
-def _values(column: Sequence[Any], type_: Type | None) -> Any:
+def _values(column: Sequence[object], type_: Type | None) -> Any:
     kind = None if type_ is None else type_.kind
     if kind is Kind.BYTES:
         return [value if value is None or value.__class__ is bytes else str(value).encode() for value in column]
@@ -189,7 +189,7 @@ def _opened(path: str) -> sqlite3.Connection:
     return connection
 
 
-def _value(value: Any) -> Any:
+def _value(value: object) -> object:
     """The value as JSON would have it; bytes as text in the hex format of bytea."""
     if value.__class__ is float:
         return Decimal(repr(value)) if abs(value) < float("inf") else f"{'-' * (value < 0)}Infinity"

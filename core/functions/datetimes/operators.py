@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from datetime import UTC, date, datetime, time, timedelta
-from typing import Any
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
@@ -45,6 +45,12 @@ from phantomdb.core.values.datetimes import (
 )
 from phantomdb.core.values.ordering import equal_intervals
 
+if TYPE_CHECKING:
+    from decimal import Decimal
+
+T = TypeVar("T")
+U = TypeVar("U")
+
 IMMUTABLE, STABLE, VOLATILE = Volatility.IMMUTABLE, Volatility.STABLE, Volatility.VOLATILE
 _MICROSECONDS_PER_SECOND = arithmetic.MICROSECONDS_PER_SECOND
 
@@ -53,7 +59,7 @@ def _scalar(
     name: str,
     arguments: tuple[Pattern, ...],
     result: Type,
-    python: Callable[..., Any],
+    python: Callable[..., object],
     duckdb: DuckDBSql | None = None,
     volatility: Volatility = IMMUTABLE,
     *,
@@ -82,7 +88,7 @@ def _move_clock(clock: time, span: Interval) -> time:
     return time_of((clock_of(clock) + span.microseconds) % MICROSECONDS_PER_DAY)
 
 
-def _swapped(python: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
+def _swapped(python: Callable[[T, U], object]) -> Callable[[U, T], object]:
     return lambda a, b: python(b, a)
 
 
@@ -217,8 +223,8 @@ _EXTRACT = (
 )
 
 
-def _as_float(python: Callable[[str, Any], Any]) -> Callable[[str, Any], float | None]:
-    def as_float(field: str, value: Any) -> float | None:
+def _as_float(python: Callable[[str, T], Decimal | None]) -> Callable[[str, T], float | None]:
+    def as_float(field: str, value: T) -> float | None:
         number = python(field, value)
         return None if number is None else float(number)
 
@@ -338,7 +344,9 @@ _scalar(
 )
 
 
-def _overlaps_spans(add: Callable[[Any, Any], Any], first_is_span: bool, second_is_span: bool) -> Callable[..., Any]:
+def _overlaps_spans(
+    add: Callable[[Any, Any], Any], first_is_span: bool, second_is_span: bool
+) -> Callable[..., bool | None]:
     """OVERLAPS, where the second and the fourth argument may be a length instead of an end."""
 
     def python(start: Any, stop: Any, other_start: Any, other_stop: Any) -> bool | None:
@@ -451,7 +459,7 @@ def _make_timestamptz(
     )
 
 
-def _constructor_zone(name: str) -> Any:
+def _constructor_zone(name: str) -> tzinfo:
     """The zone that make_timestamptz() takes: unlike in AT TIME ZONE, +02 is two hours ahead of UTC."""
     if name[:1] in ("+", "-"):
         return zones.zone_of({"+": "-", "-": "+"}[name[0]] + name[1:])

@@ -8,7 +8,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable
 from decimal import Decimal
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 from phantomdb.core.errors.statements import DatatypeMismatch, NullValueNotAllowed, NumericValueOutOfRange
 from phantomdb.core.functions import long_arrays
@@ -22,14 +22,16 @@ from phantomdb.core.values.json import read_json
 from phantomdb.core.values.object_ids import new_object_id
 from phantomdb.core.values.ordering import any_key
 
+T = TypeVar("T")
+
 ID = "_id"
 
 
-def _whole(identity: Any, fields: dict[str, Any]) -> dict[str, Any]:
+def _whole(identity: object, fields: dict[str, object]) -> dict[str, object]:
     return {ID: None if identity is JSON_NULL else identity, **fields}
 
 
-def _set_fields(document: dict[str, Any] | None, *pairs: Any) -> dict[str, Any]:
+def _set_fields(document: dict[str, Any] | None, *pairs: Any) -> dict[str, object]:
     """The document with each path of `pairs` set to the value that follows it. NULL, the absence of a value, removes
     the field; JSON null is a value."""
     changed = dict(document or {})
@@ -55,20 +57,20 @@ def _set_fields(document: dict[str, Any] | None, *pairs: Any) -> dict[str, Any]:
     return changed
 
 
-def _identity(document: Any) -> Any:
-    _require_object(document)
-    if ID not in document:
+def _identity(document: object) -> object:
+    fields = _require_object(document)
+    if ID not in fields:
         return new_object_id()
-    return JSON_NULL if document[ID] is None else document[ID]
+    return JSON_NULL if fields[ID] is None else fields[ID]
 
 
-def _require_object(document: Any) -> Any:
+def _require_object(document: object) -> dict[str, object]:
     if not isinstance(document, dict):
         raise DatatypeMismatch("a document is a JSON object", column="_doc")
     return document
 
 
-def floats(value: Any) -> Any:
+def floats(value: object) -> Any:
     """The numbers of a JSON text as documents keep them: a number with a fraction is a float if that shows the same
     digits."""
     if isinstance(value, dict):
@@ -78,13 +80,13 @@ def floats(value: Any) -> Any:
     return _short(value)
 
 
-def _short(value: Any) -> Any:
+def _short(value: object) -> object:
     """A Decimal as a float, if the float shows the same digits; else `value`."""
     number = short_float(value) if isinstance(value, Decimal) else None
     return value if number is None else number
 
 
-def _must_be_there(value: Any) -> Any:
+def _must_be_there(value: T | None) -> T:
     if value is None:
         raise NullValueNotAllowed("a field is null or missing")
     return value
@@ -96,11 +98,11 @@ def _exact_int(value: float | None, is_int: bool | None) -> float | None:
     return value
 
 
-def _element_key(value: Any) -> Any:
+def _element_key(value: object) -> object:
     return None if value is JSON_NULL else any_key(value)
 
 
-def _has_elements(test: Callable[..., bool]) -> Callable[[Any, list[Any]], bool]:
+def _has_elements(test: Callable[..., bool]) -> Callable[[object, list[object]], bool]:
     """A test of an array in a document; any other value has no elements."""
     return lambda value, wanted: isinstance(value, list) and test(value, wanted, _element_key, is_null_equal=True)
 

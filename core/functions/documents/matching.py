@@ -22,7 +22,7 @@ def tree_of(encoded: bytes) -> Any:
     return _tuples(decode(encoded))
 
 
-def _tuples(value: Any) -> Any:
+def _tuples(value: object) -> Any:
     return tuple(map(_tuples, value)) if isinstance(value, list) else value
 
 
@@ -32,7 +32,7 @@ def matcher_of(tree: bytes) -> Matcher:
     return Matcher(tree_of(tree))
 
 
-def _matches(identity: Any, fields: Any, tree: bytes) -> bool:
+def _matches(identity: object, fields: object, tree: bytes) -> bool:
     return matcher_of(tree).matches(encode(fields), encode(None if identity is JSON_NULL else identity))
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from decimal import Decimal
-from typing import Any, Literal
+from typing import Literal, TypeGuard, TypeVar
 
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
 from phantomdb.core.support.pattern import pattern
@@ -17,27 +17,29 @@ from phantomdb.core.values import JSON_NULL, JsonNull
 from phantomdb.core.values.json import keys_in_order, write_json
 from phantomdb.core.values.ordering import json_key
 
+T = TypeVar("T")
+
 _INDEX = pattern(r"[ \t\n\r\f\v]*[+-]?[0-9]+", re.ASCII)
 _INDENT = "    "
 # "set" adds or replaces a value; "replace" only replaces; "before" and "after" insert without replacing
 Change = Literal["set", "replace", "before", "after", "delete"]
 
 
-def inner(value: Any) -> Any:
+def inner(value: T | JsonNull) -> T | None:
     return None if isinstance(value, JsonNull) else value
 
 
-def outer(value: Any) -> Any:
+def outer(value: T | None) -> T | JsonNull:
     return JSON_NULL if value is None else value
 
 
-def text_of(value: Any) -> str | None:
+def text_of(value: object) -> str | None:
     """The result of ->>: a string without quotes; None for JSON null."""
     value = inner(value)
     return value if value is None or isinstance(value, str) else write_json(value)
 
 
-def kind_of(value: Any) -> str:
+def kind_of(value: object) -> str:
     if isinstance(value, bool):
         return "boolean"
     if isinstance(value, int | float | Decimal):
@@ -53,18 +55,18 @@ def index_of(step: str) -> int | None:
     return index if -(1 << 31) <= index < 1 << 31 else None
 
 
-def _is_container(value: Any) -> bool:
+def _is_container(value: object) -> TypeGuard[dict[str, object] | list[object]]:
     return isinstance(value, dict | list)
 
 
-def contains(document: Any, part: Any) -> bool:
+def contains(document: object, part: object) -> bool:
     """Whether `document` contains `part`. An array contains a scalar among its elements, but only at the top level."""
     if isinstance(document, list) and not _is_container(part):
         return _has_element(document, inner(part))
     return _contains(inner(document), inner(part))
 
 
-def _contains(document: Any, part: Any) -> bool:
+def _contains(document: object, part: object) -> bool:
     if isinstance(part, dict):
         return isinstance(document, dict) and all(
             key in document and _contains(document[key], value) for key, value in part.items()
@@ -79,7 +81,7 @@ def _contains(document: Any, part: Any) -> bool:
     return not _is_container(document) and bool(json_key(document) == json_key(part))
 
 
-def _has_element(items: list[Any], scalar: Any) -> bool:
+def _has_element(items: list[object], scalar: object) -> bool:
     key = json_key(scalar)
     return any(not _is_container(item) and json_key(item) == key for item in items)
 
@@ -87,17 +89,17 @@ def _has_element(items: list[Any], scalar: Any) -> bool:
 # ---- changes
 
 
-def concatenate(a: Any, b: Any) -> Any:
+def concatenate(a: object, b: object) -> dict[str, object] | list[object]:
     if isinstance(a, dict) and isinstance(b, dict):
         return a | b
     return [*(a if isinstance(a, list) else [inner(a)]), *(b if isinstance(b, list) else [inner(b)])]
 
 
-def without_key(document: Any, key: str) -> Any:
+def without_key(document: object, key: str) -> object:
     return without_keys(document, [key])
 
 
-def without_keys(document: Any, keys: Sequence[str | None]) -> Any:
+def without_keys(document: object, keys: Sequence[str | None]) -> object:
     if not _is_container(document):
         raise InvalidParameterValue("cannot delete from scalar")
     gone = {key for key in keys if key is not None}
@@ -106,7 +108,7 @@ def without_keys(document: Any, keys: Sequence[str | None]) -> Any:
     return {key: value for key, value in document.items() if key not in gone}
 
 
-def without_element(document: Any, index: int) -> Any:
+def without_element(document: object, index: int) -> list[object]:
     if isinstance(document, dict):
         raise InvalidParameterValue("cannot delete from object using integer index")
     if not isinstance(document, list):
@@ -118,13 +120,13 @@ def without_element(document: Any, index: int) -> Any:
     )
 
 
-def without_path(document: Any, path: Sequence[str | None]) -> Any:
+def without_path(document: object, path: Sequence[str | None]) -> object:
     if not _is_container(document):
         raise InvalidParameterValue("cannot delete path in scalar")
     return _changed(document, path, 0, None, "delete") if path and document else document
 
 
-def with_path(document: Any, path: Sequence[str | None], value: Any, change: Change) -> Any:
+def with_path(document: object, path: Sequence[str | None], value: object, change: Change) -> object:
     """InvalidParameterValue: the document is a scalar, or an insertion meets an existing key;
     InvalidTextRepresentation: a step into an array is not a number."""
     if not _is_container(document):
@@ -134,7 +136,7 @@ def with_path(document: Any, path: Sequence[str | None], value: Any, change: Cha
     return _changed(document, path, 0, inner(value), change)
 
 
-def _changed(node: Any, path: Sequence[str | None], level: int, value: Any, change: Change) -> Any:
+def _changed(node: object, path: Sequence[str | None], level: int, value: object, change: Change) -> object:
     step, is_last = path[level], level == len(path) - 1
     if not _is_container(node):
         return node
@@ -146,8 +148,14 @@ def _changed(node: Any, path: Sequence[str | None], level: int, value: Any, chan
 
 
 def _changed_object(
-    node: dict[str, Any], step: str, is_last: bool, path: Sequence[str | None], level: int, value: Any, change: Change
-) -> dict[str, Any]:
+    node: dict[str, object],
+    step: str,
+    is_last: bool,
+    path: Sequence[str | None],
+    level: int,
+    value: object,
+    change: Change,
+) -> dict[str, object]:
     if not is_last:
         return {**node, step: _changed(node[step], path, level + 1, value, change)} if step in node else node
     if change == "delete":
@@ -160,8 +168,8 @@ def _changed_object(
 
 
 def _changed_array(
-    node: list[Any], step: str, is_last: bool, path: Sequence[str | None], level: int, value: Any, change: Change
-) -> list[Any]:
+    node: list[object], step: str, is_last: bool, path: Sequence[str | None], level: int, value: object, change: Change
+) -> list[object]:
     index = index_of(step)
     if index is None:
         raise InvalidTextRepresentation(f'path element at position {level + 1} is not an integer: "{step}"')
@@ -187,13 +195,13 @@ def _changed_array(
     return [*node[:position], value, *node[position + 1 :]]
 
 
-def without_nulls(document: Any) -> Any:
+def without_nulls(document: object) -> object:
     if isinstance(document, dict):
         return {key: without_nulls(value) for key, value in document.items() if value is not None}
     return [without_nulls(item) for item in document] if isinstance(document, list) else document
 
 
-def pretty(document: Any, indent: str = "") -> str:
+def pretty(document: object, indent: str = "") -> str:
     if not _is_container(document):
         return write_json(document)
     deeper = indent + _INDENT

@@ -47,7 +47,7 @@ def _register(
     names: str | tuple[str, ...],
     arguments: tuple[Pattern, ...],
     result: Type,
-    python: Callable[..., Any],
+    python: Callable[..., object],
     duckdb: DuckDBSql | None = None,
     summary: str = "",
     **options: Any,
@@ -59,7 +59,7 @@ def _register(
 # ---- SQL values made JSON
 
 
-def document_of(value: Any, type_: Type) -> Any:
+def document_of(value: Any, type_: Type) -> object:
     """A value of any type as part of a document; a value without a JSON form becomes its text."""
     if value is None or isinstance(value, JsonNull):
         return None
@@ -96,11 +96,11 @@ def _number_of(value: Decimal) -> int | Decimal:
     return int(value) if isinstance(exponent, int) and exponent >= 0 else value
 
 
-def _to_json(types: Sequence[Type], value: Any) -> Any:
+def _to_json(types: Sequence[Type], value: object) -> object:
     return outer(document_of(value, types[0]))
 
 
-def _build_array(types: Sequence[Type], *values: Any) -> list[Any]:
+def _build_array(types: Sequence[Type], *values: object) -> list[object]:
     return [document_of(value, type_) for value, type_ in zip(values, types, strict=True)]
 
 
@@ -109,10 +109,10 @@ def require_scalar_key(type_: Type) -> None:
         raise InvalidParameterValue("key value must be scalar, not array, composite, or json")
 
 
-def _build_object(types: Sequence[Type], *values: Any) -> dict[str, Any]:
+def _build_object(types: Sequence[Type], *values: object) -> dict[str, object]:
     if len(values) % 2:
         raise InvalidParameterValue("argument list must have even number of elements")
-    built: dict[str, Any] = {}
+    built: dict[str, object] = {}
     for index in range(0, len(values), 2):
         if values[index] is None:
             raise InvalidParameterValue(f"argument {index + 1}: key must not be null")
@@ -122,7 +122,7 @@ def _build_object(types: Sequence[Type], *values: Any) -> dict[str, Any]:
     return built
 
 
-def _with_keys(pairs: Iterable[Sequence[Any]]) -> Iterator[tuple[str, str | None]]:
+def _with_keys(pairs: Iterable[Sequence[str | None]]) -> Iterator[tuple[str, str | None]]:
     for key, value in pairs:
         if key is None:
             raise NullValueNotAllowed("null value not allowed for object key")
@@ -147,7 +147,9 @@ def pairs_of_two(keys: list[str | None], values: list[str | None]) -> Iterator[t
     return _with_keys(zip(keys, values, strict=True))
 
 
-def _object(pairs_of: Callable[..., Iterable[tuple[str, str | None]]], *arrays: Any) -> dict[str, str | None]:
+def _object(
+    pairs_of: Callable[..., Iterable[tuple[str, str | None]]], *arrays: Sequence[object]
+) -> dict[str, str | None]:
     return dict(pairs_of(*arrays))
 
 
@@ -200,18 +202,18 @@ for _arguments, _pairs_of, _summary in (
 # ---- a part of a document
 
 
-def _field(document: Any, key: str) -> Any:
+def _field(document: object, key: str) -> object:
     return outer(document[key]) if isinstance(document, dict) and key in document else None
 
 
-def _element(document: Any, index: int) -> Any:
+def _element(document: object, index: int) -> object:
     # as in PostgreSQL, a scalar is its own element 0
     items = document if isinstance(document, list) else [] if isinstance(document, dict) else [inner(document)]
     return outer(items[index]) if -len(items) <= index < len(items) else None
 
 
-def _at_path(document: Any, path: Sequence[str | None]) -> Any:
-    node: Any = document
+def _at_path(document: object, path: Sequence[str | None]) -> object:
+    node: object = document
     for step in path:
         if step is None:
             return None
@@ -225,12 +227,12 @@ def _at_path(document: Any, path: Sequence[str | None]) -> Any:
     return node
 
 
-def _at_steps(document: Any, *path: str) -> Any:
+def _at_steps(document: object, *path: str) -> object:
     return _at_path(document, path)
 
 
-def _as_text(python: Callable[..., Any]) -> Callable[..., str | None]:
-    def function(*arguments: Any) -> str | None:
+def _as_text(python: Callable[..., object]) -> Callable[..., str | None]:
+    def function(*arguments: object) -> str | None:
         value = python(*arguments)
         return None if value is None else text_of(value)
 
@@ -270,17 +272,17 @@ _register_path(
 # ---- tests
 
 
-def _has_key(document: Any, key: str) -> bool:
+def _has_key(document: object, key: str) -> bool:
     if isinstance(document, dict):
         return key in document
     return key in document if isinstance(document, list) else document == key
 
 
-def _has_any(document: Any, keys: list[str | None]) -> bool:
+def _has_any(document: object, keys: list[str | None]) -> bool:
     return any(_has_key(document, key) for key in keys if key is not None)
 
 
-def _has_all(document: Any, keys: list[str | None]) -> bool:
+def _has_all(document: object, keys: list[str | None]) -> bool:
     return all(_has_key(document, key) for key in keys if key is not None)
 
 
@@ -352,7 +354,7 @@ for _name, _kinds in (
 _register("jsonb_typeof", (JSON,), TEXT, documents.kind_of, None, "object, array, string, number, boolean or null")
 
 
-def _array_length(document: Any) -> int:
+def _array_length(document: object) -> int:
     if not isinstance(document, list):
         what = "non-array" if isinstance(document, dict) else "scalar"
         raise InvalidParameterValue(f"cannot get array length of a {what}")
@@ -387,21 +389,21 @@ _register(
 )
 
 
-def _set(document: Any, path: list[str | None], value: Any, creates: bool = True) -> Any:
+def _set(document: object, path: list[str | None], value: object, creates: bool = True) -> object:
     return documents.with_path(document, path, value, "set" if creates else "replace")
 
 
-def _insert(document: Any, path: list[str | None], value: Any, is_after: bool = False) -> Any:
+def _insert(document: object, path: list[str | None], value: object, is_after: bool = False) -> object:
     return documents.with_path(document, path, value, "after" if is_after else "before")
 
 
 def _set_lax(
-    document: Any,
+    document: object,
     path: list[str | None] | None,
-    value: Any,
+    value: object,
     creates: bool | None = True,
     null_treatment: str | None = "use_json_null",
-) -> Any:
+) -> object:
     if document is None or path is None or creates is None:
         return None
     if null_treatment is None:
@@ -452,15 +454,15 @@ _register("jsonb_pretty", (JSON,), TEXT, documents.pretty, None, "the document a
 # ---- documents as rows
 
 
-def _elements(document: Any) -> list[Any]:
+def _elements(document: object) -> list[object]:
     if not isinstance(document, list):
         what = "an object" if isinstance(document, dict) else "a scalar"
         raise InvalidParameterValue(f"cannot extract elements from {what}")
     return [outer(item) for item in document]
 
 
-def _pairs(name: str, convert: Callable[[Any], Any]) -> Callable[[Any], list[tuple[str, Any]]]:
-    def python(document: Any) -> list[tuple[str, Any]]:
+def _pairs(name: str, convert: Callable[[object], object]) -> Callable[[object], list[tuple[str, object]]]:
+    def python(document: object) -> list[tuple[str, object]]:
         if not isinstance(document, dict):
             raise InvalidParameterValue(f"cannot call {name} on a non-object")
         return [(key, convert(document[key])) for key in keys_in_order(document)]
@@ -468,7 +470,7 @@ def _pairs(name: str, convert: Callable[[Any], Any]) -> Callable[[Any], list[tup
     return python
 
 
-def _keys(document: Any) -> list[str]:
+def _keys(document: object) -> list[str]:
     if not isinstance(document, dict):
         what = "an array" if isinstance(document, list) else "a scalar"
         raise InvalidParameterValue(f"cannot call jsonb_object_keys on {what}")
@@ -477,7 +479,7 @@ def _keys(document: Any) -> list[str]:
 
 def _table(
     name: str,
-    python: Callable[..., Any],
+    python: Callable[..., object],
     result: Type,
     summary: str,
     columns: tuple[tuple[str, Type], ...] = (),

@@ -10,7 +10,7 @@ import math
 import operator
 from collections.abc import Callable, Iterable
 from decimal import Decimal
-from typing import Any
+from typing import Any, TypeGuard
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import (
@@ -42,9 +42,20 @@ _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
     ">": operator.gt,
     ">=": operator.ge,
 }
+_Number = int | float | Decimal
+_OF_NUMBER: dict[str, Callable[[_Number], _Number]] = {
+    "double": lambda number: number,
+    "abs": operator.abs,
+    "floor": math.floor,
+    "ceiling": math.ceil,
+}
 
 
-def find_items(document: Any, path: str, variables: Any = None, is_silent: bool = False) -> list[Any] | None:
+def _is_number(value: object) -> TypeGuard[_Number]:
+    return isinstance(value, _Number) and not isinstance(value, bool)
+
+
+def find_items(document: object, path: str, variables: object = None, is_silent: bool = False) -> list[object] | None:
     """The items that `path` finds, as parts of documents. Errors are JsonPathFailure and those of values; with
     `is_silent` the result is None instead."""
     values = {} if variables is None else inner(variables)
@@ -60,13 +71,13 @@ def find_items(document: Any, path: str, variables: Any = None, is_silent: bool 
 
 
 class _Query:
-    def __init__(self, document: Any, variables: dict[str, Any], is_strict: bool) -> None:
+    def __init__(self, document: object, variables: dict[str, object], is_strict: bool) -> None:
         self.document, self.variables, self.is_strict = document, variables, is_strict
         self.lasts: list[int] = []  # the last subscript of each array that is being subscripted
         self.work, self.checked = 0, 0
 
-    def items(self, node: Node, item: Any) -> list[Any]:
-        method: Callable[..., list[Any]] | None = getattr(self, f"_{node[0]}", None)
+    def items(self, node: Node, item: object) -> list[object]:
+        method: Callable[..., list[object]] | None = getattr(self, f"_{node[0]}", None)
         result = [self.test(node, item)] if method is None else method(item, *node[1:])
         self.work += 1 + len(result)
         if self.work > self.checked + _CHECKED_EACH:
@@ -77,7 +88,7 @@ class _Query:
                 raise StatementTooComplex("the path finds too many items")
         return result
 
-    def opened(self, node: Node, item: Any) -> list[Any]:
+    def opened(self, node: Node, item: object) -> list[object]:
         """The items of `node`, with arrays replaced by their elements unless the path is strict."""
         items = self.items(node, item)
         if self.is_strict:
@@ -86,28 +97,28 @@ class _Query:
 
     # ---------------------------------------------------------------- leaves
 
-    def _root(self, _item: Any) -> list[Any]:
+    def _root(self, _item: object) -> list[object]:
         return [self.document]
 
-    def _item(self, item: Any) -> list[Any]:
+    def _item(self, item: object) -> list[object]:
         return [item]
 
-    def _constant(self, _item: Any, value: Any) -> list[Any]:
+    def _constant(self, _item: object, value: object) -> list[object]:
         return [value]
 
-    def _last(self, _item: Any) -> list[Any]:
+    def _last(self, _item: object) -> list[object]:
         if not self.lasts:
             raise InvalidJsonSubscript("LAST is allowed only in array subscripts")
         return [self.lasts[-1]]
 
-    def _variable(self, _item: Any, name: str) -> list[Any]:
+    def _variable(self, _item: object, name: str) -> list[object]:
         if name not in self.variables:
             raise UndefinedObject(f'could not find jsonpath variable "{name}"')
         return [self.variables[name]]
 
     # ---------------------------------------------------------------- steps
 
-    def _member(self, item: Any, base: Node, name: str) -> list[Any]:
+    def _member(self, item: object, base: Node, name: str) -> list[object]:
         result = []
         for each in self.opened(base, item):
             if isinstance(each, dict) and name in each:
@@ -120,8 +131,8 @@ class _Query:
                 )
         return result
 
-    def _members(self, item: Any, base: Node) -> list[Any]:
-        result: list[Any] = []
+    def _members(self, item: object, base: Node) -> list[object]:
+        result: list[object] = []
         for each in self.opened(base, item):
             if isinstance(each, dict):
                 result += each.values()
@@ -129,8 +140,8 @@ class _Query:
                 raise JsonMemberNotFound("jsonpath wildcard member accessor can only be applied to an object")
         return result
 
-    def _below(self, item: Any, base: Node, least: int, most: int) -> list[Any]:
-        result: list[Any] = []
+    def _below(self, item: object, base: Node, least: int, most: int) -> list[object]:
+        result: list[object] = []
         waiting = [(each, 0) for each in reversed(self.items(base, item))]
         while waiting:
             each, level = waiting.pop()
@@ -141,17 +152,17 @@ class _Query:
                 waiting += reversed([(part, level + 1) for part in parts])
         return result
 
-    def _arrays(self, item: Any, base: Node) -> Iterable[list[Any]]:
+    def _arrays(self, item: object, base: Node) -> Iterable[list[object]]:
         for each in self.items(base, item):
             if not isinstance(each, list) and self.is_strict:
                 raise JsonArrayNotFound("jsonpath array accessor can only be applied to an array")
             yield each if isinstance(each, list) else [each]
 
-    def _elements(self, item: Any, base: Node) -> list[Any]:
+    def _elements(self, item: object, base: Node) -> list[object]:
         return [part for each in self._arrays(item, base) for part in each]
 
-    def _element(self, item: Any, base: Node, ranges: tuple[tuple[Node, Node], ...]) -> list[Any]:
-        result: list[Any] = []
+    def _element(self, item: object, base: Node, ranges: tuple[tuple[Node, Node], ...]) -> list[object]:
+        result: list[object] = []
         for each in self._arrays(item, base):
             self.lasts.append(len(each) - 1)
             for start, stop in ranges:
@@ -162,16 +173,16 @@ class _Query:
             self.lasts.pop()
         return result
 
-    def index(self, node: Node, item: Any) -> int:
+    def index(self, node: Node, item: object) -> int:
         values = self.items(node, item)
-        if len(values) != 1 or kind_of(values[0]) != "number":
+        if len(values) != 1 or not _is_number(index := values[0]):
             raise InvalidJsonSubscript("jsonpath array subscript is not a single numeric value")
-        return int(values[0])
+        return int(index)
 
-    def _filter(self, item: Any, base: Node, predicate: Node) -> list[Any]:
+    def _filter(self, item: object, base: Node, predicate: Node) -> list[object]:
         return [each for each in self.opened(base, item) if self.test(predicate, each) is True]
 
-    def _method(self, item: Any, base: Node, name: str) -> list[Any]:
+    def _method(self, item: object, base: Node, name: str) -> list[object]:
         if name == "type":
             return list(map(kind_of, self.items(base, item)))
         if name == "size":
@@ -180,13 +191,14 @@ class _Query:
             return [len(each) if isinstance(each, list) else 1 for each in self.items(base, item)]
         items = self.opened(base, item)
         if name == "keyvalue":
-            if not all(isinstance(each, dict) for each in items):
+            objects = [each for each in items if isinstance(each, dict)]
+            if len(objects) != len(items):
                 raise JsonMemberNotFound("jsonpath item method .keyvalue() can only be applied to an object")
-            return [{"key": key, "value": value, "id": 0} for each in items for key, value in each.items()]
+            return [{"key": key, "value": value, "id": 0} for each in objects for key, value in each.items()]
         return [self.number(each, name) for each in items]
 
     @staticmethod
-    def number(value: Any, name: str) -> Any:
+    def number(value: object, name: str) -> _Number:
         if name == "double" and isinstance(value, str):
             try:
                 number = float(value)
@@ -194,35 +206,31 @@ class _Query:
                 number = math.nan
             if math.isfinite(number):
                 return Decimal(repr(number))
-        if kind_of(value) != "number":
+        if not _is_number(value):
             raise NonNumericJsonItem(f"jsonpath item method .{name}() can only be applied to a numeric value")
-        return {
-            "double": lambda: value,
-            "abs": lambda: abs(value),
-            "floor": lambda: math.floor(value),
-            "ceiling": lambda: math.ceil(value),
-        }[name]()
+        return _OF_NUMBER[name](value)
 
     # ---------------------------------------------------------------- numbers
 
-    def _unary(self, item: Any, sign: str, operand: Node) -> list[Any]:
+    def _unary(self, item: object, sign: str, operand: Node) -> list[object]:
         items = self.opened(operand, item)
-        if any(kind_of(each) != "number" for each in items):
+        numbers = [each for each in items if _is_number(each)]
+        if len(numbers) != len(items):
             raise NonNumericJsonItem(f"operand of unary jsonpath operator {sign} is not a numeric value")
-        return [-each if sign == "-" else each for each in items]
+        return [-each if sign == "-" else each for each in numbers]
 
-    def _binary(self, item: Any, sign: str, left: Node, right: Node) -> list[Any]:
+    def _binary(self, item: object, sign: str, left: Node, right: Node) -> list[object]:
         values = []
         for side, node in (("left", left), ("right", right)):
             items = self.opened(node, item)
-            if len(items) != 1 or kind_of(items[0]) != "number":
+            if len(items) != 1 or not _is_number(number := items[0]):
                 raise JsonPathFailure(f"{side} operand of jsonpath operator {sign} is not a single numeric value")
-            values.append(Decimal(items[0]))
+            values.append(Decimal(number))
         return [_ARITHMETIC[sign](*values)]
 
     # ---------------------------------------------------------------- predicates
 
-    def test(self, node: Node, item: Any) -> bool | None:
+    def test(self, node: Node, item: object) -> bool | None:
         kind, *operands = node
         if kind in ("and", "or"):
             decisive = kind == "or"
@@ -261,7 +269,9 @@ class _Query:
             return None
         return values[0] if len(values) == 1 and isinstance(values[0], bool) else None
 
-    def pairs(self, left: Node, right: Node, item: Any, test: Callable[[Any, Any], bool | None]) -> bool | None:
+    def pairs(
+        self, left: Node, right: Node, item: object, test: Callable[[object, object], bool | None]
+    ) -> bool | None:
         """Whether the test holds for any pair of items; unknown if a pair cannot be tested."""
         others = self.opened(right, item)
         results = [test(one, other) for one in self.opened(left, item) for other in others]
@@ -270,10 +280,10 @@ class _Query:
         return True if True in results else None if None in results else False
 
 
-def _comparison(sign: str) -> Callable[[Any, Any], bool | None]:
+def _comparison(sign: str) -> Callable[[object, object], bool | None]:
     compare = _COMPARE[sign]
 
-    def test(one: Any, other: Any) -> bool | None:
+    def test(one: object, other: object) -> bool | None:
         kind = kind_of(one)
         if kind != kind_of(other):
             return sign == "<>" if "null" in (kind, kind_of(other)) else None
@@ -284,7 +294,7 @@ def _comparison(sign: str) -> Callable[[Any, Any], bool | None]:
     return test
 
 
-def _starts(text: Any, start: Any) -> bool | None:
+def _starts(text: object, start: object) -> bool | None:
     return text.startswith(start) if isinstance(text, str) and isinstance(start, str) else None
 
 
@@ -300,12 +310,12 @@ _ARITHMETIC: dict[str, Callable[[Decimal, Decimal], Decimal]] = {
 # -------------------------------------------------------------------- functions
 
 
-def _exists(document: Any, path: str, variables: Any = None, is_silent: bool = False) -> bool | None:
+def _exists(document: object, path: str, variables: object = None, is_silent: bool = False) -> bool | None:
     items = find_items(document, path, variables, is_silent)
     return None if items is None else bool(items)
 
 
-def _match(document: Any, path: str, variables: Any = None, is_silent: bool = False) -> bool | None:
+def _match(document: object, path: str, variables: object = None, is_silent: bool = False) -> bool | None:
     items = find_items(document, path, variables, is_silent) or []
     if len(items) == 1 and (items[0] is None or isinstance(items[0], bool)):
         return items[0]
@@ -314,16 +324,16 @@ def _match(document: Any, path: str, variables: Any = None, is_silent: bool = Fa
     raise JsonPathFailure("single boolean result is expected")
 
 
-def _first(document: Any, path: str, variables: Any = None, is_silent: bool = False) -> Any:
+def _first(document: object, path: str, variables: object = None, is_silent: bool = False) -> object:
     items = find_items(document, path, variables, is_silent)
     return outer(items[0]) if items else None
 
 
-def _query(document: Any, path: str, variables: Any = None, is_silent: bool = False) -> Iterable[Any]:
+def _query(document: object, path: str, variables: object = None, is_silent: bool = False) -> Iterable[object]:
     return map(outer, find_items(document, path, variables, is_silent) or [])
 
 
-def _query_array(document: Any, path: str, variables: Any = None, is_silent: bool = False) -> list[Any]:
+def _query_array(document: object, path: str, variables: object = None, is_silent: bool = False) -> list[object]:
     return find_items(document, path, variables, is_silent) or []
 
 

@@ -123,7 +123,9 @@ scalar(
 scalar("json_strip_nulls", (JSON_TEXT,), JSON_TEXT, _without_nulls, None, "the value without fields that are null")
 
 
-def _table(name: str, rows: Callable[[str, str], list[Any]], result: Type, summary: str, has_key: bool = False) -> None:
+def _table(
+    name: str, rows: Callable[[str, str], list[object]], result: Type, summary: str, has_key: bool = False
+) -> None:
     columns = (("key", TEXT), ("value", result)) if has_key else ()
     register(
         Overload(name, FunctionKind.TABLE, (JSON_TEXT,), result, partial(rows, name), summary=summary, columns=columns)

@@ -69,7 +69,7 @@ def _number(write: Writer, type_: Type, value: float | Decimal) -> str:
     return store_spelled(document_of(value, type_), text) if "e+" in text else text  # an int for programs, as in jsonb
 
 
-def _array(write: Writer, separator: str, items: Iterable[Any]) -> str:
+def _array(write: Writer, separator: str, items: Iterable[object]) -> str:
     return f"[{separator.join(map(write, items))}]"
 
 
@@ -81,7 +81,7 @@ def _row_writer(row: Composite, separator: str) -> Writer:
 def _key_writer(type_: Type) -> Writer:
     write = _writer(type_)
 
-    def write_key(value: Any) -> str:
+    def write_key(value: object) -> str:
         require_scalar_key(type_)
         text = unmarked(write(value))
         return text if text[0] == '"' else encode_basestring(text)
@@ -119,7 +119,7 @@ def _build_object(types: Sequence[Type]) -> Callable[..., str]:
     writers = [(_writer if index % 2 else _key_writer)(type_) for index, type_ in enumerate(types)]
     template = "{" + ", ".join(["%s : %s"] * (len(types) // 2)) + "}"
 
-    def build(*values: Any) -> str:
+    def build(*values: object) -> str:
         if len(values) % 2:
             raise InvalidParameterValue("argument list must have even number of elements")
         if None in (keys := values[::2]):
@@ -129,7 +129,7 @@ def _build_object(types: Sequence[Type]) -> Callable[..., str]:
     return build
 
 
-def _object(pairs_of: Callable[..., Iterable[tuple[str, str | None]]], *arrays: Any) -> str:
+def _object(pairs_of: Callable[..., Iterable[tuple[str, str | None]]], *arrays: Sequence[object]) -> str:
     write = _writer(TEXT)
     return "{" + ", ".join([f"{write(key)} : {write(value)}" for key, value in pairs_of(*arrays)]) + "}"
 
@@ -138,7 +138,13 @@ def _row_to_json(types: Sequence[Type]) -> Type | None:
     return None if types[0].composite is None else JSON_TEXT
 
 
-def _define(name: str, arguments: tuple[Pattern, ...], made: Any, summary: str, **properties: Any) -> None:
+def _define(
+    name: str,
+    arguments: tuple[Pattern, ...],
+    made: Callable[[Sequence[Type]], Callable[..., object]],
+    summary: str,
+    **properties: Any,
+) -> None:
     """The functions are not immutable, since the text of a timestamp depends on the session's zone."""
     scalar(
         name,
@@ -201,7 +207,7 @@ class _Array:
         self.separator = ", \n " if has_line_feeds else ", "
         self.pieces: list[str] = []
 
-    def add(self, value: Any) -> None:
+    def add(self, value: object) -> None:
         if self.pieces:
             self.pieces.append(", " if value is None else self.separator)
         self.pieces.append(self.write(value))
@@ -215,7 +221,7 @@ class _Object:
         self.write_key, self.write = _key_writer(types[0]), _writer(types[1])
         self.fields: list[str] = []
 
-    def add(self, key: Any, value: Any) -> None:
+    def add(self, key: object, value: object) -> None:
         if key is None:
             raise InvalidParameterValue("field name must not be null")
         self.fields.append(f"{self.write_key(key)} : {self.write(value)}")
@@ -224,11 +230,11 @@ class _Object:
         return f"{{ {', '.join(self.fields)} }}" if self.fields else None
 
 
-def _aggregated(types: Sequence[Type]) -> Callable[[list[Any]], str | None]:
+def _aggregated(types: Sequence[Type]) -> Callable[[list[object]], str | None]:
     assert types[0].element is not None
     element = types[0].element
 
-    def of_array(items: list[Any]) -> str | None:
+    def of_array(items: list[object]) -> str | None:
         state = _Array([element])
         for item in items:
             state.add(item)

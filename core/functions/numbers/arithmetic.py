@@ -11,7 +11,6 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, ROUND_HALF_UP, Context, Decimal
-from typing import Any
 
 from phantomdb.core.errors.statements import (
     DivisionByZero,
@@ -563,7 +562,7 @@ def _numeric_exp(value: Decimal) -> Decimal:
     )
 
 
-def _check_logarithm(value: Any) -> None:
+def _check_logarithm(value: float | Decimal) -> None:
     if value != value:
         return
     if value == 0:

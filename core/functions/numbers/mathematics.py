@@ -192,7 +192,7 @@ def _bucket(value: Any, low: Any, high: Any, count: int) -> int:
     return int(_div(part, whole)) + 1
 
 
-def _bucket_of(types: Sequence[Type], value: Any, bounds: list[Any]) -> int:
+def _bucket_of(types: Sequence[Type], value: object, bounds: list[object]) -> int:
     """The number of sorted bounds that are not above the value."""
     if None in bounds:
         raise NullValueNotAllowed("thresholds array must not contain NULLs")

@@ -6,8 +6,8 @@ import base64
 import binascii
 import codecs
 import re
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import TypeVar
 
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
@@ -19,6 +19,8 @@ from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.pattern_syntax import like_pattern
 from phantomdb.core.functions.text.strings import hasher, overlay, substring
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, REAL, SMALLINT, TEXT, UUID_TYPE, Type
+
+T = TypeVar("T")
 
 scalar("||", (BYTES, BYTES), BYTES, lambda a, b: a + b, "({0} || {1})", "the two joined")
 for _name in ("length", "octet_length"):
@@ -57,7 +59,7 @@ for _name in ("position", "strpos"):
     )
 
 
-def _trimmed(is_left: bool, is_right: bool) -> Any:
+def _trimmed(is_left: bool, is_right: bool) -> Callable[[bytes, bytes], bytes]:
     def trim(data: bytes, unwanted: bytes) -> bytes:
         data = data.lstrip(unwanted) if is_left and unwanted else data
         return data.rstrip(unwanted) if is_right and unwanted else data
@@ -170,15 +172,15 @@ def _unescape(text: str) -> bytes:
     return bytes(BYTES.data_type.parse(text))
 
 
-_ENCODERS: dict[str, Any] = {
+_ENCODERS: dict[str, Callable[[bytes], str]] = {
     "hex": bytes.hex,
     "base64": lambda data: _wrapped(base64.b64encode(data).decode()),
     "escape": _escaped,
 }
-_DECODERS: dict[str, Any] = {"hex": _unhex, "base64": _unbase64, "escape": _unescape}
+_DECODERS: dict[str, Callable[[str], bytes]] = {"hex": _unhex, "base64": _unbase64, "escape": _unescape}
 
 
-def _codec_named(table: dict[str, Any], name: str) -> Any:
+def _codec_named(table: dict[str, T], name: str) -> T:
     codec = table.get(name.lower())
     if codec is None:
         raise InvalidParameterValue(f'unrecognized encoding: "{name}"')
@@ -279,7 +281,7 @@ for _name in ("like", "~~"):
 scalar("!~~", (BYTES, BYTES), BOOL, lambda data, pattern: not _like(data, pattern), None, "the opposite of ~~")
 
 
-def _sent(types: Sequence[Type], value: Any) -> bytes:
+def _sent(types: Sequence[Type], value: object) -> bytes:
     return types[0].data_type.send(value, "utf-8")
 
 

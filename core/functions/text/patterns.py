@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from types import EllipsisType
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.duckdb_sql import ASCII, fast
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import scalar
+from phantomdb.core.functions.registry import DuckDBSql, scalar
 from phantomdb.core.functions.text.duckdb_patterns import match_sql, replace_sql
 from phantomdb.core.functions.text.pattern_syntax import like_pattern, regular_expression, similar_pattern
 from phantomdb.core.support.pattern import pattern
@@ -49,7 +50,7 @@ def like_start(pattern: str, escape: str = "\\") -> str:
     return prefix
 
 
-def like_end(pattern: str, escape: str = "\\") -> Any:
+def like_end(pattern: str, escape: str = "\\") -> str | EllipsisType:
     """The first text after all that begin with like_start(); ... if no text comes after them."""
     start = like_start(pattern, escape).rstrip("\U0010ffff")
     if not start:
@@ -58,7 +59,7 @@ def like_end(pattern: str, escape: str = "\\") -> Any:
     return start[:-1] + chr(0xE000 if last == 0xD800 else last)  # half a surrogate pair is not a character
 
 
-def _like_sql(prefix: str) -> Any:
+def _like_sql(prefix: str) -> DuckDBSql:
     def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         if len(arguments) > 2:
             return None
@@ -69,7 +70,7 @@ def _like_sql(prefix: str) -> Any:
     return to_sql
 
 
-def _ilike_sql(prefix: str) -> Any:
+def _ilike_sql(prefix: str) -> DuckDBSql:
     def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         test = f"{ASCII} AND strlen({{1}}) = length({{1}}) AND {_NO_ESCAPE}"
         return fast(test, f"({{0}} {prefix}ILIKE {{1}})")(arguments, types, result) if len(arguments) == 2 else None

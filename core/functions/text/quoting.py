@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, NullValueNotAllowed
 from phantomdb.core.functions.properties import Operation
@@ -49,11 +48,11 @@ def quote_literal(text: str) -> str:
     return "E" + quoted.replace("\\", "\\\\") if "\\" in text else quoted
 
 
-def _quote_any(types: Sequence[Type], value: Any) -> str:
+def _quote_any(types: Sequence[Type], value: object) -> str:
     return quote_literal(casts.cast(value, types[0], TEXT, True))
 
 
-def _quote_nullable(types: Sequence[Type], value: Any) -> str:
+def _quote_nullable(types: Sequence[Type], value: object) -> str:
     return "NULL" if value is None else _quote_any(types, value)
 
 
@@ -97,14 +96,14 @@ scalar(
 _SPECIFIER = pattern(r"%(?:(\d+)\$)?(-?)(\*(?:(\d+)\$)?|\d*)(.)?", re.DOTALL | re.ASCII)
 
 
-def _format(types: Sequence[Type], template: str | None, *values: Any) -> str | None:
+def _format(types: Sequence[Type], template: str | None, *values: object) -> str | None:
     """%s writes the value as text, %I as a name, %L as a literal. %n$ chooses the n-th value; a number or * sets the
     least width."""
     if template is None:
         return None
     next_index = length = 0
 
-    def take(number: str | None) -> tuple[Any, Type]:
+    def take(number: str | None) -> tuple[object, Type]:
         nonlocal next_index
         if number is not None:
             next_index = int(number) - 1

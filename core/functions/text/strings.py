@@ -8,7 +8,7 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Callable, Sequence
 from functools import cache, partial
-from typing import Any
+from typing import Any, AnyStr
 
 from phantomdb.core.errors.statements import (
     InvalidParameterValue,
@@ -19,7 +19,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.functions import duckdb_casts
 from phantomdb.core.functions.duckdb_sql import ASCII, PYTHON, fast
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import Like, Volatility, scalar
+from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
 from phantomdb.core.functions.text.hashes import hash_of_text
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type, casts
 from phantomdb.core.values.lengths import joined, limited
@@ -27,7 +27,7 @@ from phantomdb.core.values.lengths import joined, limited
 # -------------------------------------------------------------------- joining
 
 
-def _joined(types: Sequence[Type], *values: Any) -> str:
+def _joined(types: Sequence[Type], *values: object) -> str:
     return "".join(casts.cast(value, type_, TEXT, True) for value, type_ in zip(values, types, strict=True))
 
 
@@ -59,13 +59,13 @@ for _arguments in ((TEXT, Like.SINGLE), (Like.SINGLE, TEXT)):
     )
 
 
-def _concat(types: Sequence[Type], *values: Any) -> str:
+def _concat(types: Sequence[Type], *values: object) -> str:
     return joined(
         casts.output_text(value, type_) for value, type_ in zip(values, types, strict=True) if value is not None
     )
 
 
-def _concat_ws(types: Sequence[Type], separator: str | None, *values: Any) -> str | None:
+def _concat_ws(types: Sequence[Type], separator: str | None, *values: object) -> str | None:
     if separator is None:
         return None
     return joined(
@@ -74,7 +74,7 @@ def _concat_ws(types: Sequence[Type], separator: str | None, *values: Any) -> st
     )
 
 
-def _concat_sql(name: str) -> Any:
+def _concat_sql(name: str) -> DuckDBSql:
     def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if not all(type_ == TEXT for type_ in types) or len(arguments) < 2:
             return None
@@ -197,7 +197,7 @@ scalar(
 # -------------------------------------------------------------------- parts
 
 
-def substring(text: Any, start: int, length: int | None = None) -> Any:
+def substring(text: AnyStr, start: int, length: int | None = None) -> AnyStr:
     """Works on texts and bytes. Positions before the first character use up `length`."""
     if length is None:
         return text[max(start, 1) - 1 :]
@@ -207,7 +207,7 @@ def substring(text: Any, start: int, length: int | None = None) -> Any:
     return text[max(start, 1) - 1 : stop - 1]
 
 
-def overlay(text: Any, new: Any, start: int, count: int | None = None) -> Any:
+def overlay(text: AnyStr, new: AnyStr, start: int, count: int | None = None) -> AnyStr:
     if start <= 0:
         raise SubstringError
     removed = len(new) if count is None else count
@@ -312,7 +312,7 @@ def _rpad(text: str, length: int, fill: str = " ") -> str:
     return text[:length] if 0 < length <= len(text) else "" if length <= 0 else text + _fill(fill, length - len(text))
 
 
-def _pad_sql(name: str) -> Any:
+def _pad_sql(name: str) -> DuckDBSql:
     def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str:
         fill, is_filled = ("' '", "") if len(arguments) == 2 else ("{2}", " AND {2} <> ''")
         return fast("{1} >= 0 AND {1} < 1000000" + is_filled, f"{name}({{0}}, {{1}}, {fill})")(arguments, types, result)
@@ -340,7 +340,7 @@ scalar(
 )
 
 
-def _trim_sql(name: str) -> Any:
+def _trim_sql(name: str) -> DuckDBSql:
     def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return f"{name}({', '.join([*arguments, chr(39) + ' ' + chr(39)][:2])})"
 

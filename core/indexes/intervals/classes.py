@@ -114,11 +114,11 @@ class _HashLine(Line):
     def __init__(self, type_: Type) -> None:
         self._key = part_key(type_)
 
-    def extents(self, value: Any) -> list[Extent]:
+    def extents(self, value: object) -> list[Extent]:
         at = FIRST_POINT + 1 + int.from_bytes(blake2b(self._key(value), digest_size=15).digest())
         return [(at, at)]
 
-    def probes(self, operator: str, type_: Type, value: Any) -> list[Extent]:
+    def probes(self, operator: str, type_: Type, value: object) -> list[Extent]:
         at = self.extents(value)[0][0]
         return [(FIRST_POINT, at - 1), (at + 1, self.last_point)]
 

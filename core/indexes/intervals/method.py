@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from hashlib import blake2b
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from phantomdb.core._ext.rows.interval_grid import Grid
 from phantomdb.core.catalog.objects import Index, Table
@@ -57,16 +57,16 @@ class Parts(list[Part]):
         self.line: Line = Line() if self.interval is None else lines[self.interval]
         self.grid = Grid(self.line.bits, self.line.has_only_points)
 
-    def front_key(self, at: int, value: Any) -> bytes | None:
+    def front_key(self, at: int, value: object) -> bytes | None:
         key = None if value is None else self._front_keys[at](value)
         return key if key is None or len(key) <= MAX_FRONT_BYTES else blake2b(key, digest_size=16).digest()
 
-    def entries(self, values: Sequence[Any]) -> list[Row]:
+    def entries(self, values: Sequence[object]) -> list[Row]:
         front = tuple([self.front_key(at, values[at]) for at in self.front])
         value = None if self.interval is None else values[self.interval]
         return self.grid.entries(front, [NULL_EXTENT] if value is None else self.line.extents(value))
 
-    def conflicts(self, operators: Sequence[str], values: Sequence[Any]) -> Probe:
+    def conflicts(self, operators: Sequence[str], values: Sequence[object]) -> Probe:
         """Returns the probe for the rows that may conflict with these values under an exclusion constraint."""
         front = tuple([self.front_key(at, values[at]) for at in self.front])
         if (at := self.interval) is None:
@@ -94,7 +94,7 @@ class Intervals(IndexMethod):
     def key_types(self, parts: Sequence[Part]) -> Sequence[Type]:
         return [*[BYTES] * len(cast("Parts", parts).front), INT, BYTES]
 
-    def entries(self, parts: Sequence[Part], values: Sequence[Any]) -> Iterable[Row]:
+    def entries(self, parts: Sequence[Part], values: Sequence[object]) -> Iterable[Row]:
         return cast("Parts", parts).entries(values)
 
     def serves(self, part: Part, condition: Condition) -> bool:

@@ -80,7 +80,7 @@ class Inverted(IndexMethod):
     def key_types(self, parts: Sequence[Part]) -> list[Type]:
         return [INT, BYTES]
 
-    def entries(self, parts: Sequence[Part], values: Sequence[Any]) -> list[tuple[int, bytes]]:
+    def entries(self, parts: Sequence[Part], values: Sequence[object]) -> list[tuple[int, bytes]]:
         entries: list[tuple[int, bytes]] = []
         for number, (part, value) in enumerate(zip(parts, values, strict=True)):
             terms = () if value is None else list(part.operator_class.terms(value, part.type))

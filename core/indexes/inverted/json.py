@@ -10,7 +10,6 @@ document that it contains.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from phantomdb.core.indexes.inverted import Query, TermClass, all_of, any_of, shortened
 from phantomdb.core.indexes.operator_classes import register_operator_class
@@ -31,10 +30,10 @@ class JsonPaths(TermClass):
     def takes_argument(self, operator: str, argument: Type, type_: Type) -> bool:
         return operator.startswith("?") or argument.kind is Kind.JSON
 
-    def terms(self, value: Any, type_: Type) -> list[bytes]:
+    def terms(self, value: object, type_: Type) -> list[bytes]:
         return _leaves(value) or [_NO_LEAVES]
 
-    def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
+    def query(self, operator: str, values: Sequence[object], type_: Type) -> Query | None:
         leaves = _leaves(values[0])
         if operator == "<@":
             return any_of([*leaves, _NO_LEAVES])
@@ -46,16 +45,16 @@ class JsonKeysAndPaths(JsonPaths):
     is_default = True
     operators = JsonPaths.operators | {"?", "?|", "?&"}
 
-    def terms(self, value: Any, type_: Type) -> list[bytes]:
+    def terms(self, value: object, type_: Type) -> list[bytes]:
         return super().terms(value, type_) + _keys(value)
 
-    def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
+    def query(self, operator: str, values: Sequence[object], type_: Type) -> Query | None:
         if operator.startswith("?"):
             return any_of(_keys(values[0])) if operator == "?|" else all_of(_keys(values[0]))
         return super().query(operator, values, type_) or all_of(_keys(values[0]))
 
 
-def _leaves(document: Any) -> list[bytes]:
+def _leaves(document: object) -> list[bytes]:
     leaves = []
     waiting = [(_LEAF, document)]
     while waiting:
@@ -69,7 +68,7 @@ def _leaves(document: Any) -> list[bytes]:
     return leaves
 
 
-def _keys(document: Any) -> list[bytes]:
+def _keys(document: object) -> list[bytes]:
     """What ? finds: the names in an object, the texts in an array, or the text that the document is."""
     candidates = document if isinstance(document, dict | list) else [document]
     return [_KEY + _encoded(name) for name in candidates if isinstance(name, str)]

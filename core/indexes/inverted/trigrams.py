@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Any
 
 from phantomdb.core.functions.text import trigrams as pg_trgm
 from phantomdb.core.indexes.inverted import Query, TermClass, all_of
@@ -40,13 +39,13 @@ class Trigrams(TermClass):
         """Under a collation, texts with other trigrams may be equal."""
         return operator != "=" or not (argument.has_key or type_.has_key)
 
-    def terms(self, value: Any, type_: Type) -> list[bytes]:
+    def terms(self, value: str, type_: Type) -> list[bytes]:
         found = pg_trgm.trigrams(value)
         if not value.isascii():
             found |= pg_trgm.trigrams(_folded(value))
         return list(map(str.encode, found))
 
-    def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
+    def query(self, operator: str, values: Sequence[str], type_: Type) -> Query | None:
         if operator not in _THRESHOLDS:
             pieces = [_folded(values[0])] if operator == "=" else _pieces(*values)
             found = [trigram.encode() for trigram in pg_trgm.in_order(" ".join(pieces)) if _MORE not in trigram]

@@ -26,10 +26,10 @@ class WholeValues(TermClass):
     def takes_argument(self, operator: str, argument: Type, type_: Type) -> bool:
         return compare_alike(argument, type_)
 
-    def terms(self, value: Any, type_: Type) -> list[bytes]:
+    def terms(self, value: object, type_: Type) -> list[bytes]:
         return [part_key(type_)(value)]
 
-    def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
+    def query(self, operator: str, values: Sequence[object], type_: Type) -> Query | None:
         return all_of(self.terms(values[0], type_))
 
 
@@ -45,7 +45,7 @@ class Elements(TermClass):
         is_element = argument.element is None
         return is_element == (operator == "has element") and compare_alike(argument.innermost, type_.innermost)
 
-    def terms(self, value: Any, type_: Type) -> list[bytes]:
+    def terms(self, value: list[object], type_: Type) -> list[bytes]:
         return _element_keys(value, type_) or [_NO_ELEMENTS]
 
     def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
@@ -64,7 +64,7 @@ def compare_alike(one: Type, other: Type) -> bool:
     return one.kind is other.kind and one.is_padded == other.is_padded and have_same_keys(one, other)
 
 
-def _element_keys(items: list[Any], type_: Type) -> list[bytes]:
+def _element_keys(items: list[object], type_: Type) -> list[bytes]:
     """The keys of the elements that are not NULL, in all dimensions."""
     key = part_key(type_.innermost)
     keys, waiting = [], [items]

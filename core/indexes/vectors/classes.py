@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import struct
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.indexes.operator_classes import OperatorClass
 from phantomdb.core.types.vectors.data_types import Halfvec, Vector
@@ -36,11 +36,11 @@ class VectorClass(OperatorClass):
     def takes(self, type_: Type) -> bool:
         return type_.name == self.type_name
 
-    def point(self, value: Any) -> bytes | None:
+    def point(self, value: bytes) -> bytes | None:
         """None: the value has no distance from any other."""
         return self._values.reals(value)
 
-    def bound(self, between_points: float, query: Any) -> float:
+    def bound(self, between_points: float, query: bytes) -> float:
         """The least value of the operator for a bound between the points."""
         return math.sqrt(between_points) if between_points > 0 else 0.0
 
@@ -67,7 +67,7 @@ class Product(VectorClass):
     suffix, operator = "ip", "<#>"
     is_product = True
 
-    def bound(self, between_points: float, query: Any) -> float:
+    def bound(self, between_points: float, query: bytes) -> float:
         return between_points
 
 
@@ -76,11 +76,11 @@ class Cosine(VectorClass):
 
     suffix, operator = "cosine", "<=>"
 
-    def point(self, value: Any) -> bytes | None:
+    def point(self, value: bytes) -> bytes | None:
         point = Vector.values.normalized(self._values.reals(value))
         return point if Vector.values.inner_product(point, point) else None
 
-    def bound(self, between_points: float, query: Any) -> float:
+    def bound(self, between_points: float, query: bytes) -> float:
         distance = between_points / 2 - _COSINE_ROUNDING
         return distance if distance > 0 else 0.0
 
@@ -90,11 +90,11 @@ class Hamming(VectorClass):
 
     suffix, operator = "hamming", "<~>"
 
-    def point(self, value: Any) -> bytes | None:
+    def point(self, value: bytes) -> bytes | None:
         text: str = value
         return text.translate(_OF_DIGIT).encode("latin-1")
 
-    def bound(self, between_points: float, query: Any) -> float:
+    def bound(self, between_points: float, query: bytes) -> float:
         return float(math.ceil(max(between_points, 0.0)))
 
 
@@ -103,7 +103,7 @@ class Jaccard(Hamming):
 
     suffix, operator = "jaccard", "<%>"
 
-    def bound(self, between_points: float, query: Any) -> float:
+    def bound(self, between_points: float, query: bytes) -> float:
         different, ones = super().bound(between_points, query), query.count("1")
         return float(1 - ones / (ones + different)) if ones else 1.0
 

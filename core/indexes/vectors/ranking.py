@@ -11,7 +11,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core import context
 from phantomdb.core._ext.search.pieces import pieces_of
@@ -34,7 +34,7 @@ FIRST_ROWS = 128  # are taken from the first lists. For each fourfold number of 
 
 
 def nearest(
-    reader: EntryReader, keys: OrderedKeys, operator_class: VectorClass, dimensions: int, query: Any
+    reader: EntryReader, keys: OrderedKeys, operator_class: VectorClass, dimensions: int, query: bytes
 ) -> Iterator[tuple[float, bytes]]:
     """(bound, row key) for each row that has a distance from the query."""
     point = operator_class.point(query)

@@ -42,7 +42,7 @@ def _define(
 ) -> None:
     """Adds a function that takes spans, and gives spans if its result is a range or a multirange."""
 
-    def make(types: Types) -> Callable[..., Any]:
+    def make(types: Types) -> Callable[..., object]:
         of_range = span_type(RANGE(types))
         of_multirange = span_type(of_range.multirange_type)
         element = of_range.subtype.element
@@ -51,7 +51,7 @@ def _define(
             MULTIRANGE: of_multirange.spans,
             ELEMENT: lambda value: algebra.point(element(value)),
         }
-        writers: dict[Pattern, Callable[[Any], Any]] = {
+        writers: dict[Pattern, Callable[[Any], object]] = {
             RANGE: of_range.stored,
             MULTIRANGE: of_multirange.stored,
             ELEMENT: lambda bound: None if bound is None else of_range.subtype.value(bound),
@@ -67,7 +67,7 @@ def _define(
 # -------------------------------------------------------------------- constructors
 
 
-def _range(type_: Type, lower: Any, upper: Any, bounds: str | None = "[)") -> str:
+def _range(type_: Type, lower: object, upper: object, bounds: str | None = "[)") -> str:
     if bounds is None:
         raise InvalidRange("range constructor flags argument must not be null")
     if bounds not in ("[)", "[]", "(]", "()"):

@@ -28,7 +28,7 @@ def bounds_of(lower: Bound, upper: Bound) -> str:
 class Keyed(bytes):
     """The element for a value that Python would compare wrongly, such as NaN: its sort key, with the value."""
 
-    value: Any
+    value: object
 
 
 class Subtype:
@@ -46,7 +46,7 @@ class Subtype:
         self._of_stored_text = _READERS.get(kind, self.data_type.parse)
         self.has_simple_texts = kind in _SIMPLE  # without a comma, bracket or backslash, and quoted only as a whole
 
-    def _keyed(self, value: Any) -> Keyed:
+    def _keyed(self, value: object) -> Keyed:
         element = Keyed(self._key(value))
         element.value = value
         return element
@@ -68,7 +68,7 @@ class Subtype:
         """Returns the text of a span for a client."""
         return self.written(lower, upper, self.data_type.format)
 
-    def written(self, lower: Bound, upper: Bound, write: Callable[[Any], str]) -> str:
+    def written(self, lower: Bound, upper: Bound, write: Callable[[object], str]) -> str:
         first, last = (write(self.value(bound)) if bound[0] == FINITE else None for bound in (lower, upper))
         return str(Written(first, last, bounds_of(lower, upper)))
 
@@ -93,7 +93,7 @@ class Subtype:
             return bytes((finiteness + 2,))
         return b"%c%b%c" % (finiteness + 2, self._key(element) if self.is_plain else element, side + 1)
 
-    def spans(self, lower: Any, upper: Any, bounds: str) -> list[Span]:
+    def spans(self, lower: object, upper: object, bounds: str) -> list[Span]:
         """Returns the canonical span between two values, of which None is infinite; or nothing if it is empty.
         Raises InvalidRange."""
         first = LOWEST if lower is None else (FINITE, self.element(lower), AT if bounds[0] == "[" else AFTER)
@@ -124,7 +124,7 @@ def _in_utc(value: datetime.datetime) -> str:
 
 
 _WRITERS: dict[Kind | None, Callable[[Any], str]] = {Kind.TEXT: unchanged, Kind.INT: str, Kind.TIMESTAMPTZ: _in_utc}
-_READERS: dict[Kind | None, Callable[[str], Any]] = {
+_READERS: dict[Kind | None, Callable[[str], object]] = {
     Kind.TEXT: unchanged,
     Kind.INT: int,
     Kind.DECIMAL: Decimal,

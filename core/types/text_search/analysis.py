@@ -38,7 +38,7 @@ def default_name() -> str:
 
 
 def _define(
-    name: str, arguments: tuple[Type, ...], result: Type, python: Callable[..., Any], summary: str, **more: Any
+    name: str, arguments: tuple[Type, ...], result: Type, python: Callable[..., object], summary: str, **more: Any
 ) -> None:
     """`python` takes the name of a configuration first."""
     scalar(name, (REGCONFIG, *arguments), result, python, None, summary, **more)
@@ -214,7 +214,7 @@ def _debug(name: str, text: str) -> Iterator[tuple[object, ...]]:
             yield *tokens.KINDS[kind], token, [used.name], used.name, _lexize(used.name, token)
 
 
-def _table(name: str, arguments: tuple[Type, ...], rows: Callable[..., Any], summary: str, **columns: Type) -> None:
+def _table(name: str, arguments: tuple[Type, ...], rows: Callable[..., object], summary: str, **columns: Type) -> None:
     listed = tuple(columns.items())
     register(
         Overload(

@@ -26,7 +26,7 @@ _LETTER = Type(TEXT.kind, name="char")  # of a weight; dumps name the types of a
 
 
 def _define(
-    names: str, arguments: tuple[Type, ...], result: Type, python: Callable[..., Any], summary: str, **more: Any
+    names: str, arguments: tuple[Type, ...], result: Type, python: Callable[..., object], summary: str, **more: Any
 ) -> None:
     for name in names.split():
         scalar(name, arguments, result, python, None, summary, **more)
