@@ -107,7 +107,7 @@ class Configuration(Protocol):
     chance: Random | None  # the generator that setseed() has seeded
 
     def show(self, name: str) -> str | None:
-        """None: there is no such setting."""
+        """Returns the value of a setting, or None if there is no such setting."""
 
     def all(self) -> Iterable[tuple[str, str, str]]:
         """(name, value, meaning) of each."""
@@ -185,7 +185,7 @@ def caller() -> tuple[Any, Any] | None:
 
 
 def styles() -> Styles | None:
-    """Those of the running statement; None: the defaults."""
+    """Returns the running statement's styles of dates, intervals and bytes, or None for the defaults."""
     context = _current.get()
     return None if context is None else context.styles
 

@@ -445,7 +445,7 @@ class Database(Resource):
         return query
 
     def at_close(self, end: Callable[[], object]) -> None:
-        """Has close() call `end` first: for a server in this process that uses this object."""
+        """Makes close() call `end` first: for a server in this process that uses this object."""
         self._at_close.append(end)
 
     def close(self) -> None:

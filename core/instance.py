@@ -232,7 +232,7 @@ class Use:
 
 def use(path: str | os.PathLike[str], options: Options | None) -> Use:
     """A Use of the database at `path`, which is opened unless this process has it open. `options` None accepts any.
-    InvalidArgument: it is open with other options."""
+    Raises InvalidArgument if it is open with other options."""
     key = _key(path, options)
     slot = _Slot() if key is None else _slots.setdefault(key, _Slot())
     with slot.lock:

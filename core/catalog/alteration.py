@@ -55,9 +55,9 @@ from phantomdb.core.values import Kind, Type, Value
 def add_column(
     catalog: Catalog, table: int, definition: ColumnDefinition, missing: Value = None, *, fill: bool = False
 ) -> Change:
-    """`missing`: the value of the default for existing rows. `fill`: the default has a different value for each row.
-    The caller adds the column's constraints afterwards. DuplicateColumn, ProgramLimitExceeded, and all errors of
-    create_table."""
+    """Adds a column to a table. `missing`: the value of the default for existing rows. `fill`: the default has a
+    different value for each row. The caller adds the column's constraints afterwards. May raise DuplicateColumn,
+    ProgramLimitExceeded, and all errors of create_table."""
     of = catalog.table(table)
     require_strict(of)
     if of.column(definition.name) is not None:
@@ -99,7 +99,7 @@ def rename_column(catalog: Catalog, table: int, name: str, new_name: str) -> Cat
 
 
 def set_default(catalog: Catalog, table: int, name: str, default: StoredExpression | None) -> Catalog:
-    """None removes the default. Existing rows keep their values. UndefinedColumn, SyntaxFailure,
+    """None removes the default. Existing rows keep their values. May raise UndefinedColumn, SyntaxFailure or
     FeatureNotSupported."""
     of = catalog.table(table)
     column = column_named(of, name)
@@ -112,7 +112,8 @@ def set_default(catalog: Catalog, table: int, name: str, default: StoredExpressi
 
 
 def add_identity(catalog: Catalog, table: int, name: str, identity: str, sequence: SequenceDefinition) -> Catalog:
-    """`identity`: "always" or "by default". UndefinedColumn; InvalidDefinition: it may be NULL, or has a default."""
+    """Makes a column an identity column. `identity`: "always" or "by default". Raises UndefinedColumn if there is no
+    such column, and InvalidDefinition if it may be NULL or has a default."""
     of = catalog.table(table)
     column = column_named(of, name)
     told = f'column "{name}" of relation "{of.name}"'
@@ -132,7 +133,7 @@ def add_identity(catalog: Catalog, table: int, name: str, identity: str, sequenc
 
 
 def identity_column(catalog: Catalog, table: int, name: str) -> Column:
-    """UndefinedColumn; NotInThatState: the column is not an identity column."""
+    """May raise UndefinedColumn. Raises NotInThatState if the column is not an identity column."""
     of = catalog.table(table)
     column = column_named(of, name)
     if not column.identity:
@@ -171,8 +172,8 @@ def set_not_null(catalog: Catalog, table: int, name: str) -> Change:
 
 
 def drop_not_null(catalog: Catalog, table: int, name: str) -> Catalog:
-    """UndefinedColumn; InvalidDefinition: the column belongs to the primary key; SyntaxFailure: it is an identity
-    column."""
+    """May raise UndefinedColumn. Raises InvalidDefinition if the column belongs to the primary key. Raises
+    SyntaxFailure if it is an identity column."""
     of = catalog.table(table)
     column = column_named(of, name)
     if column.id in primary_key_of(of):
@@ -185,10 +186,10 @@ def drop_not_null(catalog: Catalog, table: int, name: str) -> Catalog:
 
 
 def change_type(catalog: Catalog, after: Table, column: Column, conversion: StoredExpression) -> Change:
-    """`after`: the table with the new type, and with all expressions over the column bound to it; `column`: the column
-    before the change. `conversion`: see ConvertColumn. FeatureNotSupported: a view or a generated column uses the
-    column; InvalidParameterValue: an identity column is no integer; DatatypeMismatch: a foreign key would not
-    fit."""
+    """Changes the type of a column. `after`: the table with the new type, and with all expressions over the column
+    bound to it; `column`: the column before the change. `conversion`: see ConvertColumn. Raises FeatureNotSupported if
+    a view or a generated column uses the column. Raises InvalidParameterValue if an identity column is no integer.
+    Raises DatatypeMismatch if a foreign key would not fit."""
     of = catalog.table(after.id)
     require_strict(of)
     changed = after.column_by_id(column.id)
@@ -283,8 +284,8 @@ def set_comment(catalog: Catalog, table: int, comment: str, column: str | None =
 
 
 def set_validator(catalog: Catalog, table: int, validator: str) -> Catalog:
-    """`validator`: JSON Schema text for documents written from now on; "" for none. InvalidDefinition: the table is not
-    a collection."""
+    """Sets the validator of a collection. `validator`: JSON Schema text for documents written from now on; "" for none.
+    Raises InvalidDefinition if the table is not a collection."""
     of = catalog.table(table)
     if not of.is_flexible:
         raise InvalidDefinition(f'table "{of.name}" is not a collection', table=of.name)

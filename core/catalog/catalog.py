@@ -186,7 +186,8 @@ class Catalog:
         return item if isinstance(item, Database) else None
 
     def database_meant(self, name: str) -> Database | None:
-        """As at a login, "postgres" is "main" unless a database has that name."""
+        """Returns the database that a client means by the name. As at a login, "postgres" is "main" unless a database
+        has that name."""
         return self.database(name) or (self.database("main") if name == "postgres" else None)
 
     def schema(self, database: int, name: str) -> Schema | None:
@@ -398,7 +399,7 @@ class Catalog:
         return self._changed(number, None)
 
     def with_ids_of(self, new_id: Callable[[], int]) -> Catalog:
-        """The same catalog for a copy of the database, which counts its own ids."""
+        """Returns this catalog for a copy of the database, which counts its own ids."""
         same = copy(self)
         same.new_id, same.rights = new_id, {}
         return same

@@ -112,8 +112,8 @@ _SCALAR_READERS: dict[str, Callable[..., object]] = {
 
 
 def encode(value: object) -> bytes:
-    """The bytes of a catalog object, expression, plan or value. InvalidArgument: the catalog cannot hold its type, or
-    that of something in it. StatementTooComplex: nested too deeply."""
+    """The bytes of a catalog object, expression, plan or value. Raises InvalidArgument if the catalog cannot hold its
+    type, or that of something in it. Raises StatementTooComplex if it is nested too deeply."""
     try:
         return msgpack.encode(_tagged(value, MAX_DEPTH))
     except RecursionError:
@@ -123,7 +123,8 @@ def encode(value: object) -> bytes:
 
 
 def decode(data: bytes, kind: type[T]) -> T:
-    """The object of class `kind` that `encode` turned into these bytes. CorruptionError: they do not hold one."""
+    """The object of class `kind` that `encode` turned into these bytes. Raises CorruptionError if they do not hold
+    one."""
     try:
         value = _unpack(_parsed(data), MAX_DEPTH)
     except (ValueError, TypeError, InvalidOperation, OverflowError) as error:  # includes errors of msgspec and UTF-8

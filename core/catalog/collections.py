@@ -19,8 +19,8 @@ def set_validation(catalog: Catalog, table: int, level: str, action: str) -> Cha
 
 
 def set_cap(catalog: Catalog, table: int, size: int, count: int) -> Change:
-    """Caps a collection, or changes its limits. If it was not capped and has documents, the caller adds them to its
-    log (core/tables/capped.py). FeatureNotSupported: see require_cappable()."""
+    """Caps a collection, or changes its limits. If it was not capped and has documents, the caller adds them to its log
+    (core/tables/capped.py). Raises as require_cappable()."""
     of = _collection(catalog, table)
     capped = replace(of, cap=Cap(catalog.new_id() if of.cap is None else of.cap.log, size, count))
     require_cappable(capped)
@@ -28,7 +28,8 @@ def set_cap(catalog: Catalog, table: int, size: int, count: int) -> Change:
 
 
 def require_cappable(table: Table) -> None:
-    """FeatureNotSupported: a capped collection has a feature that would move or remove documents behind its log."""
+    """Raises FeatureNotSupported if a capped collection has a feature that would move or remove documents without its
+    log knowing."""
     for is_used, what in (
         (table.spread_by, "be spread"),
         (table.foreign_keys, "have a foreign key"),

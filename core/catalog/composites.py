@@ -30,7 +30,7 @@ def obstacle_to_storing(catalog: Catalog, composite: Composite) -> str | None:
 
 
 def composite_of(type_: Type) -> Composite | None:
-    """That of the type, or of its elements."""
+    """Returns the composite type that `type_` is, or that its elements are."""
     return type_.composite if type_.element is None else composite_of(type_.element)
 
 

@@ -128,8 +128,8 @@ ConstraintDefinition = KeyDefinition | CheckDefinition | ForeignKeyDefinition | 
 
 
 def add_constraint(catalog: Catalog, table: int, definition: ConstraintDefinition) -> Change:
-    """UndefinedColumn, DuplicateColumn, DuplicateObject, DuplicateTable, InvalidDefinition, InvalidForeignKey,
-    DatatypeMismatch, ProgramLimitExceeded."""
+    """Adds a constraint to a table. May raise UndefinedColumn, DuplicateColumn, DuplicateObject, DuplicateTable,
+    InvalidDefinition, InvalidForeignKey, DatatypeMismatch, ProgramLimitExceeded."""
     of = catalog.table(table)
     if definition.name and names.checked(definition.name) in names.constraint_names(of):
         raise DuplicateObject(
@@ -219,7 +219,7 @@ def _add_unique(catalog: Catalog, table: Table, definition: KeyDefinition) -> Ch
 
 def add_key_by_index(catalog: Catalog, table: int, index: str, definition: KeyDefinition) -> Change:
     """UNIQUE USING INDEX turns the index into the constraint's own; PRIMARY KEY replaces it, since the primary key
-    determines how rows are stored. UndefinedObject, WrongObjectType: a constraint cannot use this index."""
+    determines how rows are stored. Raises UndefinedObject or WrongObjectType if a constraint cannot use this index."""
     of = catalog.table(table)
     existing = of.index(index)
     if existing is None:
@@ -369,7 +369,7 @@ def _add_reference(catalog: Catalog, of: Table, definition: ReferenceDefinition)
 
 
 def require_same_life(catalog: Catalog, table: Table, target: Table) -> None:
-    """InvalidDefinition: one table is temporary and the other is not."""
+    """Raises InvalidDefinition if one table is temporary and the other is not."""
     is_temporary, other = (catalog.schema_by_id(item.schema).name == TEMPORARY_SCHEMA for item in (table, target))
     if is_temporary is not other:
         kind = "temporary" if is_temporary else "permanent"
@@ -377,7 +377,7 @@ def require_same_life(catalog: Catalog, table: Table, target: Table) -> None:
 
 
 def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> Change:
-    """The index is WRITE_ONLY until it is built. UndefinedColumn, DuplicateTable, InvalidDefinition,
+    """The index is WRITE_ONLY until it is built. May raise UndefinedColumn, DuplicateTable, InvalidDefinition or
     ProgramLimitExceeded."""
     of = catalog.table(table)
     _check_count(definition.columns, "an index", of)
@@ -445,8 +445,8 @@ def set_validity(catalog: Catalog, table: int, name: str, is_valid: bool) -> Cat
 
 
 def set_expiry(catalog: Catalog, table: int, index: str, ttl_s: float | None) -> Catalog:
-    """Rows expire `ttl_s` after the timestamp in the column of the index; None: they never expire. UndefinedObject,
-    InvalidDefinition."""
+    """Rows expire `ttl_s` after the timestamp in the column of the index; None: they never expire. May raise
+    UndefinedObject or InvalidDefinition."""
     of = catalog.table(table)
     definition = of.index(index)
     if definition is None:  # also for the primary key, whose index has no expiry
@@ -472,7 +472,7 @@ def set_index_state(catalog: Catalog, table: int, index: int, state: IndexState)
 
 
 def drop_index(catalog: Catalog, table: int, name: str, cascade: bool = False) -> Change:
-    """UndefinedObject; DependentObjects: it is a constraint, or foreign keys need it."""
+    """May raise UndefinedObject. Raises DependentObjects if it is a constraint, or foreign keys need it."""
     of = catalog.table(table)
     index = of.index(name)
     if name == of.primary_key_name or (index and index.is_constraint):
@@ -487,7 +487,7 @@ def drop_index(catalog: Catalog, table: int, name: str, cascade: bool = False) -
 
 
 def drop_constraint(catalog: Catalog, table: int, name: str, cascade: bool = False) -> Change:
-    """UndefinedObject; DependentObjects: foreign keys need it."""
+    """May raise UndefinedObject. Raises DependentObjects if foreign keys need it."""
     of = catalog.table(table)
     what = f"constraint {name} on table {of.name}"
     index = of.index(name)
@@ -617,6 +617,6 @@ def are_comparable(a: Type, b: Type) -> bool:
 
 
 def require_strict(table: Table) -> None:
-    """WrongObjectType: the fields of a collection have no definition that could change."""
+    """Raises WrongObjectType for a collection, whose fields have no definition that could change."""
     if table.is_flexible:
         raise WrongObjectType(f'"{table.name}" is a collection: its fields are not defined', table=table.name)

@@ -80,7 +80,8 @@ class SequenceDefinition(PublicStruct, frozen=True):
 
 
 class ColumnDefinition(PublicStruct, frozen=True):
-    """`sequence`: set for identity and serial columns, which take their values from it and are NOT NULL."""
+    """A column as CREATE TABLE or ADD COLUMN declares it. `sequence`: set for identity and serial columns, which take
+    their values from it and are NOT NULL."""
 
     name: str
     type: Type
@@ -261,8 +262,8 @@ def new_column(
 
 
 def check_expressions(table: Table, column: Column) -> None:
-    """Checks what the column's default or generating expression refers to. FeatureNotSupported, InvalidDefinition,
-    UndefinedColumn."""
+    """Checks what the column's default or generating expression refers to. May raise FeatureNotSupported,
+    InvalidDefinition or UndefinedColumn."""
     if columns_of(column.default):
         raise FeatureNotSupported(
             "cannot use column reference in DEFAULT expression", table=table.name, column=column.name
@@ -392,8 +393,8 @@ class ViewDefinition(PublicStruct, frozen=True):
 
 
 def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_replace: bool = False) -> Change:
-    """A view that is replaced keeps its columns and may get more after them; the views over it must be bound again.
-    DuplicateTable, DuplicateColumn, InvalidDefinition, WrongObjectType, UndefinedTable."""
+    """A view that is replaced keeps its columns and may get more after them; the views over it must be bound again. May
+    raise DuplicateTable, DuplicateColumn, InvalidDefinition, WrongObjectType or UndefinedTable."""
     catalog.schema_by_id(schema)
     for number, name in enumerate(definition.column_names):
         if names.checked(name) in definition.column_names[:number]:

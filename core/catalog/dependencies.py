@@ -111,7 +111,7 @@ def is_key(table: Table, columns: Iterable[int]) -> bool:
 
 def without_keys_to(catalog: Catalog, table: Table, cascade: bool, what: str) -> Catalog:
     """Drops the foreign keys that no longer find a key in `table`, whose new definition is already in the catalog.
-    DependentObjects: there are some, and `cascade` is false."""
+    Raises DependentObjects if there are some, and `cascade` is false."""
     lost = [
         (user, key)
         for user in [table, *_distinct(user for user, _ in catalog.referencing(table.id))]
@@ -147,7 +147,7 @@ def _describe_key(user: Table, key: ForeignKey) -> str:
 
 
 def require_cascade(cascade: bool, what: str, dependents: list[str]) -> None:
-    """DependentObjects: something depends on `what`, and `cascade` is false."""
+    """Raises DependentObjects if something depends on `what`, and `cascade` is false."""
     if dependents and not cascade:
         named = ", ".join(dependents[:NAMED_COUNT])
         if len(dependents) > NAMED_COUNT:

@@ -44,7 +44,7 @@ def _fields(catalog: Catalog, type_: Type) -> list[tuple[Type, int | None]]:
 
 
 def domains_inside(catalog: Catalog, type_: Type, domain: int | None = None) -> Iterator[int]:
-    """`domain`, and the domains of the fields at any depth."""
+    """Yields `domain`, and the domains of the fields at any depth."""
     if domain is not None:
         yield domain
     for field, own in _fields(catalog, type_.innermost):
@@ -56,7 +56,8 @@ def has_domains_inside(catalog: Catalog, type_: Type) -> bool:
 
 
 def within_domains(catalog: Catalog, value: plan.Expression, domain: int | None = None) -> plan.Expression:
-    """The same value, tested by require_domains() when the plan runs, if there is anything to test."""
+    """Wraps an expression so that require_domains() tests its value when the plan runs, if there is anything to
+    test."""
     if domain is None and not has_domains_inside(catalog, value.type):
         return value
     return plan.Call(value.type, "within domains", (plan.Literal(INT, domain or 0), value))

@@ -27,7 +27,7 @@ _OF_PARTS = "\x01parts"  # as the name of a check, which no user gives
 
 
 def create_domain(catalog: Catalog, domain: Domain) -> Change:
-    """`domain` has no id yet. May raise DuplicateObject."""
+    """Adds a domain to the catalog. `domain` has no id yet. May raise DuplicateObject."""
     created = replace(domain, id=catalog.new_id(), name=names.checked(domain.name))
     return Change(catalog.with_object(created), created=created.id)
 
@@ -87,7 +87,7 @@ def users(catalog: Catalog, domain: int) -> Iterator[tuple[Table, Column]]:
 
 
 def add_check(catalog: Catalog, domain: Domain, check: Check, *, validates: bool = True) -> Change:
-    """`validates`: check existing rows, too. May raise DuplicateObject."""
+    """Adds a check constraint to a domain. `validates`: check existing rows, too. May raise DuplicateObject."""
     if any(other.name == check.name for other in domain.checks):
         raise DuplicateObject(f'constraint "{check.name}" for domain "{domain.name}" already exists')
     change = _with_columns_checked(catalog.with_object(replace(domain, checks=(*domain.checks, check))), domain, check)
@@ -145,7 +145,7 @@ def validate(catalog: Catalog, domain: Domain, name: str) -> Change:
 
 
 def rename_check(catalog: Catalog, domain: Domain, name: str, new_name: str) -> Change:
-    """May raise UndefinedObject or DuplicateObject."""
+    """Renames a check constraint of a domain. May raise UndefinedObject or DuplicateObject."""
     if not any(check.name == name for check in domain.checks):
         raise UndefinedObject(f'constraint "{name}" of domain "{domain.name}" does not exist')
     if any(check.name == new_name for check in domain.checks):

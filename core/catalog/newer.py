@@ -6,7 +6,7 @@ Release 799e944 reads nothing of format 3 (_CLASSES, _FIELDS), and release f251e
 from __future__ import annotations
 
 from functools import cache
-from typing import TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
@@ -173,14 +173,14 @@ def _is_before_statement(stored: dict[str, object]) -> bool:
     return bool(is_for_rows and stored.get("for_statement") and not stored.get("is_after"))
 
 
-def _newer_type(stored: dict[str, object]) -> str | None:
+def _newer_type(stored: dict[str, Any]) -> str | None:
     if stored.get("form", "") not in _RELEASED_TYPE_NAMES:
         return f"type {stored['form']}"
     has_fields = "precision" in stored and stored["kind"][1] == Kind.INTERVAL
     return "interval with fields" if has_fields else None
 
 
-def _part_among(item: list[object], classes: frozenset[str], names: dict[str, frozenset[str]]) -> str | None:
+def _part_among(item: list[Any], classes: frozenset[str], names: dict[str, frozenset[str]]) -> str | None:
     tag = item[0]
     if tag in classes:
         return str(tag)

@@ -315,7 +315,7 @@ class Trigger(PublicStruct, frozen=True):
     built_in: str = ""  # the name of its function if `function` is 0
 
     def is_on(self, event: str) -> bool:
-        """`event`: "INSERT", "UPDATE" or "DELETE"."""
+        """Whether the trigger fires on `event`, which is "INSERT", "UPDATE" or "DELETE"."""
         return self.on_insert if event == "INSERT" else self.on_update if event == "UPDATE" else self.on_delete
 
 
@@ -355,9 +355,10 @@ class Cap(PublicStruct, frozen=True):
 
 
 class Table(PublicStruct, frozen=True):
-    """`primary_key`: column ids in key order; (ROW_ID,) if the user declared none. Columns keep their order of
-    creation; a record holds, in that order, those that are not in the primary key. `record_columns` gives the column id
-    of each field of a record, and 0 for the field of a dropped column, which readers skip."""
+    """The definition of a table or collection. `primary_key`: column ids in key order; (ROW_ID,) if the user declared
+    none. Columns keep their order of creation; a record holds, in that order, those that are not in the primary key.
+    `record_columns` gives the column id of each field of a record, and 0 for the field of a dropped column, which
+    readers skip."""
 
     id: int
     schema: int

@@ -12,8 +12,9 @@ from phantomdb.core.types import Kind, Type, UserRange
 def create_range(
     catalog: Catalog, schema: int, name: str, subtype: Type, multirange: tuple[int, str] | None = None
 ) -> Change:
-    """`multirange`: the schema and the name of the multirange type, if they are declared. Raises DuplicateObject if a
-    name is taken, and UndefinedObject or FeatureNotSupported if the subtype cannot have ranges."""
+    """Creates a range type and its multirange type. `multirange`: the schema and the name of the multirange type, if
+    they are declared. Raises DuplicateObject if a name is taken, and UndefinedObject or FeatureNotSupported if the
+    subtype cannot have ranges."""
     inner = subtype.innermost
     if not subtype.data_type.is_comparable:
         raise UndefinedObject(f'data type {subtype} has no default operator class for access method "btree"')
@@ -27,7 +28,7 @@ def create_range(
 
 
 def _multirange_name(name: str) -> str:
-    """As PostgreSQL makes it."""
+    """Derives the name of a multirange type from that of its range type, as PostgreSQL does."""
     whole = name.replace("range", "multirange", 1) if "range" in name else f"{name}_multirange"
     return whole.encode()[: names.MAX_NAME_BYTES].decode(errors="ignore")
 

@@ -26,8 +26,8 @@ def views_reading(catalog: Catalog, table: Table, column: int) -> list[View]:
 
 
 def with_row_types_followed(before: Catalog, after: Catalog) -> Catalog:
-    """`after`, in which the calls of such functions have the columns that their tables have now. FeatureNotSupported:
-    a column that a view reads has another type."""
+    """Returns `after`, in which the calls of such functions have the columns that their tables have now. Raises
+    FeatureNotSupported if a column that a view reads has another type."""
     for number in after.objects.differences(before.objects):
         old, new = before.get(number), after.get(number)
         if not isinstance(old, Table) or not isinstance(new, Table) or _shape(old) == _shape(new):

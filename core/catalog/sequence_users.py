@@ -40,7 +40,7 @@ def _name_in(part: object, catalog: Catalog, sequence: SequenceObject, search_pa
 def with_sequence_renamed(
     before: Catalog, after: Catalog, sequence: SequenceObject, search_path: Sequence[str], name: str
 ) -> Catalog:
-    """`after`, in which the calls that named the sequence in `before` say `name`."""
+    """Returns `after`, in which the calls that named the sequence in `before` say `name`."""
 
     def renamed(holder: T) -> T:
         for old in {text for part in parts(holder) if (text := _name_in(part, before, sequence, search_path))}:

@@ -94,7 +94,7 @@ class SequenceStore:
         self._merged: dict[int, int] = {}  # by sequence, the last counter of a RESTART that was found to be gone
 
     def next(self, sequence: Sequence) -> int:
-        """The next value (nextval). SequenceLimit; UndefinedTable: the sequence was dropped."""
+        """The next value (nextval). May raise SequenceLimit. Raises UndefinedTable if the sequence was dropped."""
         return self._on_counter(sequence, self._next) if sequence.restart_counter else self._next(sequence)
 
     def _next(self, sequence: Sequence) -> int:
@@ -130,14 +130,14 @@ class SequenceStore:
                 counter.last = value - sequence.increment
 
     def next_row_ids(self, table: int, count: int = 1) -> range:
-        """`count` consecutive ids for rows of a table without a primary key."""
+        """Returns `count` consecutive ids for rows of a table without a primary key."""
         counter = self._store.term.part(self._counters).get(table) or self._counter(Sequence(table, 0, "row ids"))
         first = self._take(counter.sequence, count, ROW_ID_BLOCK, counter)
         return range(first, first + count)
 
     def new_id(self) -> int:
         """An id for an object of the catalog or an index. It was never given out before, not even to a transaction that
-        was rolled back. SequenceLimit: all 4 billion are used up."""
+        was rolled back. Raises SequenceLimit if all 4 billion are used up."""
         return self._take(_OBJECT_IDS, 1, BLOCK)
 
     def current(self, sequence: Sequence) -> tuple[int, bool]:
@@ -224,7 +224,8 @@ class SequenceStore:
             transaction.kv.put(restart_key(sequence.id), os.urandom(8))
 
     def copy(self, keys: TransactionKeySpace, sequence: Sequence, target: int) -> None:
-        """Has the counter `target`, which the transaction of `keys` creates, go on where that of `sequence` is."""
+        """Makes the counter `target`, which the transaction of `keys` creates, continue from the current state of
+        `sequence`."""
         keys.put(counter_key(target), msgpack.encode(self.current(sequence)))
 
     def copy_row_ids(self, keys: TransactionKeySpace, table: int, target: int) -> None:

@@ -14,8 +14,8 @@ from phantomdb.core.errors.statements import DuplicateColumn, FeatureNotSupporte
 
 
 def set_shard_columns(catalog: Catalog, table: int, columns: Sequence[str]) -> Change:
-    """No columns: the table is not spread. UndefinedColumn, DuplicateColumn; FeatureNotSupported: the table has a
-    primary key that lacks one of them."""
+    """No columns: the table is not spread. May raise UndefinedColumn or DuplicateColumn. Raises FeatureNotSupported if
+    the table has a primary key that lacks one of them."""
     of = catalog.table(table)
     numbers: list[int] = []
     for name in columns:
@@ -32,7 +32,7 @@ def set_shard_columns(catalog: Catalog, table: int, columns: Sequence[str]) -> C
 
 
 def require_in_key(table: Table) -> None:
-    """FeatureNotSupported: the primary key lacks a column of PARTITION BY HASH."""
+    """Raises FeatureNotSupported if the primary key lacks a column of PARTITION BY HASH."""
     for number in () if table.has_hidden_key else table.spread_by:
         if number not in table.primary_key:
             name = table.column_by_id(number).name
@@ -46,7 +46,7 @@ def require_in_key(table: Table) -> None:
 
 
 def require_unused(table: Table, column: int) -> None:
-    """InvalidDefinition: the column, which is to be dropped, is one of PARTITION BY HASH."""
+    """Raises InvalidDefinition if the column, which is to be dropped, is one of PARTITION BY HASH."""
     if column in table.spread_by:
         name = table.column_by_id(column).name
         raise InvalidDefinition(

@@ -17,7 +17,7 @@ from phantomdb.core.values.coercion import without_parameters
 
 
 class Parameter(NamedTuple):
-    """`passed`: its position among the arguments of a call; None for OUT."""
+    """A parameter of a user's function. `passed`: its position among the arguments of a call; None for OUT."""
 
     name: str
     type: Type
@@ -27,7 +27,8 @@ class Parameter(NamedTuple):
 
 
 class Signature(NamedTuple):
-    """`parameters`: all, in their order. `result`: a composite type if there are several outputs."""
+    """The parameters and the result of a user's function. `parameters`: all, in their order. `result`: a composite type
+    if there are several outputs."""
 
     parameters: tuple[Parameter, ...]
     arguments: tuple[Type, ...]
@@ -43,7 +44,7 @@ class Signature(NamedTuple):
 
 def current_type(type_: Type, catalog: Catalog) -> Type:
     """The type of a parameter or result: without a declared length, as in PostgreSQL, and with the columns that a table
-    has by now. UndefinedObject: the table is gone, and no other has its name."""
+    has by now. Raises UndefinedObject if the table is gone, and no other has its name."""
     if type_.element is not None:
         return array(current_type(type_.element, catalog))
     if type_.composite is None or not type_.composite.id:
@@ -56,7 +57,8 @@ def current_type(type_: Type, catalog: Catalog) -> Type:
 
 
 def signature_of(function: Function, catalog: Catalog) -> Signature:
-    """UndefinedObject: a table whose rows it takes or returns is gone."""
+    """Returns the signature of a user's function, with the types as they are in `catalog`. Raises UndefinedObject if a
+    table whose rows it takes or returns is gone."""
     passed = [
         Parameter(item.name, current_type(item.type, catalog), item.domain, position, False)
         for position, item in enumerate(function.parameters)

@@ -108,7 +108,7 @@ def save(
     private: Container[int] = (),
 ) -> None:
     """Writes the differences between `before` and `catalog`, which was derived from it. The counters of `private`
-    objects stay: see SequenceStore.forget(). CorruptionError: `before` is not what is stored."""
+    objects stay: see SequenceStore.forget(). Raises CorruptionError if `before` is not what is stored."""
     if load_version(keys) != before.version:  # this also counts the row as read: see the head
         raise CorruptionError("a catalog is saved over one that it was not derived from")
     if catalog.version != before.version:
@@ -182,7 +182,7 @@ def save_statistics(keys: TransactionKeySpace | KeySpace, statistics: TableStati
 
 
 def load_statistics(reader: Reader, table: int) -> TableStatistics | None:
-    """The results of ANALYZE. CorruptionError."""
+    """The results of ANALYZE. May raise CorruptionError."""
     data = reader.get(statistics_key(table))
     return None if data is None else decode(data, TableStatistics)
 
@@ -261,7 +261,7 @@ class CatalogCache:
 
     def publish(self, transaction: KeyTransaction) -> None:
         """Called before the commit of a transaction with a draft: writes the version row. That waits only for others
-        that commit. RetryableConflict: the wait was too long, or a deadlock."""
+        that commit. Raises RetryableConflict after a wait that was too long, or a deadlock."""
         keys, core = TransactionKeySpace(transaction.core, CATALOG_PREFIX), transaction.core
         transaction.renews = True  # no statement follows
         while keys.get(transaction._draft_key) is not None:
@@ -325,7 +325,8 @@ class CatalogCache:
         self._recent.put(catalog.version, catalog)
 
     def _require_format(self, before: Catalog, catalog: Catalog, encoded: Callable[[CatalogObject], bytes]) -> None:
-        """Raises the folder's format if the change needs that. FeatureNotSupported: some node may not read it."""
+        """Raises the folder's format if the change needs that. Raises FeatureNotSupported if some node may not read
+        it."""
         store = self._store
         allowed = store.allowed_format()
         if allowed == store.format == FORMAT_VERSION:
@@ -355,7 +356,7 @@ class CatalogCache:
         return load_statistics(self._keys, table)
 
     def shown_fields(self, table: int) -> dict[str, Any]:
-        """The types that GraphQL shows for a collection's fields: (type, the same for nested fields) by name.
+        """The types that GraphQL shows for a collection's fields: (type, the same for nested fields) by name. May raise
         CorruptionError."""
         data = self._keys.get(shown_fields_key(table))
         return {} if data is None else decode(data, dict)

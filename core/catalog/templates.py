@@ -92,7 +92,8 @@ def copy_database(catalog: Catalog, name: str, template: str) -> Change:
 
 
 class _Renumbering:
-    """`ids`: the new id for each old one. Other numbers, such as 0 for none, stay."""
+    """Replaces the ids in catalog objects. `ids`: the new id for each old one. Other numbers, such as 0 for none,
+    stay."""
 
     def __init__(self, ids: dict[int, int]) -> None:
         self.ids = ids
@@ -124,5 +125,5 @@ class _Renumbering:
     def _ids(self, value: Any) -> Any:
         return tuple(map(self._ids, value)) if isinstance(value, tuple) else self.ids.get(value, value)
 
-    def _pairs(self, value: tuple[Any, ...]) -> tuple[Any, ...]:
+    def _pairs(self, value: tuple[Any, ...]) -> tuple[object, ...]:
         return tuple(map(self._pairs, value)) if isinstance(value[0], tuple) else (self._ids(value[0]), value[1])

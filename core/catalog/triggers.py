@@ -50,7 +50,8 @@ def rename_trigger(catalog: Catalog, table: int, name: str, new_name: str) -> Ch
 
 
 def enable_triggers(catalog: Catalog, table: int, name: str | None, is_enabled: bool, role: str = "origin") -> Change:
-    """`name` None: all that users have created on the table. `role`: as Trigger has it. May raise UndefinedObject."""
+    """Enables or disables triggers of a table. `name` None: all that users have created on the table. `role`: as
+    Trigger has it. May raise UndefinedObject."""
     of = catalog.table(table)
     meant = of.triggers if name is None else (_named(of, name),)
     triggers = [replace(item, is_enabled=is_enabled, role=role) if item in meant else item for item in of.triggers]

@@ -27,8 +27,8 @@ def is_updatable(query: plan.Query) -> bool:
 
 
 class ShownRows(NamedTuple):
-    """`columns`: the expression of each column of the view over the columns of `scan`; `conditions` are over them,
-    too."""
+    """How a view shows the rows of one table. `columns`: the expression of each column of the view over the columns of
+    `scan`; `conditions` are over them, too."""
 
     scan: plan.Scan
     columns: tuple[plan.Expression, ...]
@@ -42,7 +42,7 @@ class ShownRows(NamedTuple):
         )
 
     def positions(self) -> dict[int, int]:
-        """For the ids of the stored columns that the view shows as they are, their positions in it, from 1."""
+        """Maps the ids of the stored columns that the view shows unchanged to their positions in the view, from 1."""
         stored = {item.column.id: item.stored for item in self.scan.columns}
         return {
             stored[value.id]: position
@@ -52,7 +52,8 @@ class ShownRows(NamedTuple):
 
 
 def shown_rows(view: View, position: int | None = None) -> ShownRows:
-    """ViewNotUpdatable: it does not show the rows of one table."""
+    """Returns how a view shows the rows of its table. Raises ViewNotUpdatable if the view does not show the rows of one
+    table."""
     node, columns = view.query.plan, tuple[plan.Expression, ...](view.query.columns)
     conditions: tuple[plan.Expression, ...] = ()
     while not isinstance(node, plan.Scan):

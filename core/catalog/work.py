@@ -116,7 +116,7 @@ class CopyRows(Struct, frozen=True):
 
 
 class CopyCounter(Struct, frozen=True):
-    """Has the new sequence `target` go on where a sequence is."""
+    """Makes the new sequence `target` continue from the current state of `sequence`."""
 
     sequence: int
     target: int

@@ -194,7 +194,7 @@ def unless_exiting(error: BaseException) -> BaseException:
     return SystemExit() if is_exiting else error
 
 
-def database_closed(*arguments: object, **more: object) -> BaseException:
+def database_closed(*arguments: Any, **more: Any) -> BaseException:
     return unless_exiting(DatabaseClosed(*arguments, **more))
 
 

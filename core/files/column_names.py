@@ -23,7 +23,7 @@ def unique_names(names: Sequence[str]) -> list[str]:
 
 
 def names_of_columns(fields: Sequence[str]) -> list[str]:
-    """For a new table: in lower case, as SQL reads names without quotes."""
+    """Returns the column names of a new table for a file's fields: in lower case, as SQL reads names without quotes."""
     names = [
         unicodedata.normalize("NFC", " ".join(field.split())).lower() or f"column{position}"
         for position, field in enumerate(fields, 1)

@@ -78,7 +78,7 @@ def documents_of(batches: Iterable[Batch], names: Sequence[str], types: Sequence
             yield document.get(WHOLE, document)
 
 
-def _field(value: object) -> object:
+def _field(value: object) -> Any:
     """A value of SQL as one of documents."""
     if isinstance(value, Interval | datetime.time | UUID):
         return to_text(value, type_of(value))

@@ -35,8 +35,8 @@ Report = Callable[[int], None]  # rows so far
 
 
 def export(result: RowStream, path: str, form: FileFormat, report: Report | None = None) -> int:
-    """Returns the number of rows. `report` is called from time to time with the rows written so far. StorageError,
-    FeatureNotSupported, CharacterNotInRepertoire."""
+    """Returns the number of rows. `report` is called from time to time with the rows written so far. May raise
+    StorageError, FeatureNotSupported or CharacterNotInRepertoire."""
     with appearing(path) as file:
         return write(result, file, form, report)
 
@@ -75,7 +75,8 @@ def packing(path: str, file: IO[bytes]) -> AbstractContextManager[IO[bytes]]:
 
 
 def write(result: RowStream, file: IO[bytes], form: FileFormat, report: Report | None = None) -> int:
-    """As export(), into an open file. Raises what the file raises; FeatureNotSupported, CharacterNotInRepertoire."""
+    """Writes a result into an open file, as export() does. May raise FeatureNotSupported, CharacterNotInRepertoire, and
+    the errors of the file."""
     try:
         return _WRITERS[form.kind](result, file, form, report or _ignore)
     except UnicodeEncodeError:
@@ -83,7 +84,7 @@ def write(result: RowStream, file: IO[bytes], form: FileFormat, report: Report |
 
 
 def write_named(sql: Any, what: str, file: IO[bytes], file_format: FileFormat, report: Report | None = None) -> int:
-    """As write(), of a table, a collection or a query as the command line names it. `sql`: a SQL session."""
+    """Calls write() for a table, a collection or a query as the command line names it. `sql`: a SQL session."""
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.files.names import as_collection, find, name_of, selection
 

@@ -87,7 +87,7 @@ def spooled(file: IO[bytes], folder: str | None = None) -> Iterator[str]:
 
 @contextmanager
 def nesting_checked() -> Iterator[None]:
-    """For all that is done with the values of a file. May raise LimitExceeded."""
+    """Turns a RecursionError into LimitExceeded. All work with the values of a file runs inside it."""
     try:
         yield
     except RecursionError:

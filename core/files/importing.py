@@ -131,7 +131,7 @@ class Done(Struct):
     refused: list[str]  # the location of each rejected row, and why
     created: str  # the CREATE TABLE statement, if there was one
     notes: Sequence[str] = ()  # what was guessed
-    shown: Sequence[Sequence[object]] = ()  # of a dry run: names of columns, then the first rows
+    shown: Sequence[Sequence[Any]] = ()  # of a dry run: names of columns, then the first rows
 
 
 class FileGuess(UserWarning):
@@ -160,7 +160,8 @@ def loaded_rows(done: Done) -> int:
 
 
 class Importer:
-    """`sql`: a SQL session. `progress`: creates a progress bar from a label and the file's size in bytes."""
+    """Runs one import. `sql`: a SQL session. `progress`: creates a progress bar from a label and the file's size in
+    bytes."""
 
     def __init__(self, sql: Any, job: Import, progress: Callable[[str, int], AbstractContextManager[Progress]]) -> None:
         self.job, self.sql, self.progress = job, sql, progress

@@ -39,7 +39,7 @@ class Name(Struct, frozen=True):
         return cls(schema, name)
 
     def __str__(self) -> str:
-        """As SQL writes it."""
+        """The name as SQL writes it."""
         return ".".join(quote_ident(part) for part in (self.schema, self.name) if part)
 
 
@@ -61,7 +61,8 @@ def find(session: SessionState, name: Name) -> tuple[Name, Relation] | None:
 
 
 def find_table(session: SessionState, name: Name) -> tuple[Name, Table] | None:
-    """As find(). UndefinedSchema; WrongObjectType: the name is that of a view or sequence."""
+    """Finds a table as find() does. May raise UndefinedSchema, and raises WrongObjectType if the name is that of a view
+    or sequence."""
     if (match := find(session, name)) is None:
         if name.schema and not _path(session, name.schema):
             raise UndefinedSchema(f'schema "{name.schema}" does not exist')

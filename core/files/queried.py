@@ -143,7 +143,7 @@ def _option(name: str, value: str) -> str:
 
 
 def repeatable(data: object) -> object:
-    """`data` itself if it is a data frame, whose later changes queries then see; else a table, since a stream can be
-    read only once. Raises DatatypeMismatch."""
+    """Returns data that queries can read repeatedly: `data` itself if it is a data frame, whose later changes queries
+    then see; else a table, since a stream can be read only once. Raises DatatypeMismatch."""
     table = arrow_table(data)
     return data if type(data).__name__ == "DataFrame" else table

@@ -70,18 +70,18 @@ class Batch(Struct):
     """Some rows of a load. A column is Arrow data, or a list of Python values."""
 
     names: Sequence[str]
-    columns: Sequence[ColumnData]
+    columns: Sequence[Any]  # ColumnData; which kind depends on the source
     row_count: int
     locate: Callable[[int], str]  # a row's location, for messages: "line 7"
     is_converted: bool = False  # its columns are lists of values of the stored types
     gaps: Sequence[bytes] = ()  # for each column of a load of dicts: a byte for each row, set if it lacks the key
 
     def values(self, types: Sequence[Type]) -> list[list[Any]]:
-        """Its columns as values of these types. Raises as values_of()."""
+        """Returns the columns as values of these types. Raises as values_of()."""
         return [self.values_of(column, type_) for column, type_ in zip(self.columns, types, strict=True)]
 
     def values_of(self, column: ColumnData, type_: Type) -> list[Any]:
-        """The same for one of its columns."""
+        """Returns one of the batch's columns as values of a type."""
         values: list[object] = column if self.is_converted else values_of(column, type_, self.locate)
         return values
 
@@ -111,8 +111,8 @@ class RowInErrors:
 
 
 def values_of(column: ColumnData, target: Type, locate: Callable[[int], str]) -> list[Any]:
-    """A column of a batch as values of a stored column's type. DatatypeMismatch, FeatureNotSupported, and the errors of
-    casts."""
+    """A column of a batch as values of a stored column's type. May raise DatatypeMismatch, FeatureNotSupported, and the
+    errors of casts."""
     if isinstance(column, list):
         if target.kind in _OWN_CLASSES or not _TEXT_OR_NULL.issuperset(map(type, column)):
             return _converted(column, _of_any_class(target), locate)
@@ -149,7 +149,7 @@ def typed_by_arrow(column: pa.Array, target: Type) -> tuple[pa.Array, Type]:
 def values_or_errors(
     column: ColumnData, target: Type, locate: Callable[[int], str]
 ) -> tuple[list[object], dict[int, QueryError]]:
-    """As values_of(), but returns the errors by row; those rows get None."""
+    """Converts a column as values_of() does, but returns the errors by row; those rows get None."""
     try:
         return values_of(column, target, locate), {}
     except QueryError:
@@ -182,7 +182,7 @@ def _of_any_class(target: Type) -> Callable[[object], object]:
     casts: dict[type, Callable[[object], object]] = {type(None): _same}
     element = None if target.element is None else _of_any_class(target.element)
 
-    def convert(value: Any) -> Any:
+    def convert(value: Any) -> object:
         if value.__class__ is int and not -1 << 63 <= value < 1 << 63:
             value = Decimal(value)
         if value.__class__ is list and element is not None:
@@ -218,7 +218,7 @@ def _is_list(kind: pa.DataType) -> bool:
 def json_text(value: object, *, nan_is_null: bool = False) -> str:
     """Dicts, lists and NumPy arrays of any Python values, as JSON. In pandas, NaN stands for a missing value."""
 
-    def plain(value: Any) -> Any:
+    def plain(value: Any) -> object:
         if isinstance(value, dict):
             return {
                 key if isinstance(key, str) else write_json(plain(key)).strip('"'): plain(item)
@@ -242,7 +242,7 @@ def _documents(column: pa.Array, target: Type) -> list[object]:
 
 
 def fits(column: pa.Array, source: Type, target: Type) -> bool:
-    """Whether it is text that needs no cast, because no value is too long."""
+    """Whether the column is text that needs no cast, because no value is too long."""
     import pyarrow.compute as pc
 
     if source.kind is not Kind.TEXT or target.kind is not Kind.TEXT or target.is_padded or not target.is_primitive:

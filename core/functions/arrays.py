@@ -119,7 +119,7 @@ scalar("cardinality", (Like.ARRAY,), INT, _item_count, _count_sql, "the number o
 # ---- made and joined
 
 
-def _construct(types: Sequence[Type], *items: Any) -> list[Any]:
+def _construct(types: Sequence[Type], *items: Any) -> list[object]:
     if types and types[0].kind is Kind.ARRAY and len({tuple(lengths(item or [], types[0])) for item in items}) > 1:
         raise ArraySubscriptError("multidimensional arrays must have array expressions with matching dimensions")
     return [] if types and types[0].kind is Kind.ARRAY and not any(items) else list(items)
@@ -163,7 +163,7 @@ def _prepend(types: Sequence[Type], item: object, items: list[object] | None) ->
     return _with_item(types[1], items, item, at_end=False)
 
 
-def _with_item(type_: Type, items: list[Any] | None, item: Any, *, at_end: bool) -> list[Any]:
+def _with_item(type_: Type, items: list[Any] | None, item: Any, *, at_end: bool) -> list[object]:
     assert type_.element is not None
     if items and _is_nested(type_) and lengths(items[0] or [], type_.element) != lengths(item or [], type_.element):
         raise ArraySubscriptError("cannot concatenate incompatible arrays")
@@ -303,7 +303,8 @@ def _element_type(types: Sequence[Type]) -> Type:
 
 
 def _slice(items: list[T] | None, has_bounds: int, low: int | None, high: int | None) -> list[T] | None:
-    """`has_bounds`: 1 for the lower bound, 2 for the upper, 3 for both; a missing bound is the array's own."""
+    """Slices one dimension of an array. `has_bounds`: 1 for the lower bound, 2 for the upper, 3 for both; a missing
+    bound is the array's own."""
     if items is None or (has_bounds & 1 and low is None) or (has_bounds & 2 and high is None):
         return None
     first = max(low, 1) if has_bounds & 1 and low is not None else 1
@@ -312,7 +313,8 @@ def _slice(items: list[T] | None, has_bounds: int, low: int | None, high: int | 
 
 
 def _slices(items: list[Any] | None, bounds: list[int | None]) -> list[Any] | None:
-    """`bounds`: the lower and the upper bound of each dimension. The result is empty if any dimension's slice is."""
+    """Slices several dimensions of an array. `bounds`: the lower and the upper bound of each dimension. The result is
+    empty if any dimension's slice is."""
     if items is None or None in bounds:
         return None
     low, high, *rest = bounds
@@ -556,7 +558,7 @@ scalar(
 
 
 @lru_cache(maxsize=1024)
-def _comparison(operator: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
+def _comparison(operator: str, left: Type, right: Type) -> Callable[[object, object], object]:
     return resolve(operator, (left, right)).overload.python
 
 
@@ -669,7 +671,7 @@ scalar(
 # ---- and text
 
 
-def _write_bool(value: bool) -> str:
+def _write_bool(value: object) -> str:
     return "t" if value else "f"
 
 
@@ -723,7 +725,7 @@ scalar(
 # ---- as the arguments of a function
 
 
-def _with_spread(types: Sequence[Type], name: str, _result: None, *values: Any) -> Any:
+def _with_spread(types: Sequence[Type], name: str, _result: None, *values: Any) -> object:
     *first, items = values
     if items is None and name != "format":
         return None

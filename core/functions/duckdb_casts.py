@@ -43,7 +43,8 @@ _NAMES = {
 
 
 def duckdb_type(type_: Type) -> str:
-    """FeatureNotSupported: DuckDB has no such type, though the row executor has."""
+    """Returns DuckDB's name for a type. Raises FeatureNotSupported if DuckDB has no such type, though the row executor
+    has."""
     match type_.kind:
         case Kind.INT:
             return {16: "SMALLINT", 32: "INTEGER", 64: "BIGINT"}[type_.bits]

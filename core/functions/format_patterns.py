@@ -14,7 +14,7 @@ from msgspec import Struct
 
 
 class Part(Struct, frozen=True):
-    """`text` is the pattern as written, or one character."""
+    """A part of a template of to_char(). `text` is the pattern as written, or one character."""
 
     text: str
     is_pattern: bool

@@ -10,7 +10,7 @@ import datetime
 import math
 from collections.abc import Callable
 from decimal import Decimal
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from phantomdb.core.errors.statements import InvalidPrecedingOrFollowingSize, NullValueNotAllowed
 from phantomdb.core.functions.registry import resolve
@@ -19,16 +19,19 @@ from phantomdb.core.values.casts import caster
 from phantomdb.core.values.numbers import EXACT
 from phantomdb.core.values.ordering import Key, interval_key, sort_key
 
+Number = TypeVar("Number", float, Decimal)
+
 
 class Shift(NamedTuple):
-    """`key`: what a value is compared by. `limit(value, offset, 1 or -1, is the upper end)`: the key of a bound."""
+    """How the bounds of a RANGE frame are computed for one type. `key`: what a value is compared by. `limit(value,
+    offset, 1 or -1, is the upper end)`: the key of a bound."""
 
     key: Key
     limit: Callable[[Any, Any, int, bool], Any]
 
 
 def require_offset(offset: Any) -> Any:
-    """Returns the offset of a frame's bound. NullValueNotAllowed, InvalidPrecedingOrFollowingSize."""
+    """Returns the offset of a frame's bound. May raise NullValueNotAllowed or InvalidPrecedingOrFollowingSize."""
     if offset is None:
         raise NullValueNotAllowed("frame offset must not be null")
     if offset != offset or (interval_key(offset) if isinstance(offset, Interval) else offset) < 0:
@@ -37,7 +40,7 @@ def require_offset(offset: Any) -> Any:
 
 
 def shift_of(type_: Type) -> Shift:
-    """For the type of the window's sort key."""
+    """Returns the Shift for the type of a window's sort key."""
     if type_.kind is Kind.FLOAT:
         return _of_numbers(float, float.__add__, sort_key(DOUBLE))
     if type_.kind in (Kind.INT, Kind.DECIMAL):
@@ -54,7 +57,7 @@ def shift_of(type_: Type) -> Shift:
     )
 
 
-def _of_numbers(number: Callable[[Any], Any], add: Callable[[Any, Any], Any], key: Key) -> Shift:
+def _of_numbers(number: Callable[[Any], Number], add: Callable[[Number, Number], Number], key: Key) -> Shift:
     def limit(value: object, offset: Any, sign: int, is_upper: bool) -> object:
         if offset == math.inf and value == -sign * math.inf:  # infinitely far from infinity is any number
             return key(number(math.inf if is_upper else -math.inf))

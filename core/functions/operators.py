@@ -78,7 +78,7 @@ def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], s
 
 
 def _scalar(
-    name: str, arguments: tuple[Pattern, ...], python: Callable[..., Any], duckdb: DuckDBSql, **more: Any
+    name: str, arguments: tuple[Pattern, ...], python: Callable[..., object], duckdb: DuckDBSql, **more: Any
 ) -> None:
     scalar(name, arguments, BOOL, python, duckdb, is_leakproof=True, **more)
 

@@ -61,7 +61,8 @@ class NumericVariance:
 def variance_of_sums(
     count: int, total: Decimal, squares: Decimal, scale: int, is_sample: bool, is_deviation: bool
 ) -> Decimal | None:
-    """`scale`: that of the values, which the digits of the result depend on."""
+    """Computes a variance or standard deviation from the sums that DuckDB has made. `scale`: that of the values, which
+    the digits of the result depend on."""
     state = NumericVariance(is_sample, is_deviation)
     state.count, state.total, state.squares = count, round_half_away(total, scale), round_half_away(squares, 2 * scale)
     return state.result()
@@ -120,10 +121,10 @@ class Moments:
 class PairCount(Count):
     """Counts the rows in which neither value is NULL."""
 
-    def add(self, *values: float | None) -> None:
+    def add(self, *values: object) -> None:
         self.count += None not in values
 
-    def remove(self, *values: float | None) -> None:
+    def remove(self, *values: object) -> None:
         self.count -= None not in values
 
 
@@ -231,7 +232,7 @@ def _check(fraction: float) -> float:
     return fraction
 
 
-def _between(low: Any, high: Any, part: float) -> Any:
+def _between(low: Any, high: Any, part: float) -> object:
     if isinstance(low, Interval):
         exact = Decimal(part)
         months = (high.months - low.months) * exact
@@ -242,7 +243,7 @@ def _between(low: Any, high: Any, part: float) -> Any:
 
 
 class _Sorted:
-    """`fraction` is one number or a list; the values come sorted."""
+    """The state of a percentile. `fraction` is one number or a list; the values come sorted."""
 
     def __init__(self) -> None:
         self.fraction: float | list[float | None] | None = None

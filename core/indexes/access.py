@@ -100,8 +100,8 @@ class Access(Struct):
         return position < len(self.equal) and position != self.skipped
 
     def with_moved_nulls(self) -> Access | None:
-        """The same rows in two ranges, so that the NULLs of the first column of `order` are at its other end. None:
-        that column has none."""
+        """Returns an access to the same rows in two ranges, so that the NULLs of the first column of `order` are at its
+        other end. None: that column has none."""
         if not self.order or self.is_null or self.skipped is not None or self.order[0][2] is None:
             return None
         column, is_descending, nulls_first = self.order[0]

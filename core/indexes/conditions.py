@@ -32,7 +32,7 @@ class Condition(Struct, frozen=True):
 def conditions_on(
     parts: Sequence[plan.Expression], conditions: Sequence[plan.Expression], sources: Sources
 ) -> Iterator[Condition]:
-    """Those of a scan's conditions that are about one of the indexed expressions."""
+    """Yields those of a scan's conditions that are about one of the indexed expressions."""
     for whole in conditions:
         call = affirmed(whole)
         if not isinstance(call, plan.Call) or len(call.arguments) < 2:

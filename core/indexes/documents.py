@@ -41,7 +41,8 @@ def check_search_index(index: Index, table: Table) -> None:
 
 
 def document_index(layout: IndexLayout, table: Table) -> DocumentIndex | None:
-    """None: the table is not a collection, or the index has a feature that this path does not support."""
+    """Returns the compiled writer of a collection's index entries. None: the table is not a collection, or the index
+    has a feature that this path does not support."""
     index = layout.index
     if not table.is_flexible or index.is_deferrable:
         return None

@@ -141,7 +141,7 @@ def skip_access(
 
 
 def _is_unknown(value: plan.Expression) -> bool:
-    """Whether it is the same for a whole run, but not known before: a parameter, or now()."""
+    """Whether the value is the same for a whole run, but not known before: a parameter, or now()."""
     return not isinstance(value, plan.Literal) and not facts(value).columns
 
 

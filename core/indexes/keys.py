@@ -40,7 +40,7 @@ def after(prefix: bytes) -> bytes:
     return head[:-1] + bytes((head[-1] + 1,))
 
 
-def picker(positions: Sequence[int]) -> Callable[[Sequence[Any]], tuple[Any, ...]]:
+def picker(positions: Sequence[int]) -> Callable[[Sequence[Value]], Row]:
     """A function from a sequence to the tuple of its items at `positions`."""
     if len(positions) == 1:
         return partial(only_item, positions[0])
@@ -172,7 +172,7 @@ class OrderedKeys:
         return start, max(start, stop)
 
 
-def _conversion(type_: Type, recorded: str) -> Callable[[Any], Any] | None:
+def _conversion(type_: Type, recorded: str) -> Callable[[Value], Any] | None:
     if not recorded:
         return _without_blanks if type_.is_padded else None
     key = key_of(type_) if recorded == key_format(type_) else None

@@ -65,9 +65,10 @@ class Search(NamedTuple):
 
 
 class Ranking(NamedTuple):
-    """`rows`: (bound, row key), each row once, by ascending bound and then by row key. The bound is at most the row's
-    value in ORDER BY. `rest`: a bound for all other rows of the table, which is at least the last of `rows`; infinite
-    if their values are NULL or NaN. None: none of them meets the conditions that were searched for."""
+    """The rows that an index finds for ORDER BY, the best first. `rows`: (bound, row key), each row once, by ascending
+    bound and then by row key. The bound is at most the row's value in ORDER BY. `rest`: a bound for all other rows of
+    the table, which is at least the last of `rows`; infinite if their values are NULL or NaN. None: none of them meets
+    the conditions that were searched for."""
 
     rows: Iterable[tuple[float, bytes]]
     rest: float | None = math.inf
@@ -136,7 +137,8 @@ class IndexMethod:
         self.ranked(reader, keys, parts, order, ())
 
     def common_prefix(self, keys: OrderedKeys) -> bytes | None:
-        """Of the keys that belong to no row, and that each group needs: see `reader.group.common_pieces()`."""
+        """Returns the prefix of the keys that belong to no row, and that each group needs: see
+        `reader.group.common_pieces()`."""
         return None
 
     def verify(self, space: TransactionKeySpace, entries: Sequence[tuple[bytes, bytes]]) -> str | None:
@@ -156,7 +158,7 @@ class IndexMethod:
         return parts
 
     def key_formats(self, index: Index, table: Table) -> tuple[str, ...] | None:
-        """For each part, a text that changes whenever its entries would; None: a part has no operator class."""
+        """Returns for each part a text that changes whenever its entries would; None: a part has no operator class."""
         parts = self.parts(index, table)
         if any(part.operator_class is None for part in parts):
             return None

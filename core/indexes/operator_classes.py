@@ -29,7 +29,7 @@ class OperatorClass:
     ordering_operators: frozenset[str] = frozenset()  # ... and those that give a double by which it ranks rows
 
     def takes(self, type_: Type) -> bool:
-        """Whether it can index values of the type."""
+        """Whether the operator class can index values of the type."""
         raise NotImplementedError
 
 

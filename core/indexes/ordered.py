@@ -110,7 +110,8 @@ class OrderedLayout(IndexLayout):
         return value
 
     def _plain_entries(self, positions: list[int]) -> Callable[[Sequence[Value], bytes], dict[bytes, bytes]]:
-        """`entries` for an index with exactly one entry, in the non-unique format, for each row."""
+        """Returns the function `entries` for an index with exactly one entry, in the non-unique format, for each
+        row."""
         pick, encode, prefix = picker(positions), self.keys.encode, self.keys.prefix
         return lambda row, row_key: {prefix + encode(pick(row)) + row_key: b""}
 
@@ -128,11 +129,11 @@ class _IndexPart:
 
     def __init__(self, part: IndexColumn, table: Table, positions: dict[int, int], is_multi_key: bool) -> None:
         self.position: int | None = None
-        self.evaluate: Callable[[Any], Any]
+        self.evaluate: Callable[[Sequence[Value]], Any]
         self.type = key_type(part, table, is_multi_key)
         source, path = part.type_in(table), part.path
         self.is_array = is_multi_key and (source.is_json or source.kind in (Kind.ARRAY, Kind.ANY))
-        whole: Callable[[Any], Any]
+        whole: Callable[[Sequence[Value]], Any]
         if part.expression is not None:
             self.inputs = {positions[column] for column in columns_of(part.expression.bound)}
             whole = compiled(part.expression.bound, positions)
@@ -147,13 +148,15 @@ class _IndexPart:
         self.evaluate = (lambda row: value_at(whole(row), path)) if path else whole
 
 
-def _document(json_of: Callable[[Any], str | None], row: Any) -> Any:
+def _document(json_of: Callable[[Sequence[Value]], str | None], row: Sequence[Value]) -> object:
     """The document that a json value of the row means."""
     text = json_of(row)
     return None if text is None else JSON_TEXT.data_type.to_python(text)
 
 
-def _entry_values(parts: Sequence[_IndexPart], is_multi_key: bool) -> Callable[[Sequence[Any]], list[tuple[Any, ...]]]:
+def _entry_values(
+    parts: Sequence[_IndexPart], is_multi_key: bool
+) -> Callable[[Sequence[Value]], list[tuple[Value, ...]]]:
     positions = [part.position for part in parts if part.position is not None]
     if len(positions) == len(parts):
         pick = picker(positions)
@@ -163,7 +166,7 @@ def _entry_values(parts: Sequence[_IndexPart], is_multi_key: bool) -> Callable[[
         return lambda row: [tuple([evaluate(row) for evaluate in evaluators])]
     arrays = [part.is_array for part in parts]
 
-    def product(row: Sequence[Any]) -> list[tuple[Any, ...]]:
+    def product(row: Sequence[Value]) -> list[tuple[Value, ...]]:
         choices = [
             _elements(evaluate(row)) if is_array else [evaluate(row)]
             for evaluate, is_array in zip(evaluators, arrays, strict=True)
@@ -180,7 +183,7 @@ def _entry_values(parts: Sequence[_IndexPart], is_multi_key: bool) -> Callable[[
     return product
 
 
-def _elements(value: Any) -> list[Any]:
+def _elements(value: Value) -> list[Any]:
     """The values that a multi-key index stores for one value: the elements of an array; an empty array counts as
     NULL."""
     if not isinstance(value, list):

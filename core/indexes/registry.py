@@ -76,7 +76,7 @@ def structures_for(using: str) -> tuple[str, ...]:
 
 
 def checked_options(using: str, given: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """Those of the options after WITH that the method takes. Raises what its check_options() raises."""
+    """Returns those of the options after WITH that the method takes. Raises what its check_options() raises."""
     method = None if is_built_in(using) else method_named(structures_for(using)[0])
     if method is None:
         return ()

@@ -35,7 +35,8 @@ class Searchable(NamedTuple):
 
 
 def searchables(table: Table) -> list[Searchable]:
-    """Of several indexes on the same columns, one of all rows is preferred, then BM25, then the oldest."""
+    """Returns the indexed parts of a table that can be searched. Of several indexes on the same columns, one of all
+    rows is preferred, then BM25, then the oldest."""
     if table.is_flexible:
         return []
     indexes = [index for index in table.indexes if index.structure in _STRUCTURES and index.serves_reads]

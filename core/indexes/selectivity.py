@@ -18,7 +18,7 @@ from phantomdb.core.catalog.objects import ColumnStatistics
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.terms import Choice, KeyTerm
 from phantomdb.core.plans import plan
-from phantomdb.core.values.ordering import sort_key
+from phantomdb.core.values.ordering import Key, sort_key
 
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.
 StatisticsOfColumn = Callable[[int, tuple[str | int, ...]], ColumnStatistics | None]
@@ -101,7 +101,7 @@ def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
         return BOUND_FRACTION
 
 
-def _slices_below(histogram: Sequence[object], key: Callable[[Any], Any], value: object) -> float:
+def _slices_below(histogram: Sequence[object], key: Key, value: Any) -> float:
     """The number of histogram slices below a value, with a fraction for the slice that contains it."""
     at = key(value)
     first = bisect_left(histogram, at, key=key)

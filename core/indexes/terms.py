@@ -51,6 +51,7 @@ from phantomdb.core.values import (
     UUID_TYPE,
     Kind,
     Type,
+    Value,
 )
 
 _OF_A_SCALAR = pattern(r"\d+[:-]\d\d[:-]|[\da-f]{8}-|\\x|-?[iI]nfinity$|NaN$")
@@ -68,9 +69,9 @@ class Choice(plan.Expression, frozen=True):
 
 
 class KeyTerm(Struct, frozen=True):
-    """`side`, an expression of the table in stored form, compared with `value`, which does not depend on the row.
-    `path` leads into `side` if that is a JSON column. `is_element`: the term is about any element of the array
-    `side`."""
+    """A comparison that an index key can answer: `side`, an expression of the table in stored form, compared with
+    `value`, which does not depend on the row. `path` leads into `side` if that is a JSON column. `is_element`: the term
+    is about any element of the array `side`."""
 
     condition: plan.Expression
     side: plan.Expression
@@ -142,7 +143,7 @@ def _affirmed(condition: plan.Expression, column: plan.Expression, *, sources: S
 def _other_truth(
     condition: plan.Expression, column: plan.Expression, value: plan.Expression, *, sources: Sources
 ) -> Iterator[KeyTerm]:
-    """`flag <> false`, or `flag <> true`."""
+    """Yields the term for `flag <> false`, or `flag <> true`."""
     if column.type.kind is Kind.BOOL and value in (plan.TRUE, plan.FALSE):
         yield from (_negated if value == plan.TRUE else _affirmed)(condition, column, sources=sources)
 
@@ -565,7 +566,7 @@ def _refused(name: str) -> NoReturn:
 _DOCUMENT_KEYS = KeyCodec([(int(Kind.ANY), False, False)])
 
 
-def _has_key(value: Any) -> bool:
+def _has_key(value: Value) -> bool:
     """Whether an index can hold the value."""
     try:
         _DOCUMENT_KEYS.encode((value,))

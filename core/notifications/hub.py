@@ -26,13 +26,13 @@ Commit = list[tuple[str, Notification]]  # with the name of its database
 
 
 def _commits(cursor: Feed) -> Iterator[Commit]:
-    """Those that are there now."""
+    """Yields the commits that the feed has now."""
     while (batch := cursor.next_batch()) is not None:
         yield messages.read(batch[0], [key for key, _, _ in batch[1]])
 
 
 class Hub:
-    """Of one database. All threads may call it."""
+    """Passes the notifications of one database to its listeners. All threads may call it."""
 
     def __init__(self, store: LocalStore) -> None:
         self.store = store
@@ -181,7 +181,7 @@ class Listener(Subscription[Notification]):
         return notification
 
     def take_all(self, bytes_max: int) -> list[Notification]:
-        """Those that have come, without waiting: whole commits, until they have about that size."""
+        """Takes the notifications that have come, without waiting: whole commits, until they have about that size."""
         self._check()
         taken: list[Notification] = []
         with self._hub.mutex:
@@ -198,7 +198,8 @@ class Listener(Subscription[Notification]):
         self._catch_up()
 
     def when_ready(self, call: Callable[[], object]) -> None:
-        """Has `call` called in another thread whenever there may be more to take. It must be quick, and not raise."""
+        """Registers `call`, which another thread calls whenever there may be more to take. `call` must be quick, and
+        not raise."""
         self._on_ready = call
 
     def close(self) -> None:

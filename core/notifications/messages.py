@@ -24,7 +24,8 @@ _numbers = itertools.count(int.from_bytes(os.urandom(7), "big"))  # each node of
 
 
 class Notification(NamedTuple):
-    """`sender` is pg_backend_pid() of the session that has sent it, `timestamp` that of its commit."""
+    """A message of NOTIFY. `sender` is pg_backend_pid() of the session that has sent it, `timestamp` that of its
+    commit."""
 
     channel: str
     payload: str

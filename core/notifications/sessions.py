@@ -43,7 +43,7 @@ def unlisten(session: SessionState, channel: str | None) -> None:
 
 
 def notify(session: SessionState, rows: RowTransaction, channel: str, payload: str) -> None:
-    """NOTIFY. InvalidParameterValue, InsufficientPrivilege."""
+    """NOTIFY. May raise InvalidParameterValue or InsufficientPrivilege."""
     from phantomdb.core.notifications import messages
 
     if not session.identity.may_write:

@@ -194,7 +194,7 @@ class Options(Declared):
             )
 
     @classmethod
-    def named(cls, values: Mapping[str, object]) -> Options:
+    def named(cls, values: Mapping[str, Any]) -> Options:
         """The options that a program has passed to open(). The TypeError for an unknown one suggests the nearest."""
         for name in values:
             if name not in cls.__dataclass_fields__:
@@ -207,7 +207,7 @@ class Options(Declared):
                 )
         return cls(**values)
 
-    def with_values(self, values: Mapping[str, object]) -> Options:
+    def with_values(self, values: Mapping[str, Any]) -> Options:
         """A changed copy. Raises InvalidArgument."""
         return replace(self, **values) if values else self
 

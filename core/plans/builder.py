@@ -84,12 +84,14 @@ _FIELD_KINDS = frozenset(
 
 
 def is_untyped(expression: plan.Expression) -> bool:
-    """Whether it is a bare NULL, a quoted literal or a text parameter, which take their type from the context."""
+    """Whether the expression is a bare NULL, a quoted literal or a text parameter, which take their type from the
+    context."""
     return expression.type.kind is Kind.NULL or getattr(expression, "is_untyped", False)
 
 
 def _is_of_unknown_type(expression: plan.Expression) -> bool:
-    """Whether it is a field that no sampled document has, or the result of a Python function without annotations."""
+    """Whether the expression is a field that no sampled document has, or the result of a Python function without
+    annotations."""
     return expression.type.kind is Kind.ANY and (isinstance(expression, plan.Field) or plan.calls_python(expression))
 
 
@@ -119,8 +121,8 @@ def _as_deep(target: Type, text: str) -> Type:
 
 
 def _is_list(expression: plan.Expression, target: Type) -> bool:
-    """Whether it is a list parameter that stands for the target. A Python list can be an array or JSON, and one of
-    texts can be an array or a multirange of the types whose Python classes are passed as texts."""
+    """Whether the expression is a list parameter that stands for the target. A Python list can be an array or JSON, and
+    one of texts can be an array or a multirange of the types whose Python classes are passed as texts."""
     element = expression.type.element
     if not isinstance(expression, plan.Parameter) or element is None:
         return False
@@ -197,7 +199,7 @@ class Builder:
     def cast(
         self, expression: plan.Expression, target: Type, *, is_explicit: bool = True, position: int | None = None
     ) -> plan.Expression:
-        """`expression` as `target`. CannotCoerce: there is no such conversion."""
+        """Converts `expression` to `target`. Raises CannotCoerce if there is no such conversion."""
         source = expression.type
         if (source.names_object or target.names_object) and (converted := _by_oid(expression, target)) is not None:
             return converted if converted.type == target else self.cast(converted, target, is_explicit=is_explicit)
@@ -234,7 +236,8 @@ class Builder:
         return converted
 
     def is_programs_document(self, expression: plan.Expression) -> bool:
-        """Whether it is a dict or a list that a program passes, whose keys have an order, unlike those of jsonb."""
+        """Whether the expression is a dict or a list that a program passes, whose keys have an order, unlike those of
+        jsonb."""
         is_passed = isinstance(expression, plan.Parameter) and expression.index in self._passed
         return is_passed and expression.type.kind in (Kind.JSON, Kind.ARRAY)
 
@@ -281,7 +284,7 @@ class Builder:
     def assign(
         self, expression: plan.Expression, target: Type, name: str, position: int | None = None
     ) -> plan.Expression:
-        """`expression` as the new value of column `name`."""
+        """Converts `expression` to the new value of column `name`."""
         if not (
             is_untyped(expression)
             or _is_list(expression, target)
@@ -296,7 +299,7 @@ class Builder:
         return self.cast(expression, target, is_explicit=_is_cut_silently(target), position=position)
 
     def condition(self, expression: plan.Expression, where: str, position: int | None = None) -> plan.Expression:
-        """`expression` as a condition of WHERE, ON, HAVING, ..."""
+        """Converts `expression` to a condition of WHERE, ON, HAVING, ..."""
         if is_untyped(expression):
             return self.cast(expression, BOOL, position=position)
         if expression.type.kind is not Kind.BOOL:
@@ -362,8 +365,8 @@ class Builder:
                 )
 
     def styled(self, value: plan.Expression, *, by_element: bool = False) -> plan.Expression:
-        """For a value that a statement writes as a text: that text if `styles` concern its type, else the value.
-        `by_element`: an array becomes an array of texts."""
+        """Prepares a value that a statement writes as a text. Returns that text if `styles` concern its type, else the
+        value. `by_element`: an array becomes an array of texts."""
         if self.styles is None or is_untyped(value) or value.type.data_type.styled_format(self.styles) is None:
             return value
         name = "styled elements" if by_element and value.type.element is not None else "styled text"

@@ -37,7 +37,7 @@ def declared_with(type_: Type, collation: Collation, position: int | None = None
 
 
 def under(expression: plan.Expression, collation: Collation | None) -> plan.Expression:
-    """The same value under another collation."""
+    """Returns the expression under another collation."""
     type_ = with_collation(expression.type, collation)
     if type_ == expression.type:
         return expression

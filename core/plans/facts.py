@@ -57,7 +57,8 @@ _keep: Callable[[plan.Part, Facts], None] = vars(plan.Part)["facts"].__set__  # 
 
 
 def facts(part: plan.Part) -> Facts:
-    """The facts of `part`. RecursionError: it is nested too deeply for Python; a long chain of operators is not."""
+    """The facts of `part`. Raises RecursionError if it is nested too deeply for Python; a long chain of operators is
+    not."""
     try:
         result: Facts = part.facts
         return result
@@ -171,7 +172,7 @@ def _of_routine(call: Any) -> int:
     return CONTEXT | RECORD | ROUTINE | (VOLATILE | WRITES | EFFECTS if may_write else 0)
 
 
-def _of_python(call: Any) -> int:
+def _of_python(call: plan.AnyCall) -> int:
     from phantomdb.core.python_functions.declarations import declaration_named
 
     declaration = declaration_named(call.name)
@@ -262,7 +263,7 @@ def _of_modify(node: plan.Modify) -> Facts:
 
 
 def _above(source: plan.Node, expressions: list[plan.Expression]) -> Facts:
-    """Of a node that creates no columns."""
+    """Returns the facts of a node that creates no columns, from its input and its expressions."""
     below = facts(source)
     columns, traits = below.columns, below.traits
     for expression in expressions:

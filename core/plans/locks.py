@@ -21,8 +21,8 @@ _UNLOCKABLE = {
 
 def with_keys(node: plan.Node, new_lock: NewLock) -> tuple[plan.Node, list[plan.RowLock]]:
     """The node with one more output for each of its tables, and the locks for these. As in PostgreSQL, the clause
-    reaches the tables of subqueries and views in FROM, but not those of WITH or of subqueries in expressions.
-    FeatureNotSupported: the node's rows are not rows of its tables."""
+    reaches the tables of subqueries and views in FROM, but not those of WITH or of subqueries in expressions. Raises
+    FeatureNotSupported if the node's rows are not rows of its tables."""
     match node:
         case plan.Scan() | plan.ViewScan():
             if node.as_of is not None:

@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import StrEnum
 from itertools import count
-from typing import Any, Self, cast
+from typing import TYPE_CHECKING, Any, Self, cast
 
 from msgspec import Struct
 
@@ -30,6 +30,9 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import PYTHON_PREFIX, SOLE_OVERLOADS, Overload, overload_of
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Type, Value
+
+if TYPE_CHECKING:
+    from phantomdb.core.plans.facts import Facts
 
 # Scan outputs that are not stored columns: the row's encoded primary key, and its record (the other columns in their
 # stored form), which only the row executor provides.
@@ -46,7 +49,7 @@ class Part:
     neither is part of the value."""
 
     __slots__ = ("_overload", "facts")
-    facts: Any
+    facts: Facts
 
     def __hash__(self: Any) -> int:
         """In Python, so that a tree that is too deep raises RecursionError: Struct's would overflow the C stack."""
@@ -414,8 +417,9 @@ class Sort(Node, frozen=True):
 
 
 class Limit(Node, frozen=True):
-    """`with_ties`: also the rows equal to the last one in the order of the Sort below. `is_barrier`: it passes all
-    rows, with an offset of 0, and only keeps conditions that may fail from the rows that its input hides."""
+    """LIMIT and OFFSET. `with_ties`: also the rows equal to the last one in the order of the Sort below. `is_barrier`:
+    it passes all rows, with an offset of 0, and only keeps conditions that may fail from the rows that its input
+    hides."""
 
     input: Node
     count: Expression | None
@@ -689,7 +693,7 @@ def called_object(part: object) -> int | None:
 
 
 def calls_python(part: object) -> bool:
-    """Whether it is a call of a function that the program has registered (core/python_functions/)."""
+    """Whether the part is a call of a function that the program has registered (core/python_functions/)."""
     return isinstance(part, AnyCall) and part.name.startswith(PYTHON_PREFIX)
 
 

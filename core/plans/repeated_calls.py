@@ -53,20 +53,20 @@ class _Results(dict[tuple[object, ...], Value]):
 
 
 def once_for_each(
-    function: Callable[..., Any], varying: Sequence[int], context: EvaluationContext
+    function: Callable[..., object], varying: Sequence[int], context: EvaluationContext
 ) -> Callable[..., Any]:
-    """`function`, with its results kept until the run ends. `varying`: the positions of the arguments that depend on
-    the row."""
+    """Wraps `function` so that its results are kept until the run ends. `varying`: the positions of the arguments that
+    depend on the row."""
     kept = context.kept
 
-    def call(*arguments: Value) -> Any:
+    def call(*arguments: Value) -> object:
         key = exact_key([arguments[position] for position in varying])
         if key is None:
             return function(*arguments)
         results: _Results | None = kept.get(call)
         if results is None:
             results = kept[call] = _Results()
-        result: Any = results.get(key, _UNKNOWN)
+        result: object = results.get(key, _UNKNOWN)
         if result is _UNKNOWN:
             if (routines := current().routines) is None or (before := routines.volatile_steps) is None:
                 return function(*arguments)

@@ -46,7 +46,7 @@ class _PartNames(dict[type, tuple[str, ...]]):
 _PART_NAMES = _PartNames()
 
 
-def transform(tree: T, function: Callable[[Any], object]) -> T:
+def transform(tree: T, function: Callable[[Any], Any]) -> T:
     """`tree` with `function` applied to every expression and node in it, from the leaves up."""
 
     def changed(part: Any) -> Any:
@@ -256,7 +256,7 @@ def _substitute(function: Callable[[Any, bool], Any], inside: bool, tree: Any) -
 def apart_from_changes(
     tree: T, function: Callable[[T], T], of_change: Callable[[plan.Change], plan.Change] = lambda change: change
 ) -> T:
-    """`function(tree)`, for which each Modify is a leaf, and with `of_change` applied to the change of each."""
+    """Returns `function(tree)`, for which each Modify is a leaf, and with `of_change` applied to the change of each."""
     changes: dict[int, tuple[plan.Node, plan.Modify]] = {}  # by the id of the leaf, which the value keeps alive
 
     def detached(part: plan.Part) -> plan.Part:

@@ -20,8 +20,8 @@ from phantomdb.core.values import array
 
 
 def project_sets(tree: plan.Node, functions: Iterable[plan.TableFunction]) -> plan.Node:
-    """`tree` with the rows of the functions, as in PostgreSQL: those of equal depth of nesting run side by side. In
-    `functions`, each comes after those whose columns it reads."""
+    """Returns `tree` with the rows of the functions, as in PostgreSQL: those of equal depth of nesting run side by
+    side. In `functions`, each comes after those whose columns it reads."""
     levels: list[list[plan.TableFunction]] = []
     depths: dict[int, int] = {}  # by the id of a function's column
     for function in functions:

@@ -94,7 +94,7 @@ class Parameter(NamedTuple):
 
 
 class Parameters(NamedTuple):
-    """`rest`: the hint of *arguments."""
+    """The parameters of a Python function. `rest`: the hint of *arguments."""
 
     named: tuple[Parameter, ...]
     rest: Hint | None = None
@@ -110,7 +110,8 @@ class Parameters(NamedTuple):
 
 
 def hint_of(annotation: object) -> Hint:
-    """`annotation` may also be the name of a SQL type. InvalidArgument: SQL has no type for it."""
+    """Returns the SQL type that an annotation stands for. `annotation` may also be the name of a SQL type. Raises
+    InvalidArgument if SQL has no type for it."""
     origin, arguments = typing.get_origin(annotation), typing.get_args(annotation)
     if isinstance(annotation, str) and annotation.lower() in _BY_NAME:
         return Hint(_BY_NAME[annotation.lower()])
@@ -145,7 +146,7 @@ def hint_of(annotation: object) -> Hint:
 
 
 def _signature(function: Callable[..., object]) -> inspect.Signature | None:
-    """None: the function is written in C, and does not tell."""
+    """Returns the signature of a function, or None if the function is written in C and does not tell."""
     try:
         return inspect.signature(function, eval_str=True)
     except (ValueError, TypeError):
@@ -159,7 +160,8 @@ def _signature(function: Callable[..., object]) -> inspect.Signature | None:
 def parameters_of(
     function: Callable[..., object], given: Sequence[object] | None, *, is_method: bool = False
 ) -> Parameters:
-    """`given` replaces the annotations. `is_method`: the first parameter is self. May raise InvalidArgument."""
+    """Reads the parameters of a function from its annotations. `given` replaces the annotations. `is_method`: the first
+    parameter is self. May raise InvalidArgument."""
     if isinstance(given, str | type):
         raise InvalidArgument(f"parameters is a list of types: [{given!r}]")
     if given is not None:

@@ -22,8 +22,8 @@ def arrays_of_columns(columns: Sequence[pa.ChunkedArray], types: Sequence[Type])
 
 
 def returned_array(name: str, returned: Any, target: Type, row_count: int) -> pa.Array:
-    """What the function `name` has returned, which may also be a list, a NumPy array or a series. DatatypeMismatch: it
-    has another length, or values that would change in the type `target`."""
+    """What the function `name` has returned, which may also be a list, a NumPy array or a series. Raises
+    DatatypeMismatch if it has another length, or values that would change in the type `target`."""
     wanted = arrow_type(target)
     try:
         if isinstance(returned, pa.ChunkedArray):

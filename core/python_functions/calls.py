@@ -41,7 +41,7 @@ _END = object()
 
 @lru_cache(maxsize=1024)
 def overloads(call_name: str) -> tuple[Overload, ...]:
-    """For the registry of functions."""
+    """Returns the overloads for the call name of a Python function. The registry of functions asks for them."""
     declaration = declaration_named(call_name)
     if declaration is None or declaration.kind is FunctionKind.WINDOW:
         return ()
@@ -139,7 +139,7 @@ def _guarded(name: str, target: Callable[..., Any], *arguments: object) -> Any:
     return invoker(*arguments)
 
 
-def _argument_converter(hint: Hint, type_: Type) -> Callable[[Any], Any] | None:
+def _argument_converter(hint: Hint, type_: Type) -> Callable[[Any], object] | None:
     if type_.kind in (Kind.JSON, Kind.ANY):
         return lambda value: None if value is JSON_NULL else results.unshared(value)
     if type_.innermost == JSON_TEXT:
@@ -177,11 +177,11 @@ class _ValueCall:
         return self._invoker()(*values)
 
     def for_runs(self, arguments: Sequence[RowExpression], kept: dict[Any, Any]) -> RowExpression:
-        """For the row executor."""
+        """Returns the call as an expression of the row executor."""
         return RunCall(self._invoker, arguments, kept)
 
     def of_lists(self, columns: Sequence[list[Any]]) -> list[Any]:
-        """For the vector executor."""
+        """Calls the function for each row of the columns, for the vector executor."""
         return self._invoker().of_lists(columns)
 
 

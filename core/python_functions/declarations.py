@@ -25,8 +25,8 @@ TYPES = {str(type_): type_ for element in _ELEMENTS for type_ in (element, v.arr
 
 
 class Declaration(msgspec.Struct, frozen=True, array_like=True):
-    """`results`: (name, type) of each column of a table function, or of the single result. `version`: that which the
-    function must have, because an index holds its values; empty: any."""
+    """What a plan records of a Python function. `results`: (name, type) of each column of a table function, or of the
+    single result. `version`: that which the function must have, because an index holds its values; empty: any."""
 
     name: str
     kind: FunctionKind
@@ -55,7 +55,7 @@ class Declaration(msgspec.Struct, frozen=True, array_like=True):
 
 @lru_cache(maxsize=1024)
 def declaration_named(call_name: str) -> Declaration | None:
-    """None: the name is no declaration."""
+    """Returns the declaration that a call name encodes, or None if it encodes none."""
     if not call_name.startswith(PYTHON_PREFIX):
         return None
     try:

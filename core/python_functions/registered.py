@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any
 
 from msgspec import Struct
 
@@ -27,8 +28,9 @@ _NOT_IN_BATCHES = (Kind.DECIMAL, Kind.INTERVAL, Kind.UUID, Kind.JSON, Kind.ANY)
 
 
 class PythonFunction(Struct, frozen=True):
-    """`target`: the function, or the class of an aggregate. `roles`: those that may call it, besides the admin.
-    `version`: only of an immutable function. `is_null_for_no_rows`: of an aggregate, as in sqlite3."""
+    """A function that the program has registered. `target`: the function, or the class of an aggregate. `roles`: those
+    that may call it, besides the admin. `version`: only of an immutable function. `is_null_for_no_rows`: of an
+    aggregate, as in sqlite3."""
 
     declaration: Declaration
     target: Callable[..., object]
@@ -140,7 +142,7 @@ def described_function(
 
 def described_aggregate(
     name: str,
-    aggregate: type,
+    aggregate: type[Any],
     parameters: Sequence[object] | None = None,
     returns: object = None,
     batches: bool = False,
@@ -168,7 +170,7 @@ def _require_plain(function: object) -> None:
 
 
 def _takes_batches(parameters: Parameters, is_said: bool) -> bool:
-    """Whether the annotations or the caller say so. InvalidArgument: the parameters do not allow it."""
+    """Whether the annotations or the caller say so. Raises InvalidArgument if the parameters do not allow it."""
     taken = parameters.hints(len(parameters.named) + 1)
     if not is_said and not any(hint.is_batch for hint in taken):
         return False

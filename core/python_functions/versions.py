@@ -21,13 +21,14 @@ _CONSTANTS = (type(None), bool, int, float, complex, Decimal, str, bytes)
 
 
 def version_of(function: Callable[..., object]) -> str:
-    """The same in each run of a program, as long as its code and the version of Python are."""
+    """Returns a digest of a function. It stays the same while the function's code and the version of Python do."""
     text = "\n".join(_parts(function, set()))
     return hashlib.blake2b(text.encode(errors="backslashreplace"), digest_size=DIGEST_BYTES).hexdigest()
 
 
 def _parts(value: object, seen: set[int]) -> Iterator[str]:
-    """`seen`: the ids of the functions that are covered already."""
+    """Yields the texts that go into the digest of a value. `seen`: the ids of the functions that are covered
+    already."""
     if isinstance(value, _CONSTANTS):
         yield repr(value)
     elif isinstance(value, re.Pattern):

@@ -35,21 +35,21 @@ def choice(default: str, choices: tuple[str, ...], meaning: str) -> Any:
     return field(default=default, metadata={"kind": str, "choices": choices, "unit": "", "meaning": meaning})
 
 
-def flag(default: bool, meaning: str) -> Any:
+def flag(default: bool, meaning: str) -> bool:
     return field(default=default, metadata={"kind": bool, "unit": "", "meaning": meaning})
 
 
-def folder(meaning: str) -> Any:
+def folder(meaning: str) -> str | None:
     """The path of a folder; None by default."""
     return field(default=None, metadata={"kind": str, "unit": "path", "meaning": meaning})
 
 
-def text(unit: str, meaning: str) -> Any:
+def text(unit: str, meaning: str) -> str | None:
     """A string; None by default. `unit` stands for it in --help."""
     return field(default=None, metadata={"kind": str, "unit": unit, "meaning": meaning})
 
 
-def texts(meaning: str) -> Any:
+def texts(meaning: str) -> tuple[str, ...]:
     """Any number of strings, none by default; on the command line the option may be repeated."""
     return field(default=(), metadata={"kind": tuple, "unit": "text", "meaning": meaning})
 
@@ -72,7 +72,7 @@ class Declared:
                 _check(item, value)
 
     def is_named(self, name: str) -> bool:
-        """For options that are declared by unnamed(): whether this one was given."""
+        """Whether an option that unnamed() declares was given."""
         return getattr(self, name) is not self.__dataclass_fields__[name].default
 
     @classmethod

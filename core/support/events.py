@@ -18,7 +18,8 @@ _PIPE_BYTES = 1 << 16
 
 
 class Waker:
-    """`read_fd` is readable from wake() until clear(). An extension wakes by writing a 1 of 64 bits to `write_fd`."""
+    """Wakes a thread that waits for file descriptors. `read_fd` is readable from wake() until clear(). An extension
+    wakes by writing a 1 of 64 bits to `write_fd`."""
 
     def __init__(self) -> None:
         if IS_PORTABLE:

@@ -25,7 +25,7 @@ IDLE_S = 5.0  # after which a helper ends
 class _Task:
     """A call of one function."""
 
-    def __init__(self, function: Callable[[], Any]) -> None:
+    def __init__(self, function: Callable[[], object]) -> None:
         self.function = function
         self.has_ended = threading.Lock()  # held until the call ends
         self.has_ended.acquire()

@@ -26,8 +26,8 @@ MOST_FRAMES = 300  # below a call. The rest of Python's usual 1,000 is for bindi
 
 
 def with_free_stack(function: Callable[[], T], stop: Callable[[], None]) -> T:
-    """Returns function(), which gets most of a stack. `stop` must end it after Ctrl-C. StatementTooComplex: the system
-    gives no more threads."""
+    """Returns function(), which gets most of a stack. `stop` must end it after Ctrl-C. Raises StatementTooComplex if
+    the system gives no more threads."""
     try:
         sys._getframe(min(MOST_FRAMES, sys.getrecursionlimit() // 3))
     except ValueError:  # there are fewer frames

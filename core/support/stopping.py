@@ -13,9 +13,9 @@ from contextlib import contextmanager
 
 
 class _Thread(threading.local):
-    """`check` raises if the work of this thread must stop. `on_wait` gets True when a wait begins, and False when it
-    ends; it must not block. `may_wait` is false in a thread that serves many clients: it leaves to others whatever
-    needs an answer from another node."""
+    """The hooks of one thread. `check` raises if the work of this thread must stop. `on_wait` gets True when a wait
+    begins, and False when it ends; it must not block. `may_wait` is false in a thread that serves many clients: it
+    leaves to others whatever needs an answer from another node."""
 
     check: Callable[[], None] | None = None
     on_wait: Callable[[bool], None] | None = None

@@ -66,7 +66,8 @@ class IgnoresLastField:
 
 
 class IgnoresCommentAndOwner(IgnoresLastField):
-    """The same for a catalog object that ends with these two fields, and of which types contain copies."""
+    """Leaves the comment and the owner out of equality, for a catalog object that ends with these two fields and of
+    which types contain copies."""
 
     __slots__ = ()
     _COMPARED = slice(-2)

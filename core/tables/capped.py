@@ -54,7 +54,7 @@ class CappedLog:
         return self._decoded(self._space.get(self._totals_key))
 
     def row_keys(self, after: int = 0, *, reverse: bool = False) -> Iterator[bytes]:
-        """Those of the documents behind a position, the oldest first."""
+        """Yields the row keys of the documents behind a position, the oldest first."""
         start = self._entry_key(max(after, self.totals().evicted) + 1)
         return (entry[_NUMBER.size :] for _, entry in self._space.scan(start, self._entries_stop, reverse))
 
@@ -65,7 +65,7 @@ class CappedLog:
         return int.from_bytes(stored)
 
     def check(self) -> None:
-        """CorruptionError: the log does not have each row once, or its totals are wrong."""
+        """Raises CorruptionError if the log does not have each row once, or its totals are wrong."""
         layout, count, size = self._rows.layout(self._table.id), 0, 0
         for key, entry in self._space.scan(self._entries, self._entries_stop):
             row_key = entry[_NUMBER.size :]
@@ -78,7 +78,8 @@ class CappedLog:
     # ---- writing
 
     def exclude_writers(self) -> None:
-        """For a collection that has just been capped: no document may be committed that the log does not get."""
+        """Keeps other writers from committing documents that the log does not get, in a collection that has just been
+        capped."""
         cover_validated(self._space, *id_range(self._table.id))
 
     def append(self, row_key: bytes, size: int) -> None:

@@ -88,7 +88,7 @@ def watch_rows(
 ) -> Iterator[RowBatch]:
     """Commits after `since` (None: after now) that changed rows of the tables with ids `wanted` (None: any table),
     followed by live ones. Nothing committed after this call is missed. Ends after `timeout_s` without a commit; None
-    waits for ever. FeedLost: `since`, or the reader, is too far back."""
+    waits for ever. Raises FeedLost if `since`, or the reader, is too far back."""
     cursor = open_feed(tables.store, ROWS_PREFIX, since, wanted=lambda _until: wanted)
     try:
         decoder = RowDecoder(tables, cursor, wanted, with_old, cursor.position_ts if since is None else since)
@@ -112,8 +112,8 @@ def _decoded(decoder: RowDecoder, batches: Iterator[Batch]) -> Iterator[RowBatch
 
 
 class RowDecoder:
-    """A decoder has a current timestamp, with the catalog and, on request, the rows as of it. SnapshotTooOld: they can
-    no longer be read. `wanted` may change from batch to batch. It gets all batches of `feed`."""
+    """A decoder has a current timestamp, with the catalog and, on request, the rows as of it. Raises SnapshotTooOld if
+    they can no longer be read. `wanted` may change from batch to batch. It gets all batches of `feed`."""
 
     def __init__(
         self, tables: TableStore, feed: Feed, wanted: Collection[int] | None, with_old: bool, timestamp: int
@@ -140,7 +140,8 @@ class RowDecoder:
             return self._tables.catalogs.as_of(timestamp), snapshot.get(VERSION_KEY)
 
     def _wanted_table(self, number: int, older: Catalog) -> Table | None:
-        """None: it is an index, or not wanted. `older` has the tables that the commit has dropped."""
+        """Returns the table with an id, or None if the id is that of an index or is not wanted. `older` has the tables
+        that the commit has dropped."""
         table = self._catalog.get(number)
         if not isinstance(table, Table):
             table = older.get(number)

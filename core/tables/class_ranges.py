@@ -5,12 +5,15 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from decimal import Decimal
-from typing import Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, after
 
+if TYPE_CHECKING:
+    from phantomdb.core.values import Value
 
-def class_range(keys: OrderedKeys, equal: Sequence[Any], low: Any, high: Any) -> ByteRange:
+
+def class_range(keys: OrderedKeys, equal: Sequence[Value], low: Value, high: Value) -> ByteRange:
     """The keys whose next value has the class of the bounds and lies between them, as filters compare. Works for values
     of any class. Bounds that are numbers are inclusive, since keys store numbers with another precision."""
     at, prefix = len(equal), keys.prefix_of(equal)
@@ -35,7 +38,7 @@ def class_range(keys: OrderedKeys, equal: Sequence[Any], low: Any, high: Any) ->
     return start, max(start, stop)
 
 
-def denied_ranges(keys: OrderedKeys, equal: Sequence[Any], operator: str, bound: Any) -> list[ByteRange]:
+def denied_ranges(keys: OrderedKeys, equal: Sequence[Value], operator: str, bound: Value) -> list[ByteRange]:
     """The keys for which a comparison is false, as in {"$not": {"$lt": bound}}; the value may be missing."""
     is_below = operator in ("lt", "lte")
     start, stop = class_range(keys, equal, None if is_below else bound, bound if is_below else None)

@@ -41,7 +41,7 @@ def validator_document(text: str) -> dict[str, Any]:
 
 
 def compile_validator(text: str) -> Callable[[Mapping[str, object]], None]:
-    """The function that checks a document. PhantomError: the validator is invalid."""
+    """The function that checks a document. Raises PhantomError if the validator is invalid."""
     return _validator(validator_document(text)).check
 
 

@@ -359,7 +359,8 @@ class SharedKey(Struct, frozen=True):
         return None if index is None else (table, index)  # type: ignore[return-value]
 
     def verify(self, rows: RowTransaction) -> None:
-        """UniqueViolation: several rows have the key. Gives the entry of a single one the unique format."""
+        """Checks a deferred key, and gives the entry of a single row the unique format. Raises UniqueViolation if
+        several rows have the key."""
         if self.constraint(rows) is None:
             return
         layout = rows.layout(self.table)
@@ -379,7 +380,7 @@ class SharedKey(Struct, frozen=True):
 
 
 def _find_key(rows: RowTransaction, table: int, name: str) -> tuple[Table, ForeignKey] | None:
-    """None: the foreign key was dropped in the meantime."""
+    """Returns a foreign key with its table, or None if the key was dropped in the meantime."""
     child = rows.catalog.get(table)
     key = next((key for key in child.foreign_keys if key.name == name), None) if isinstance(child, Table) else None
     return None if key is None else (child, key)  # type: ignore[return-value]
@@ -433,5 +434,5 @@ def _conversion(
     return lambda values: tuple([cast(value) for cast, value in zip(casters, values, strict=True)])
 
 
-def _same(value: object) -> object:
+def _same(value: Value) -> Value:
     return value

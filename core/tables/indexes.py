@@ -44,7 +44,8 @@ def find(rows: RowTransaction, index: IndexLayout, values: tuple[Value, ...]) ->
 
 
 def fetch(rows: RowTransaction, layout: TableLayout, row_keys: Iterable[bytes]) -> Iterator[tuple[bytes, Row]]:
-    """(row key, row) for each row key, in order, without expired rows. CorruptionError: a row does not exist."""
+    """(row key, row) for each row key, in order, without expired rows. Raises CorruptionError if a row does not
+    exist."""
     is_alive = rows.life_test(layout)
     prefix, decode = layout.keys.prefix, layout.decode
     waiting = iter(row_keys)

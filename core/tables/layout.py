@@ -37,7 +37,7 @@ from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, Row, picker
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD, FieldSource, Source
+from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD, Expression, FieldSource, Source
 from phantomdb.core.tables.expiry import Expiry
 from phantomdb.core.tables.row_triggers import triggers_of
 from phantomdb.core.values import Kind, Type, Value
@@ -203,7 +203,7 @@ class TableLayout:
         position = self.table.record_columns.index(source)
         return FROM_RECORD, position, self.missing[position], None
 
-    def _compiled(self, expression: Any) -> RowExpression:
+    def _compiled(self, expression: Expression) -> RowExpression:
         return compile_expression(expression, self.positions, _NO_CONTEXT)
 
     def _default(self, column: Column) -> RowExpression | None:
@@ -252,12 +252,12 @@ class TableLayout:
         return self.keys.start, self.keys.stop
 
     def index(self, number: int) -> IndexLayout:
-        """The layout of index `number`. KeyError: there is none."""
+        """The layout of index `number`. Raises KeyError if there is none."""
         for layout in self.indexes:
             if layout.index.id == number:
                 return layout
         raise KeyError(number)
 
 
-def _with_null(pick: Callable[[Sequence[Any]], tuple[Any, ...]]) -> Callable[[Sequence[Any]], tuple[Any, ...]]:
+def _with_null(pick: Callable[[Sequence[Value]], Row]) -> Callable[[Sequence[Value]], Row]:
     return lambda row: pick((*row, None))

@@ -19,7 +19,8 @@ ROWS_AHEAD = 1024
 
 
 class OldRows:
-    """`is_wanted` tells the keys whose old rows the reader will ask for. It must note() each commit of the feed."""
+    """Finds the rows as they were before the commits of a feed. `is_wanted` tells the keys whose old rows the reader
+    will ask for. The reader must note() each commit of the feed."""
 
     def __init__(self, feed: ShardedFeed, is_wanted: Callable[[bytes], bool]) -> None:
         self._feed, self._is_wanted = feed, is_wanted

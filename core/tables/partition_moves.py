@@ -40,7 +40,8 @@ class PartitionMove(NamedTuple):
 def partition_move(
     catalog: Catalog, table: int, positions: Mapping[int, int], leaving: Operation, arriving: Operation
 ) -> PartitionMove | None:
-    """`positions`: of the table's columns, by id. None: no row can move, since there are not two partitions."""
+    """Prepares the move of updated rows between partitions. `positions`: of the table's columns, by id. None: no row
+    can move, since there are not two partitions."""
     leaves = [below for below in tree.descendants(catalog, table) if tree.partitioning_of(catalog, below) is None]
     if len(leaves) < 2:
         return None

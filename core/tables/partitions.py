@@ -31,7 +31,8 @@ def _matching(rows: RowTransaction, item: TransferRows | RefuseRows) -> Iterator
 
 
 def _row_keys(rows: RowTransaction, layout: TableLayout, condition: plan.Expression) -> Iterator[bytes]:
-    """Of the rows that meet the condition. Only its columns are decoded, since most rows belong to other partitions."""
+    """Yields the keys of the rows that meet the condition. Only its columns are decoded, since most rows belong to
+    other partitions."""
     core, columns = rows.transaction.core, sorted(facts(condition).columns)
     holds = compile_expression(condition, {number: at for at, number in enumerate(columns)}, EvaluationContext())
     reader, (start, stop) = layout.reader(core.engine, [*columns, plan.ROW_KEY]), layout.range()
@@ -46,7 +47,8 @@ def refuse_rows(rows: RowTransaction, item: RefuseRows) -> None:
 
 
 def transfer_rows(rows: RowTransaction, item: TransferRows) -> None:
-    """ForeignKeyViolation: a row that leaves is referenced. All errors of writing rows."""
+    """Moves the rows that `item` describes to their new table. Raises ForeignKeyViolation if a row that leaves is
+    referenced, and may raise all errors of writing rows."""
     catalog, names = rows.catalog, [column.name for column in item.before.columns]
     rows.catalog = _without_actions(catalog, item.table)
     try:

@@ -21,7 +21,8 @@ class Reach(NamedTuple):
 
 
 def reach_of(operations: Iterable[tuple[Operation, Iterable[int]]]) -> Reach:
-    """`operations`: each with the positions of the columns that may get their defaults."""
+    """Returns what the operations can reach, directly or through others. `operations`: each with the positions of the
+    columns that may get their defaults."""
     fences, expressions, has_triggers, expires = set[int](), list[Expression](), False, False
     waiting = [(operation, tuple(defaulted)) for operation, defaulted in operations]
     seen = set[tuple[int, str, tuple[int, ...], tuple[int, ...]]]()

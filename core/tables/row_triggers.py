@@ -63,8 +63,9 @@ class BlockTrigger:
         self._generated = [at for at, column in enumerate(table.columns) if column.generated and not trigger.is_after]
 
     def of_action(self) -> BlockTrigger:
-        """The same trigger for rows that the action of a foreign key has changed. Whoever has changed their parent has
-        not chosen to run it, so it runs as the owner of its table, even if it is deferred."""
+        """Returns the trigger as it fires for rows that the action of a foreign key has changed. The user who changed
+        the parent row has not chosen to run the trigger, so it runs as the owner of its table, even if it is
+        deferred."""
         if self._of_action is None:
             self._of_action = copy(self)
             self._of_action.is_of_action = True

@@ -280,8 +280,8 @@ class RowTransaction(RowsFields):
 
     def lock_row(self, table: int, locks: Sequence[RowLock], *, waits: bool) -> bool:
         """Takes the row_locks() of a row until the transaction ends. False: another transaction holds the row, and
-        `waits` is false. RetryableConflict: a wait was too long, or a deadlock. The row may have changed since the
-        snapshot: see has_changed()."""
+        `waits` is false. Raises RetryableConflict after a wait that was too long, or a deadlock. The row may have
+        changed since the snapshot: see has_changed()."""
         holder = self.transaction.holder
         if (("relation", table), Mode.ROW_SHARE) not in holder.held:
             self.after_lock(holder.lock(("relation", table), Mode.ROW_SHARE))
@@ -322,7 +322,7 @@ class RowTransaction(RowsFields):
         return routing is not None and routing.rules.of(table, core.snapshot_timestamp) is not None
 
     def validate_row(self, locks: Sequence[RowLock]) -> None:
-        """Has the statement's end or the commit check what the row_locks() of a row would have ensured."""
+        """Makes the statement's end or the commit check what the row_locks() of a row would have ensured."""
         from phantomdb.core._ext.rows.parents import refer_to  # a program that only reads never loads it
 
         key, mode = locks[0]
@@ -394,7 +394,7 @@ class DeferrableCheck(Protocol):
     """One that constraints.py records; equal ones are the same check."""
 
     def constraint(self, rows: RowTransaction) -> tuple[Table, ForeignKey | Index] | None:
-        """None: it was dropped in the meantime."""
+        """Returns the constraint with its table, or None if the constraint was dropped in the meantime."""
 
     def verify(self, rows: RowTransaction) -> None:
         """Raises IntegrityViolation if the constraint does not hold."""

@@ -132,7 +132,8 @@ class TableRules(RowRules):
         return self._operations.put((event, positions), self._built(event, positions))
 
     def _built(self, event: Event, positions: tuple[int, ...], *, is_of_move: bool = False) -> Operation:
-        """`is_of_move`: the delete or the insert by which a row moves to another partition."""
+        """Builds the operation for an event. `is_of_move`: the delete or the insert by which a row moves to another
+        partition."""
         layout, table = self.layout, self.table
         assigned = self._assigned(positions)
         triggers = self._triggers(event, assigned)
@@ -197,7 +198,8 @@ class TableRules(RowRules):
 
     @cached_property
     def _move(self) -> PartitionMove | None:
-        """None: no trigger could tell a move to another partition from any other update."""
+        """Returns how an update moves rows between partitions. None: no trigger could tell a move to another partition
+        from any other update."""
         has_row_triggers = any(not item.trigger.for_statement for item in self.layout.triggers)
         if self.table.partitioning is None or not (has_row_triggers and self._fires_triggers):
             return None

@@ -37,8 +37,8 @@ class RowStatement:
 
     def writer(self, table: int, *, is_upkeep: bool = False, keeps_log: bool = False) -> TableWriter:
         """The statement's writer for the table, always the same. `is_upkeep`: the database itself rewrites or expires
-        rows, which fires no triggers. `keeps_log`: the caller tells the log of a capped collection of each change.
-        UndefinedTable; the errors of require_changeable(), unless it is upkeep."""
+        rows, which fires no triggers. `keeps_log`: the caller tells the log of a capped collection of each change. May
+        raise UndefinedTable and, except for upkeep, the errors of require_changeable()."""
         writer = self._writers.get(table)
         if writer is None:
             rules = rules_of(self.rows.layouts, self.rows.catalog, table, fires_triggers=not is_upkeep)
@@ -62,14 +62,15 @@ class RowStatement:
         return self._unfinished
 
     def finish(self) -> None:
-        """Completes postponed writes and runs all checks. UniqueViolation, ForeignKeyViolation, and the errors of
-        cascades and triggers."""
+        """Completes postponed writes and runs all checks. May raise UniqueViolation, ForeignKeyViolation, and the
+        errors of cascades and triggers."""
         if self._finishing is not None:
             finish(self._finishing)
 
 
 def require_changeable(table: Table, *, keeps_log: bool = False) -> None:
-    """WrongObjectType: a materialized view. FeatureNotSupported: a capped collection."""
+    """Raises WrongObjectType for a materialized view, and FeatureNotSupported for a capped collection unless the caller
+    `keeps_log`."""
     if not keeps_log:
         require_uncapped(table)
     if table.materialized is not None:

@@ -36,7 +36,7 @@ class Swept(NamedTuple):
 
 def sweep_table(tables: TableStore, table: int, check: Callable[[], None] = lambda: None) -> Swept:
     """Removes the expired rows of a table, if the table still exists. `check`: called before each transaction; may
-    raise to stop the sweep. RetryableConflict: no batch could commit for a minute."""
+    raise to stop the sweep. Raises RetryableConflict if no batch could commit for a minute."""
     total = Swept()
     position: tuple[int, bytes] | None = (0, b"")
 

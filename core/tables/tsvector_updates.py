@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.objects import Table, Trigger
 from phantomdb.core.errors.statements import (
@@ -36,7 +36,7 @@ class TsvectorUpdate:
             )
         self._texts = [_position(table, name, TEXT) for name in texts]
 
-    def __call__(self, row: Sequence[Value]) -> list[Value]:
+    def __call__(self, row: Sequence[Any]) -> list[Value]:
         language = self._language if self._language_at is None else row[self._language_at]
         if language is None:
             raise NullValueNotAllowed(f'configuration column "{self._language}" must not be null')

@@ -91,7 +91,7 @@ class Upkeep:
             self._condition.notify_all()
 
     def note_outdated(self, table: int, number: int, message: str) -> None:
-        """Has the statistics show the message as long as this key of the table is outdated."""
+        """Makes the statistics show the message as long as this key of the table is outdated."""
         with self._condition:
             self._outdated[table, number] = message
 
@@ -130,7 +130,7 @@ class Upkeep:
         return total
 
     def statistics(self) -> dict[str, object]:
-        """For stats()."""
+        """Returns the entries that upkeep adds to stats()."""
         catalog = self._tables.catalogs.as_of(0)
         with self._condition:
             running, waiting = dict(self._running), list(self._waiting)

@@ -96,7 +96,7 @@ def check_option(table: Table, view: str, row: Sequence[Value]) -> CheckOptionVi
 
 
 def null_in_column(table: Table, position: int) -> NotNullViolation:
-    """For a row that is older than the constraint."""
+    """Returns the error for a NULL in a row that is older than the constraint."""
     name = table.columns[position].name
     return NotNullViolation(
         f'column "{name}" of relation "{table.name}" contains null values', table=table.name, column=name
@@ -104,7 +104,7 @@ def null_in_column(table: Table, position: int) -> NotNullViolation:
 
 
 def check_of_some_row(table: Table, name: str) -> CheckViolation | NotNullViolation:
-    """For a row that is older than the constraint."""
+    """Returns the error for a row that fails a check and is older than the constraint."""
     from phantomdb.core.catalog.partitions.shown import NOT_NULL, ROUTING
 
     if name == ROUTING:

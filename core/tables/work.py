@@ -382,7 +382,7 @@ def _progress_key(index: int) -> bytes:
 
 
 def run_step(tables: TableStore, function: Callable[[KeyTransaction], T], isolation: Isolation) -> T:
-    """Calls `function` in transactions of its own until one commits. RetryableConflict: none did within
+    """Calls `function` in transactions of its own until one commits. Raises RetryableConflict if none did within
     STEP_TIMEOUT_S."""
     return run(
         lambda age: KeyTransaction(tables.store, CATALOG_PREFIX, isolation, age), function, timeout_s=STEP_TIMEOUT_S

@@ -39,7 +39,8 @@ class TableWriter(RowWriter):
         return self._noted(self.insert_one(self.rules.inserting(self._all), tuple(values)))
 
     def expecting(self, rows: Iterable[Row]) -> Iterable[Row]:
-        """The same rows, for insert() one by one. What that looks up in groups is fetched for many at once."""
+        """Yields the rows, for insert() one by one. What insert() looks up in groups is fetched for many rows at
+        once."""
         return with_keys_ahead(self, self.rules.inserting(self._all), rows)
 
     def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
@@ -63,8 +64,8 @@ class TableWriter(RowWriter):
         return self.delete_one(self.rules.deleting(), row_key)
 
     def holder(self, index: int, values: Sequence[object]) -> bytes | None:
-        """For an upsert: the key of the row that has these values of a unique index, or may have them of the primary
-        key, for which `index` is the table's id."""
+        """Returns, for an upsert, the key of the row that has these values of a unique index, or may have them of the
+        primary key, for which `index` is the table's id."""
         if index == self.layout.table.id:
             return self.layout.keys.encode(values)
         entries = self.layout.index(index).keys

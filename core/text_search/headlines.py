@@ -150,7 +150,7 @@ class _Text:
         return min(bisect_left(self._words_before, self._words_before[first] + words, first + 1) - 1, limit)
 
     def _covers(self) -> Iterator[_Span]:
-        """For each occurrence, the cover that begins there, if there is one that is not very long."""
+        """Yields for each occurrence the cover that begins there, if there is one that is not very long."""
         longest = max(10 * self._options.max_words, 100) * max(self._options.max_fragments, 1)
         for number, first in enumerate(self._occurrences):
             self._check()
@@ -228,7 +228,7 @@ class _Text:
         return _Span(first, last)
 
     def _show_fragments(self) -> None:
-        """Those with most hits in fewest words come first."""
+        """Chooses the fragments to show. Those with most hits in fewest words come first."""
         fragments = [fragment for cover in self._covers() for fragment in self._fragments(cover)]
         fragments.sort(key=lambda fragment: (-self._hits(*fragment), self._words(*fragment)))
         shown: list[_Span] = []
@@ -269,5 +269,5 @@ class _Text:
 
 
 def headline(configuration: Configuration, text: str, query: bytes, options: Options, check: Callable[[], None]) -> str:
-    """`check` is called now and then, and may end the work by raising."""
+    """Returns the text of ts_headline(). `check` is called now and then, and may end the work by raising."""
     return _Text(configuration, text, query, options, check).headline()

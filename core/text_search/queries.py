@@ -210,7 +210,7 @@ def term_key(term: Operand) -> bytes:
 
 
 def operator_key(operator: Operator, operands: Sequence[bytes]) -> bytes:
-    """`operands`: their keys, from left to right."""
+    """Returns the sort key of an operator with its operands. `operands`: their keys, from left to right."""
     head = struct.pack(">BBI", 0, PHRASE - operator.kind, 0xFFFFFFFF - len(operands))
     return b"".join([head, *reversed(operands), (0xFFFF - operator.distance).to_bytes(2)])
 

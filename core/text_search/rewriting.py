@@ -55,7 +55,7 @@ def _flattened(tree: _Node) -> _Node:
 
 
 def _tree(query: bytes) -> _Node | None:
-    """Its operators have no keys yet."""
+    """Returns a stored query as a tree whose operators have no keys yet, or None if the query is empty."""
     listed = queries.items(query)
     return queries.folded(listed, _leaf, lambda operator, operands: _Node(operator, operands, b"")) if listed else None
 

@@ -295,12 +295,12 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
 
     @cached_property
     def is_padded(self) -> bool:
-        """Whether it is character(n), whose blanks at the end do not count."""
+        """Whether the type is character(n), whose blanks at the end do not count."""
         return self.name == "bpchar"
 
     @property
     def names_object(self) -> bool:
-        """Whether it is regclass or its like."""
+        """Whether the type is regclass, regtype or another one whose values name objects of the catalog."""
         return not self.is_primitive and self.data_type.names_object
 
     @property
@@ -341,12 +341,12 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
 
     @property
     def is_text(self) -> bool:
-        """Whether it is text, varchar or char, rather than another type that is stored as text."""
+        """Whether the type is text, varchar or char, rather than another type that is stored as text."""
         return self.kind is Kind.TEXT and self.is_primitive
 
     @property
     def is_json(self) -> bool:
-        """Whether it is json or jsonb."""
+        """Whether the type is json or jsonb."""
         return self.kind is Kind.JSON or self.name == "json"
 
     @property
@@ -355,11 +355,11 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
 
     @property
     def is_datetime(self) -> bool:
-        """Whether it is date, timestamp or timestamptz."""
+        """Whether the type is date, timestamp or timestamptz."""
         return self.kind in (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
 
     def __str__(self) -> str:
-        """As PostgreSQL spells it."""
+        """The type as PostgreSQL spells it."""
         if not self.is_primitive or (self.kind is Kind.INTERVAL and self.has_modifiers):
             return str(self.data_type)
         match self.kind:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import cache, lru_cache
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import icu
 
@@ -115,7 +115,7 @@ def in_case(case: str, locale: str) -> Callable[[str], str]:
     return lambda text: str(convert(unicode(text), parsed))
 
 
-def with_sort_keys(value: object, key: Callable[[str], bytes]) -> object:
+def with_sort_keys(value: object, key: Callable[[str], bytes]) -> Any:
     """Returns a value of a document with each text in it replaced by a text that compares as its sort key does."""
     if value.__class__ is str:
         return key(value)[:-1].hex()

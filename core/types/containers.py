@@ -65,7 +65,7 @@ class Array(DataType):
             return None
         return partial(write_array, source=self.type, writer=partial(casts.writer, styles=styles))
 
-    def send(self, value: list[object], encoding: str) -> bytes:
+    def send(self, value: list[Any], encoding: str) -> bytes:
         sizes, items, inner = [len(value)], value, self.element
         while items and inner.element is not None:
             if any(item is None or len(item) != len(items[0]) for item in items):

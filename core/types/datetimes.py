@@ -70,7 +70,7 @@ class Date(Primitive):
 
 
 class _WithSeconds(Primitive):
-    """Its modifier is the number of digits of seconds."""
+    """A type whose modifier is the number of digits of seconds."""
 
     category, size = "D", 8
 

@@ -249,7 +249,7 @@ def _loose_json(stored: str) -> dict[str, object]:
 def _define(
     names: str,
     arguments: tuple[Type | Like, ...],
-    result: Type | Like | Callable[[Sequence[Type]], Type],
+    result: Any,
     python: Callable[..., object],
     summary: str,
     **more: Any,

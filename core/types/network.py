@@ -50,7 +50,7 @@ class _Address(DataType):
         family, packed = 2 if address.version == 4 else 3, address.ip.packed
         return bytes((family, address.network.prefixlen, self.type == CIDR, len(packed))) + packed
 
-    def receive(self, data: bytes, encoding: str) -> str:
+    def receive(self, data: bytes, encoding: str) -> object:
         if data[3] != len(data) - 4:
             raise ValueError
         return self.parse(f"{ip_address(data[4:])}/{data[1]}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Sequence
 from decimal import Decimal
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.types import TYPMOD_HEADER, Primitive, Type
@@ -76,7 +76,7 @@ class Oid(_Integer):
     is_preferred = True
     graphql_scalar = "BigInt"
 
-    def send(self, value: int, encoding: str) -> bytes:
+    def send(self, value: Any, encoding: str) -> bytes:
         return self.binary.pack(value & 0xFFFFFFFF)
 
 

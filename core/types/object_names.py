@@ -22,7 +22,7 @@ class _ObjectName(DataType):
     category, size = "N", 4
     names_object = True
 
-    def _function(self, argument: Type) -> Callable[[Any], Any]:
+    def _function(self, argument: Type) -> Callable[[object], Any]:
         return resolve(self.name, [argument]).overload.python
 
     def oid_of(self, name: str) -> int:
@@ -89,7 +89,7 @@ class TypeName(Regtype):
     name = "typeof"
     names_object = False
 
-    def _function(self, argument: Type) -> Callable[[Any], Any]:
+    def _function(self, argument: Type) -> Callable[[object], Any]:
         return resolve(Regtype.name, [argument]).overload.python
 
 

@@ -84,7 +84,7 @@ class Varchar(Text):
 
 @register
 class Character(Varchar):
-    """Its values are filled with blanks, which do not count in comparisons."""
+    """character(n), whose values are filled with blanks, which do not count in comparisons."""
 
     name, sql_name, oid, array_oid = "bpchar", "character", 1042, 1014
     plain = Type(Kind.TEXT, name="bpchar")

@@ -7,7 +7,6 @@ import datetime
 import struct
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange
@@ -117,7 +116,7 @@ def _of_timestamptz(timestamp: datetime.datetime, zone: datetime.tzinfo | None =
 
 
 def write_clock(clock: int, offset: int) -> str:
-    """`clock` in microseconds since midnight, `offset` in seconds east of Greenwich."""
+    """Writes a time with a zone. `clock` in microseconds since midnight, `offset` in seconds east of Greenwich."""
     is_end = clock == datetimes.MICROSECONDS_PER_DAY
     return ("24:00:00" if is_end else datetimes.write_time(datetimes.time_of(clock))) + datetimes.write_offset(offset)
 
@@ -157,7 +156,7 @@ def moved(text: str, microseconds: int) -> str:
 
 
 def in_zone(text: str, offset: int) -> str:
-    """The same instant at another offset."""
+    """Returns the same instant at another offset."""
     clock, old = split_clock(text)
     return write_clock((clock + (offset - old) * 1_000_000) % datetimes.MICROSECONDS_PER_DAY, offset)
 
@@ -184,9 +183,9 @@ def timestamptz_on(day: datetime.date, text: str) -> datetime.datetime:
 # -------------------------------------------------------------------- functions
 
 
-def _field(name: str, text: str) -> Any:
+def _field(name: str, text: str) -> Decimal:
     clock, offset = split_clock(text)
-    readers: dict[str, Callable[[], Any]] = {
+    readers: dict[str, Callable[[], int | Decimal]] = {
         "timezone": lambda: offset,
         "timezone_hour": lambda: int(offset / 3600),
         "timezone_minute": lambda: int(offset / 60) % 60 if offset >= 0 else -(-offset // 60 % 60),

@@ -247,7 +247,7 @@ def in_documents(type_: Type) -> Type:
     return type_.list_type or array(in_documents(type_.element or type_))
 
 
-def documents_reader(types: Sequence[Type]) -> Callable[[Sequence[Any]], tuple[Any, ...]] | None:
+def documents_reader(types: Sequence[Type]) -> Callable[[Sequence[object]], tuple[Any, ...]] | None:
     """The function that gives a row the values of in_documents() of its types. None: they are the stored ones."""
     readers = {
         at: type_.data_type.to_python
@@ -255,7 +255,7 @@ def documents_reader(types: Sequence[Type]) -> Callable[[Sequence[Any]], tuple[A
         if type_.innermost.name == "json" or type_.innermost.list_type
     }
 
-    def read(row: Sequence[Any]) -> tuple[Any, ...]:
+    def read(row: Sequence[object]) -> tuple[object, ...]:
         values = list(row)
         for at, to_python in readers.items():
             if isinstance(values[at], str | list | bytes):  # neither NULL nor hidden

@@ -46,8 +46,9 @@ _Factory = Callable[[Type, Type, bool], Caster]
 
 
 def cast(value: object, source: Type, target: Type, is_explicit: bool = False) -> Any:
-    """CannotCoerce: there is no such cast. A value that does not fit raises PostgreSQL's error:
-    InvalidTextRepresentation, NumericValueOutOfRange, StringTooLong, InvalidDatetime, DatetimeOutOfRange, ..."""
+    """Converts a value to another type. Raises CannotCoerce if there is no such cast. A value that does not fit raises
+    PostgreSQL's error: InvalidTextRepresentation, NumericValueOutOfRange, StringTooLong, InvalidDatetime,
+    DatetimeOutOfRange, ..."""
     return caster(source, target, is_explicit)(value)
 
 
@@ -158,7 +159,8 @@ def output_text(value: object, type_: Type, styles: Styles | None = None) -> str
 
 
 def fields_of(text: str, composite: Composite) -> tuple[Any, ...]:
-    """The values in a value of a composite type. InvalidTextRepresentation, and the errors of the fields' types."""
+    """The values in a value of a composite type. May raise InvalidTextRepresentation, and the errors of the fields'
+    types."""
     fields = read_record(text) if composite.types else ()
     if len(fields) != len(composite.types):
         raise malformed(text)
@@ -221,7 +223,7 @@ _JSON_NAMES: dict[str, type] = {"object": dict, "array": list, "string": str}
 
 
 def _from_json(_source: Type, target: Type, is_explicit: bool) -> Caster:
-    def convert(value: Any) -> Any:
+    def convert(value: Any) -> object:
         if isinstance(value, bool):
             kind = "boolean"
         elif isinstance(value, int | float | Decimal):

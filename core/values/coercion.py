@@ -117,7 +117,7 @@ def can_cast(source: Type, target: Type, context: Context) -> bool:
 
 
 def _least_context(source: Type, target: Type) -> Context | None:
-    """None: there is no such cast."""
+    """Returns the least context that allows a cast, or None if there is no such cast."""
     if source.kind is Kind.NULL or target.kind is Kind.ANY:
         return I
     if source.kind is Kind.ANY:

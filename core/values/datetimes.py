@@ -536,7 +536,7 @@ def write_timestamptz(value: datetime.datetime) -> str:
 
 
 def write_offset(seconds: int) -> str:
-    """`seconds` east of Greenwich."""
+    """Writes an offset, given in seconds east of Greenwich."""
     sign, seconds = "-" if seconds < 0 else "+", abs(seconds)
     offset = f"{sign}{seconds // 3600:02}"
     if seconds % 3600:

@@ -15,7 +15,8 @@ _MICROSECOND = datetime.timedelta(microseconds=1)
 
 
 def rounded(value: Any, digits: int) -> Any:
-    """DatetimeOutOfRange: the rounded value would be 24:00:00 or after the last day."""
+    """Rounds the seconds of a time or timestamp. Raises DatetimeOutOfRange if the rounded value would be 24:00:00 or
+    after the last day."""
     step = 10 ** (DIGITS_OF_SECONDS - digits)
     if isinstance(value, datetime.time):
         clock = to_step(clock_of(value), step)

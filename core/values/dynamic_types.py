@@ -22,7 +22,8 @@ from phantomdb.core.values import (
 
 
 def is_small_long(value: object) -> bool:
-    """Whether it is a bson.Int64 that would fit 32 bits. Documents keep it apart from an int; to SQL it is one."""
+    """Whether the value is a bson.Int64 that would fit 32 bits. Documents keep it apart from an int; to SQL it is
+    one."""
     return type(value).__name__ == "Int64" and isinstance(value, int) and -1 << 31 <= value < 1 << 31
 
 

@@ -17,7 +17,7 @@ FLOAT_POWER = 22
 
 
 def field_reader(path: Sequence[str], type_: Type, reading: int = EQUAL) -> Callable[[object], Any]:
-    """A function from a document to the value at `path`. FieldMismatch: the value has another type."""
+    """A function from a document to the value at `path`. Raises FieldMismatch if the value has another type."""
     label, kind, class_ = tuple(path), type_.kind, class_of(type_.kind)
 
     def read(document: object) -> object:

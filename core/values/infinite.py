@@ -9,13 +9,13 @@ adding a span leaves them as they are. Storage has the day, or the microsecond, 
 from __future__ import annotations
 
 import datetime
-from typing import Any, Self
+from typing import Any, Literal, Self, overload
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 
 
 class Infinite:
-    """`infinity` is the sign: 1 or -1."""
+    """What infinite dates and timestamps share. `infinity` is the sign: 1 or -1."""
 
     infinity = 0
 
@@ -89,21 +89,27 @@ class InfiniteDate(Infinite, datetime.date):
 class InfiniteTimestamp(Infinite, datetime.datetime):
     """The timestamp infinity or -infinity, with or without time zone."""
 
-    def date(self) -> Any:
+    def date(self) -> InfiniteDate:
         return infinite(False, False, self.infinity)
 
-    def astimezone(self, _zone: datetime.tzinfo | None = None) -> Any:
+    def astimezone(self, _zone: datetime.tzinfo | None = None) -> InfiniteTimestamp:
         return infinite(True, True, self.infinity)
 
-    def replace(self, **parts: object) -> Any:  # type: ignore[override]
+    def replace(self, **parts: object) -> InfiniteTimestamp:  # type: ignore[override]
         """Only the zone can change."""
         return infinite(True, parts.get("tzinfo", self.tzinfo) is not None, self.infinity)
 
 
-_SINGLETONS: dict[tuple[bool, bool, int], Any] = {}
+_SINGLETONS: dict[tuple[bool, bool, int], InfiniteDate | InfiniteTimestamp] = {}
 
 
-def infinite(has_clock: bool, has_zone: bool, sign: int) -> Any:
+@overload
+def infinite(has_clock: Literal[True], has_zone: bool, sign: int) -> InfiniteTimestamp: ...
+@overload
+def infinite(has_clock: Literal[False], has_zone: bool, sign: int) -> InfiniteDate: ...
+@overload
+def infinite(has_clock: bool, has_zone: bool, sign: int) -> InfiniteDate | InfiniteTimestamp: ...
+def infinite(has_clock: bool, has_zone: bool, sign: int) -> InfiniteDate | InfiniteTimestamp:
     """The infinite date or timestamp; the same object each time."""
     key = has_clock, has_zone, sign
     value = _SINGLETONS.get(key)

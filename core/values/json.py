@@ -91,7 +91,7 @@ def write_in_order(value: object) -> str:
     return written(value, iter, scalar_text)
 
 
-def written(value: object, keys_of: Callable[[dict[str, Any]], Iterable[str]], other: Callable[[Any], str]) -> str:
+def written(value: object, keys_of: Callable[[dict[str, object]], Iterable[str]], other: Callable[[Any], str]) -> str:
     """write() of _ext/text/json_text. Raises StatementTooComplex."""
     try:
         return write(value, keys_of, other)

@@ -10,7 +10,7 @@ LENGTH_MAX = 0x3FFFFFFF  # bytes; PostgreSQL's limit
 
 
 def limited(length: int) -> int:
-    """`length`. ProgramLimitExceeded: no text may be that long."""
+    """Returns `length`. Raises ProgramLimitExceeded if it is more than a text may have."""
     if length > LENGTH_MAX:
         raise ProgramLimitExceeded("requested length too large")
     return length

@@ -147,7 +147,8 @@ def round_half_away(value: Decimal, digits: int) -> Decimal:
 
 
 def fit_numeric(value: Decimal, target: Type) -> Decimal:
-    """Rounds `value` to the scale of numeric(p,s). NumericValueOutOfRange: it has too many digits before the point."""
+    """Rounds `value` to the scale of numeric(p,s). Raises NumericValueOutOfRange if it has too many digits before the
+    point."""
     if target.precision is None or value.is_nan():
         return value
     if value.is_infinite():

@@ -15,6 +15,6 @@ _numbers = count(int.from_bytes(os.urandom(3)))
 
 
 def new_object_id() -> Any:
-    """A bson.ObjectId: seconds, the process, a number. TypeError: PyMongo is not installed."""
+    """A bson.ObjectId: seconds, the process, a number. Raises TypeError if PyMongo is not installed."""
     payload = int(clock.unix_s()).to_bytes(4) + _RANDOM + (next(_numbers) & 0xFFFFFF).to_bytes(3)
     return decode(bytes((Kind.OBJECT_ID,)) + payload)

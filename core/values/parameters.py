@@ -22,8 +22,8 @@ Parameters = Sequence[Any] | Mapping[str, Any]
 
 
 def own_values(parameters: Parameters) -> Parameters:
-    """The parameters as Python's own types; the same object if they are already. StatementTooComplex: a list contains
-    itself."""
+    """The parameters as Python's own types; the same object if they are already. Raises StatementTooComplex if a list
+    contains itself."""
     try:
         if not isinstance(parameters, _SEQUENCES) and isinstance(parameters, Mapping):
             if _OWN.issuperset(map(type, parameters.values())):
@@ -117,7 +117,7 @@ def bound_value(value: Any) -> Any:
 
 
 def is_wide(value: object) -> bool:
-    """Whether it is a whole number over 64 bits: it was bound as a numeric."""
+    """Whether the value is a whole number over 64 bits: it was bound as a numeric."""
     return type(value) is int and not -1 << 63 <= value < 1 << 63
 
 
@@ -161,7 +161,7 @@ def foreign(value: object) -> str:
 
 def _of_datetime(value: object) -> object:
     """A time with a zone becomes a text, which the statement converts to the type it needs; a timestamp with one is
-    given in UTC. DatetimeOutOfRange: there it is outside Python's years."""
+    given in UTC. Raises DatetimeOutOfRange if the UTC time is outside Python's years."""
     if type(value) is datetime.time:
         return value.isoformat() if value.tzinfo else value
     if type(value) is datetime.datetime and value.tzinfo is not None:

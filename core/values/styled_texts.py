@@ -19,7 +19,7 @@ _SEPARATORS = {"SQL": "/", "Postgres": "-", "German": "."}
 
 
 def write_date(styles: Styles, value: datetime.date) -> str:
-    """For a style other than ISO: 12/17/1997, 17.12.1997."""
+    """Writes a date in a style other than ISO: 12/17/1997, 17.12.1997."""
     if is_infinite(value):
         return str(value)
     is_day_first = styles.order == "DMY" or styles.date == "German"
@@ -28,7 +28,8 @@ def write_date(styles: Styles, value: datetime.date) -> str:
 
 
 def write_timestamp(styles: Styles, value: datetime.datetime) -> str:
-    """For a style other than ISO. A timestamp with a zone is written in the session's, with its abbreviation."""
+    """Writes a timestamp in a style other than ISO. A timestamp with a zone is written in the session's, with its
+    abbreviation."""
     if is_infinite(value):
         return str(value)
     zone = ""
@@ -105,7 +106,7 @@ def _verbose(fields: _Fields) -> str:
 
 
 def write_interval(styles: Styles, value: Interval) -> str:
-    """For a style other than postgres."""
+    """Writes an interval in a style other than postgres."""
     write = _iso_8601 if styles.interval == "iso_8601" else _verbose
     return write(_Fields.of(value))
 

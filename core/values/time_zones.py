@@ -139,7 +139,7 @@ def _names() -> dict[str, str]:
 
 @lru_cache(maxsize=256)
 def zone_named(name: str) -> tzinfo:
-    """InvalidParameterValue: there is no such zone."""
+    """Returns the time zone with a name. Raises InvalidParameterValue if there is no such zone."""
     if posix := _POSIX.fullmatch(name):
         shown, sign, hours, minutes, seconds = posix.groups()
         offset = timedelta(hours=int(hours), minutes=int(minutes or 0), seconds=int(seconds or 0))
@@ -175,12 +175,14 @@ def _with_summer_time(name: str) -> tzinfo | None:
 
 
 def canonical_name(name: str) -> str:
-    """The name as the IANA database spells it, or a POSIX name in capitals. InvalidParameterValue: no such zone."""
+    """The name as the IANA database spells it, or a POSIX name in capitals. Raises InvalidParameterValue if there is no
+    such zone."""
     return getattr(zone_named(name), "key", name.upper())
 
 
 def name_of_offset(ahead: timedelta) -> str:
-    """PostgreSQL's name for a zone set as a number of hours. InvalidParameterValue: a day or more."""
+    """PostgreSQL's name for a zone set as a number of hours. Raises InvalidParameterValue if the offset is a day or
+    more."""
     if abs(ahead) >= _DAY:
         raise InvalidParameterValue("a time zone is less than a day away from UTC")
     minutes, seconds = divmod(int(abs(ahead).total_seconds()), 60)

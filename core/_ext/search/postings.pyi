@@ -34,10 +34,10 @@ class Postings:
     def nbytes(self) -> int: ...
 
 def pack_list(batch: EntryBatch) -> Postings:
-    """For the list of one lexeme."""
+    """Packs the entries of the list of one lexeme."""
 
 def pack_lists(batch: EntryBatch) -> Postings:
-    """For the lists of all lexemes that begin alike."""
+    """Packs the entries of the lists of all lexemes that begin alike."""
 
 @final
 class Totals:
@@ -47,7 +47,7 @@ class Totals:
     def nbytes(self) -> int: ...
 
 def pack_totals(batch: EntryBatch) -> Totals:
-    """For the list of the empty lexeme."""
+    """Packs the entries of the list of the empty lexeme."""
 
 def sum_of(pieces: tuple[Totals, ...]) -> tuple[int, int]:
     """(number of texts, sum of their lengths)"""

@@ -6,8 +6,8 @@ from phantomdb.core._ext.search.vector_codes import Codec
 
 @final
 class Centres:
-    """`points` has the floats of the centres, one centre after the other. `spread` is the mean squared distance of rows
-    from their centres."""
+    """The centres of a vector index's clusters. `points` has the floats of the centres, one centre after the other.
+    `spread` is the mean squared distance of rows from their centres."""
 
     def __new__(cls, codec: Codec, points: bytes, spread: float) -> Self: ...
     @property

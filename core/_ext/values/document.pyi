@@ -12,13 +12,13 @@ MAX_DEPTH: Final[int]
 
 def encode(value: object, is_bson: bool = False) -> bytes:
     """A value as a document: None, bool, int, float, Decimal, str, bytes, date, time, datetime, Interval, UUID, list or
-    tuple, dict with str keys, and the registered classes of PyMongo. TypeError: anything else; LimitExceeded: too deep.
-    `is_bson` follows PyMongo: datetimes are cut to milliseconds and naive ones are UTC; an int over 64 bits is an
-    OverflowError, and a name with a NUL character a ValueError."""
+    tuple, dict with str keys, and the registered classes of PyMongo. Raises TypeError for anything else. Raises
+    LimitExceeded if the value is nested too deeply. `is_bson` follows PyMongo: datetimes are cut to milliseconds and
+    naive ones are UTC; an int over 64 bits is an OverflowError, and a name with a NUL character a ValueError."""
 
 def decode(data: Buffer, is_bson: bool = False) -> object:
-    """The value. CorruptionError: the data is not a document. `is_bson` follows PyMongo: decimals are Decimal128, and
-    datetimes are naive."""
+    """The value. Raises CorruptionError if the data is not a document. `is_bson` follows PyMongo: decimals are
+    Decimal128, and datetimes are naive."""
 
 def get(data: Buffer, path: tuple[str | int, ...]) -> object:
     """The value at a path of names and positions (negative: from the end), or MISSING."""

@@ -3,4 +3,4 @@
 from typing_extensions import Buffer
 
 def compare(a: Buffer, b: Buffer) -> int:
-    """Compares two documents: -1, 0 or 1. CorruptionError: one is not a document."""
+    """Compares two documents: -1, 0 or 1. Raises CorruptionError if one is not a document."""

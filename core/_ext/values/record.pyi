@@ -13,8 +13,8 @@ class RecordCodec:
     def kinds(self) -> tuple[int, ...]:
         """Kinds of the fields."""
     def encode(self, values: Sequence[object]) -> bytes:
-        """The record of a list or tuple of values, None for NULL. TypeError: a value is not of its kind's type;
-        OverflowError: it is out of range; ValueError: too many or too few."""
+        """The record of a list or tuple of values, None for NULL. Raises TypeError if a value is not of its kind's
+        type, OverflowError if it is out of range, and ValueError if there are too many or too few."""
     def decode(self, data: Buffer, defaults: Sequence[object] | None = None) -> tuple[object, ...]:
         """All values. Fields the record was written without come from `defaults` (as many as kinds), or are None."""
     def field(self, data: Buffer, index: int, missing: object = None) -> object:

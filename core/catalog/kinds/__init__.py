@@ -46,9 +46,10 @@ from phantomdb.core.values import Composite, Enumeration
 
 
 class ObjectKind(NamedTuple):
-    """`word` names the kind in messages. `keywords` name it in statements, spelled as the parser does after OBJECT_.
-    `system_table` lists the objects. Two objects of one schema may share a name if their `name_space` differs.
-    `is_embedded`: its users contain a copy of the object, which each change must reach."""
+    """What DROP, RENAME and their like need to know about one kind of catalog object. `word` names the kind in
+    messages. `keywords` name it in statements, spelled as the parser does after OBJECT_. `system_table` lists the
+    objects. Two objects of one schema may share a name if their `name_space` differs. `is_embedded`: its users contain
+    a copy of the object, which each change must reach."""
 
     word: str
     keywords: tuple[str, ...]

@@ -153,7 +153,7 @@ def used_by(catalog: Catalog, database: int, definition: object, search_path: Se
 
 @lru_cache(maxsize=256)
 def _uses_nothing(type_: Type) -> bool:
-    """Whether it is built in and contains no other type or object, as most types are."""
+    """Whether the type is built in and contains no other type or object, as most types are."""
     return not extension_used_by(type_) and not any(
         field and isinstance(field, Struct | tuple) for field in astuple(type_)
     )

@@ -122,7 +122,7 @@ class _Users:
         return users
 
     def _dependencies(self, owner: CatalogObject) -> dict[int, list[Dependency]]:
-        """Those of one object, by the id of what they need."""
+        """Returns the dependencies of one object, by the id of what they need."""
         if owner.id not in self._by_owner:
             found = self._by_owner[owner.id] = {}
             for dependency in dependencies(self._catalog, owner, self._search_path or ()):
@@ -201,9 +201,9 @@ def _drop_part(catalog: Catalog, reason: Dependency) -> Change:
 
 
 def drop_column(catalog: Catalog, table: int, name: str, cascade: bool = False) -> Change:
-    """Drops also the table's indexes, checks, keys and foreign keys that contain the column. UndefinedColumn;
-    DependentObjects: a view, a generated column, an exclusion constraint's expression or another table's foreign key
-    needs it."""
+    """Drops also the table's indexes, checks, keys and foreign keys that contain the column. May raise UndefinedColumn.
+    Raises DependentObjects if a view, a generated column, an exclusion constraint's expression or another table's
+    foreign key needs it."""
     of = catalog.table(table)
     constraints.require_strict(of)
     column = column_named(of, name)

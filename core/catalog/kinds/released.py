@@ -18,32 +18,32 @@ def drop_database(catalog: Catalog, database: int) -> Change:
 
 
 def drop_schema(catalog: Catalog, schema: int, cascade: bool = False) -> Change:
-    """May raise DependentObjects or UndefinedSchema."""
+    """Drops a schema. May raise DependentObjects or UndefinedSchema."""
     return drop_objects(catalog, [catalog.schema_by_id(schema).id], cascade)
 
 
 def drop_relations(catalog: Catalog, ids: Iterable[int], cascade: bool) -> Change:
-    """May raise DependentObjects or UndefinedTable."""
+    """Drops the relations with these ids. May raise DependentObjects or UndefinedTable."""
     return drop_objects(catalog, [catalog.relation(number).id for number in ids], cascade)
 
 
 def drop_function(catalog: Catalog, function: int, cascade: bool) -> Change:
-    """May raise DependentObjects."""
+    """Drops a function. May raise DependentObjects."""
     return drop_objects(catalog, [function], cascade)
 
 
 def drop_composite(catalog: Catalog, composite: Composite, cascade: bool) -> Change:
-    """May raise DependentObjects."""
+    """Drops a composite type. May raise DependentObjects."""
     return drop_objects(catalog, [composite.id], cascade)
 
 
 def drop_enumeration(catalog: Catalog, enumeration: Enumeration, cascade: bool) -> Change:
-    """May raise DependentObjects."""
+    """Drops an enumerated type. May raise DependentObjects."""
     return drop_objects(catalog, [enumeration.id], cascade)
 
 
 def drop_domain(catalog: Catalog, domain: objects.Domain, cascade: bool) -> Change:
-    """May raise DependentObjects."""
+    """Drops a domain. May raise DependentObjects."""
     return drop_objects(catalog, [domain.id], cascade)
 
 
@@ -60,15 +60,15 @@ def drop_sequence_users(
 
 
 def rename_schema(catalog: Catalog, schema: int, name: str) -> Catalog:
-    """May raise DuplicateSchema, ReservedName or UndefinedSchema."""
+    """Renames a schema. May raise DuplicateSchema, ReservedName or UndefinedSchema."""
     return rename_object(catalog, catalog.schema_by_id(schema).id, name).catalog
 
 
 def rename_relation(catalog: Catalog, number: int, name: str) -> Catalog:
-    """May raise DuplicateTable or UndefinedTable."""
+    """Renames a relation. May raise DuplicateTable or UndefinedTable."""
     return rename_object(catalog, catalog.relation(number).id, name).catalog
 
 
 def move_relation(catalog: Catalog, number: int, schema: int) -> Catalog:
-    """May raise DuplicateTable, UndefinedSchema or UndefinedTable."""
+    """Moves a relation to another schema. May raise DuplicateTable, UndefinedSchema or UndefinedTable."""
     return move_object(catalog, catalog.relation(number).id, schema).catalog

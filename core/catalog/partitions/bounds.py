@@ -52,7 +52,7 @@ def _overlap(a: Bound, b: Bound) -> bool:
 
 
 def require_free(catalog: Catalog, parent: int, name: str, bound: Bound) -> None:
-    """InvalidObjectDefinition: the bound is empty, or another partition has a part of it."""
+    """Raises InvalidObjectDefinition if the bound is empty, or another partition has a part of it."""
     if bound.low and _order(bound.low) >= _order(bound.high):
         raise InvalidObjectDefinition(f'empty range bound specified for partition "{name}"')
     for view, other in tree.children(catalog, parent):

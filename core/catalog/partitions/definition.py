@@ -246,7 +246,7 @@ def _concerned(catalog: Catalog, parent: int, *numbers: int) -> list[int]:
 
 
 def _renumbered(table: Table, root: Table) -> Table:
-    """The table with the column ids of the root. DatatypeMismatch: it has other columns."""
+    """The table with the column ids of the root. Raises DatatypeMismatch if it has other columns."""
     for column in root.columns:
         other = table.column(column.name)
         for is_wrong, what in (
@@ -324,15 +324,15 @@ def _with_columns(expression: plan.Expression, numbers: Mapping[int, int]) -> pl
 
 
 def _with_new_indexes(catalog: Catalog, table: Table) -> Table:
-    """For a table that gets its rows afterwards."""
+    """Returns the table with new ids for its indexes, which are public at once: the table gets its rows afterwards."""
     return replace(
         table, indexes=tuple([replace(index, id=catalog.new_id(), state=IndexState.PUBLIC) for index in table.indexes])
     )
 
 
 def attach(catalog: Catalog, parent: int, number: int, bound: Bound) -> Change:
-    """Makes a table a partition, with the partitions that it has; its rows move into the root. WrongObjectType,
-    DatatypeMismatch, InvalidObjectDefinition, FeatureNotSupported."""
+    """Makes a table a partition, with the partitions that it has; its rows move into the root. May raise
+    WrongObjectType, DatatypeMismatch, InvalidObjectDefinition or FeatureNotSupported."""
     source, root = catalog.table(number), tree.root_of(catalog, parent)
     if source.is_flexible or source.materialized is not None or source.id == root.id:
         raise WrongObjectType(f'"{source.name}" cannot be a partition of "{catalog.relation(parent).name}"')
@@ -475,7 +475,7 @@ def inherited_triggers(catalog: Catalog, number: int) -> list[str]:
 
 
 def altered(catalog: Catalog, number: int, apply: Callable[[Catalog], Change]) -> Change:
-    """Applies to a partition what is written for tables. WrongObjectType: it changes the columns."""
+    """Applies to a partition what is written for tables. Raises WrongObjectType if it changes the columns."""
     view, before = catalog.view(number), with_table_for(catalog, number)
     change = apply(before)
     own, root = change.catalog.table(number), change.catalog.table(tree.root_of(catalog, number).id)
@@ -530,7 +530,7 @@ def _stored_as(column: Column) -> object:
 
 
 def require_key(table: Table, partitioning: Partitioning) -> None:
-    """InvalidObjectDefinition: the table cannot be partitioned so."""
+    """Raises InvalidObjectDefinition if the table cannot have this partition key."""
     if partitioning.strategy == "list" and len(partitioning.key) > 1:
         raise InvalidObjectDefinition('cannot use "list" partition strategy with more than one column')
     for part in partitioning.key:
@@ -541,8 +541,8 @@ def require_key(table: Table, partitioning: Partitioning) -> None:
 
 
 def require_free_column(catalog: Catalog, table: int, name: str, word: str) -> None:
-    """InvalidDefinition: the column belongs to a partition key, so it keeps its type and stays. `word`: what was
-    tried."""
+    """Raises InvalidDefinition if the column belongs to a partition key, so that it can neither change its type nor be
+    dropped. `word` names the attempt in the message."""
     column = catalog.table(table).column(name)
     for number in (table, *tree.descendants(catalog, table)):
         partitioning = tree.partitioning_of(catalog, number)
@@ -567,7 +567,7 @@ def declarations_of(root: Table) -> object:
 
 
 def require_same_types(old: Table, new: Table) -> None:
-    """FeatureNotSupported: a column has another type now, and an expression of a partition uses it."""
+    """Raises FeatureNotSupported if a column has another type now, and an expression of a partition uses it."""
     types = {column.id: column.type for column in new.columns}
     declared: list[Index | Check] = [*old.indexes, *old.checks]
     own = tuple([item for item in declared if item.partition not in (None, old.id) and shown.NOT_NULL not in item.name])

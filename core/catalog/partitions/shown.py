@@ -73,7 +73,7 @@ def updating_in_old_partition(stored: StoredExpression) -> StoredExpression:
 
 
 def _declared(item: Part) -> Part:
-    """As it was declared."""
+    """Returns an index or constraint as it was declared, without what limits it to its partition."""
     if item.partition is None:
         return item
     if isinstance(item, Index):

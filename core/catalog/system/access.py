@@ -48,7 +48,7 @@ _PRIVILEGE = "privilege_type text, is_grantable text"
     rolvaliduntil timestamptz, rolbypassrls bool, rolconfig text[]""",
 )
 def _roles(context: VirtualContext) -> Iterator[Row]:
-    """Also the session's user, if that is only the name of a key."""
+    """Yields a row for each role, and one for the session's user if that is only the name of a key."""
     for name, number in ({context.user: hashed_oid("user", context.user)} | role_oids(context.catalog)).items():
         role = name if name in role_oids(context.catalog) else str(current().role)
         definition = context.catalog.role(role) or RoleDefinition(0, role, can_log_in=role not in PREDEFINED)

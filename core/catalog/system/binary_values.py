@@ -23,8 +23,9 @@ def binary_writer(type_: Type, encoding: str = "utf-8") -> Callable[[object], by
 
 
 def binary_reader(type_: Type, encoding: str = "utf-8", oid: int | None = None) -> Callable[[bytes], Any]:
-    """`oid`: of the type that the client has named, if that is not the one which it sees for `type_`. An array is read
-    with as many dimensions as it has. The function raises InvalidBinaryRepresentation, and the errors of the type."""
+    """Returns the function that reads a value in PostgreSQL's binary format. `oid`: of the type that the client has
+    named, if that is not the one which it sees for `type_`. An array is read with as many dimensions as it has. The
+    function raises InvalidBinaryRepresentation, and the errors of the type."""
     data_type = as_named(type_, oid or shown_oid(type_))
     is_fitted = not type_.is_primitive and type_.has_modifiers
 

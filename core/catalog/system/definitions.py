@@ -88,7 +88,8 @@ def index_definition(catalog: Catalog, table: Table, index: Index, *, is_pretty:
 
 
 def predicate_of(index: Index) -> StoredExpression | None:
-    """As declared: an index of a method that finds parts of values has no entries, by a predicate of its own."""
+    """Returns the predicate that the user declared for an index. An index of a method that finds parts of values may
+    have the predicate FALSE, so that it has no entries; that predicate is not shown."""
     predicate = index.predicate
     return None if predicate is not None and index.method != "btree" and predicate.bound == plan.FALSE else predicate
 
@@ -241,7 +242,8 @@ def partition_bound(bound: Bound) -> str:
 
 
 def partition_condition(catalog: Catalog, table: Table, condition: plan.Expression) -> str | None:
-    """None: the partition takes all rows. The text for a hash is its bound."""
+    """Returns the text of a partition's constraint. None: the partition takes all rows. The text for a hash is its
+    bound."""
     partition = partition_of(catalog, table.id)
     if condition == plan.TRUE or partition is None:
         return None

@@ -117,7 +117,7 @@ def _as_varchar(expression: plan.Expression) -> plan.Expression:
 
 
 def _only_wraps(call: plan.Call) -> bool:
-    """Whether it is an internal function that stands for its one argument, as a sort key does."""
+    """Whether the call is of an internal function that stands for its one argument, as a sort key does."""
     return call.overload.is_internal and call.overload.shown_as == "{0}" and len(call.arguments) == 1
 
 

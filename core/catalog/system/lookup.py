@@ -176,7 +176,7 @@ def require_schema(text: str) -> None:
 
 
 def require_schema_of(text: str) -> None:
-    """The same for the schema in a name that may be qualified."""
+    """Calls require_schema() for the schema in a name that may be qualified."""
     for schema in parse_ident(text.strip().removesuffix("[]"))[-2:-1]:
         require_schema(quote_ident(schema))
 
@@ -252,7 +252,7 @@ def declared_oid(type_: Type, domain: int | None) -> int:
 
 
 def type_text(of: Catalog, type_: Type, domain: int | None = None, *, is_sized: bool = True) -> str:
-    """`is_sized`: with its length or precision."""
+    """Returns the name of a type as SQL writes it. `is_sized`: with its length or precision."""
     return type_name(of, declared_oid(type_, domain), type_modifier(type_) if is_sized else -1)
 
 

@@ -72,8 +72,9 @@ class Directory:
         return found.union(*[tree.descendants(self.catalog, number) for number in found])
 
     def index_by(self, keys_of: Callable[[Directory, Member], Iterable[K]]) -> Mapping[K, frozenset[int]]:
-        """For each key that the function gives for some member, the ids of these members. It is called once for each
-        member, also across directories, so its keys must depend on nothing but the object and those that it uses."""
+        """Maps each key that `keys_of` gives for some member to the ids of these members. `keys_of` is called once for
+        each member, also across directories, so its keys must depend on nothing but the object and those that it
+        uses."""
         indexed, index = self._indexes.get(keys_of) or (PersistentMap(), PersistentMap())
         if indexed is self._members:
             return index
@@ -146,7 +147,7 @@ class Directory:
 
     @cached_property
     def collations(self) -> list[Collation]:
-        """Its own collations, and those of ICU's hundreds of built-in ones that a column or a type has."""
+        """The database's own collations, and those of ICU's hundreds of built-in ones that a column or a type has."""
         always = [Collation(0, 0, name, "und") for name in ("und-x-icu", "unicode")]
         found = sorted(self.index_by(_collations), key=lambda collation: (bool(collation.id), collation.name))
         # collations are equal whatever their comments, so the key may be an earlier state of one

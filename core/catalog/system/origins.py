@@ -9,7 +9,8 @@ from phantomdb.core.plans import plan
 
 
 def origins(view: View) -> list[tuple[int, int]]:
-    """For each column the oid of a table and the number of its column; zeros for one that is computed."""
+    """Returns for each column of a view the oid of a table and the number of its column; zeros for one that is
+    computed."""
     stored: dict[int, tuple[int, int]] = {}
     shows: dict[int, int] = {}  # by the ids of the plan's columns
     nodes = list(parts(view.query))

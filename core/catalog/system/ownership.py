@@ -30,7 +30,7 @@ def owner_oid(catalog: Catalog, item: CatalogObject) -> int:
 
 
 def role_oid(catalog: Catalog, name: str) -> int:
-    """Of a role that can own something."""
+    """Returns the oid of a role that can own objects."""
     return OWNER if (role := catalog.role(name)) is None else oid(role.id)
 
 
@@ -42,7 +42,7 @@ def owner_name(context: VirtualContext, item: CatalogObject) -> str:
 
 
 def current_rights(catalog: Catalog) -> Rights:
-    """Those of the running statement."""
+    """Returns the rights of the running statement's role."""
     return rights_of(catalog, current().role)
 
 

@@ -20,7 +20,7 @@ MODES = {"i": "IN", "o": "OUT", "b": "INOUT", "v": "VARIADIC", "t": "OUT"}
 
 
 class Parameter(NamedTuple):
-    """`mode`: as in pg_proc.proargmodes; `type`: an oid."""
+    """A parameter as pg_proc describes it. `mode`: as in pg_proc.proargmodes; `type`: an oid."""
 
     name: str
     mode: str

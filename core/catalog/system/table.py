@@ -52,7 +52,7 @@ class VirtualContext(Struct, frozen=True):
         return self.selection or self.directory.everything
 
 
-Row = Mapping[str, object]
+Row = Mapping[str, Any]
 Values = tuple[Any, ...]
 _Maker = Callable[[VirtualContext], Iterable[Row]]
 Keys = dict[str, Callable[[Directory, Any], Collection[int]]]  # by column: from its value to the ids of objects
@@ -89,8 +89,9 @@ class CommonRows:
 
 
 class VirtualTable(Struct, frozen=True):
-    """`name`: with its schema. `defaults`: of each column. `is_kept`: the rows of an object are kept until it changes.
-    Then each value that depends on the session, or on more than the object and those it uses, must be a function."""
+    """A system table, whose rows are computed when it is read. `name`: with its schema. `defaults`: of each column.
+    `is_kept`: the rows of an object are kept until it changes. Then each value that depends on the session, or on more
+    than the object and those it uses, must be a function."""
 
     name: str
     columns: tuple[tuple[str, Type], ...]
@@ -106,7 +107,7 @@ class VirtualTable(Struct, frozen=True):
 
     @property
     def is_catalog(self) -> bool:
-        """Whether it is a table in PostgreSQL, and so has system columns. The others are views."""
+        """Whether PostgreSQL has this relation as a table, and so has system columns. The others are views."""
         return self.name.removeprefix("pg_catalog.") in SYSTEM_TABLES
 
     def values(self, row: Row) -> Values:

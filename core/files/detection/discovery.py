@@ -147,7 +147,7 @@ class Column:
     """The candidates for one column: the types that fit in plain spelling, and other spellings that fit all values."""
 
     def __init__(self, words: Sequence[str] = NULL_WORDS) -> None:
-        """`words`: those that may stand for NULL."""
+        """`words`: the texts that may stand for NULL."""
         self.null_words = words
         self.possible: list[Type] | None = None  # in plain spelling, narrowest first; None: no value yet
         self.spellings: dict[Spelling, list[Type]] = {

@@ -67,7 +67,7 @@ def wide_encoding(head: bytes) -> str | None:
 
 
 def guessed(sample: bytes) -> str:
-    """`sample`: lines with something that is not ASCII."""
+    """Guesses the encoding of a file. `sample`: lines with something that is not ASCII."""
     text = sample.decode("cp1252", "replace")
     runs = [len(run) for run in _FOREIGN.findall(text)]
     if sum(size for size in runs if size > 2) > sum(runs) / 2:  # whole words

@@ -15,12 +15,15 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core.errors.statements import BadFileFormat
 from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.detection import layouts
 from phantomdb.core.files.formats.json import Arrange, Item
+
+if TYPE_CHECKING:
+    from msgspec import Raw
 
 DEPTH_MAX = 4  # how deep in nested objects a list is looked for
 WHOLE = "."  # as `sheet`: the objects themselves are the rows
@@ -29,7 +32,7 @@ Option = Callable[[str, str], str]
 
 
 class Layout(NamedTuple):
-    """`arrange` turns the file's items into rows."""
+    """How a JSON file holds its rows. `arrange` turns the file's items into rows."""
 
     arrange: Arrange
     note: str = ""
@@ -38,8 +41,8 @@ class Layout(NamedTuple):
 def find_layout(
     items: Callable[[], Iterator[Item]], has_names: bool | None, sheet: str | None, option: Option
 ) -> Layout:
-    """`has_names`: whether the first list is a header; None: detect it. `sheet`: the path of the list with the rows.
-    BadFileFormat."""
+    """Detects how a JSON file holds its rows. `has_names`: whether the first list is a header; None: detect it.
+    `sheet`: the path of the list with the rows. May raise BadFileFormat."""
     import msgspec
 
     first = list(islice(items(), 2))
@@ -74,13 +77,13 @@ def find_layout(
     return Layout(iter, note if choices else "")
 
 
-def _decode(data: Any) -> Any:
+def _decode(data: Raw | bytes) -> Any:
     import msgspec
 
     return msgspec.json.Decoder(float_hook=Decimal).decode(data)
 
 
-def _as(type_: Any, data: Any) -> Any:
+def _as(type_: Any, data: Raw | bytes) -> Any:
     """None if it has another type or is empty."""
     import msgspec
 
@@ -93,11 +96,11 @@ def _as(type_: Any, data: Any) -> Any:
 # -------------------------------------------------------------------- a list of objects somewhere in one object
 
 
-def _lists(members: Mapping[str, Any]) -> list[tuple[str, ...]]:
+def _lists(members: Mapping[str, Raw]) -> list[tuple[str, ...]]:
     """The paths of the shallowest lists of objects."""
     import msgspec
 
-    level: list[tuple[tuple[str, ...], Mapping[str, Any]]] = [((), members)]
+    level: list[tuple[tuple[str, ...], Mapping[str, Raw]]] = [((), members)]
     for _ in range(DEPTH_MAX):
         paths = [
             (*path, name)
@@ -116,12 +119,12 @@ def _lists(members: Mapping[str, Any]) -> list[tuple[str, ...]]:
     return []
 
 
-def _inner(members: Mapping[str, Any], path: Sequence[str]) -> list[Any] | None:
+def _inner(members: Mapping[str, Raw], path: Sequence[str]) -> list[Raw] | None:
     import msgspec
 
     for name in path[:-1]:
         members = _as(dict[str, msgspec.Raw], members.get(name, b"0")) or {}
-    elements: list[Any] | None = _as(list[msgspec.Raw], members.get(path[-1], b"0"))
+    elements: list[Raw] | None = _as(list[msgspec.Raw], members.get(path[-1], b"0"))
     return elements
 
 
@@ -138,7 +141,7 @@ def _members(path: Sequence[str], items: Iterator[Item]) -> Iterator[Item]:
 # -------------------------------------------------------------------- names and rows apart
 
 
-def _split(members: Mapping[str, Any]) -> Layout | None:
+def _split(members: Mapping[str, Raw]) -> Layout | None:
     import msgspec
 
     rows = [name for name, data in members.items() if _as(list[list[msgspec.Raw]], data)]
@@ -165,7 +168,8 @@ def _apart(names: Sequence[str], member: str, items: Iterator[Item]) -> Iterator
 
 
 def _labelled(index: object, names: Sequence[str], rows: Sequence[Sequence[object]]) -> Iterator[Item]:
-    """`index`: the row labels of pandas. They become a column unless they just count from 0."""
+    """Yields the rows with their labels. `index`: the row labels of pandas. They become a column unless they just count
+    from 0."""
     if isinstance(index, list) and len(index) == len(rows) and index != list(range(len(rows))):
         names, rows = ["index", *names], [[label, *row] for label, row in zip(index, rows, strict=True)]
     for number, row in enumerate(rows, 1):
@@ -175,7 +179,7 @@ def _labelled(index: object, names: Sequence[str], rows: Sequence[Sequence[objec
 # -------------------------------------------------------------------- objects in one object: columns, or rows
 
 
-def _keyed(members: Mapping[str, Any]) -> Layout | None:
+def _keyed(members: Mapping[str, Raw]) -> Layout | None:
     import msgspec
 
     inner = [_as(dict[str, msgspec.Raw], data) for data in members.values()]

@@ -50,8 +50,8 @@ class Marks(NamedTuple):
 
 
 def find_marks(text: str, delimiter: str | None, quote: str | None, folder: str | None = None) -> Marks:
-    """`text`: whole lines from the beginning of a file, without the lines above the table. `folder`: for a temporary
-    file."""
+    """Detects the delimiter and the quote of a CSV file, unless they are given. `text`: whole lines from the beginning
+    of a file, without the lines above the table. `folder`: for a temporary file."""
     if delimiter is None or quote is None:
         sniffed_delimiter, sniffed_quote = _sniffed(text, delimiter, quote, folder)
         delimiter, quote = delimiter or sniffed_delimiter, quote or sniffed_quote
@@ -113,7 +113,7 @@ def lines_of(text: str) -> list[str]:
 
 
 class Row(NamedTuple):
-    """`line`: where it begins, from 1; `end`: where the next one does."""
+    """A record of a CSV file. `line`: where it begins, from 1; `end`: where the next one does."""
 
     cells: list[str]
     line: int
@@ -150,7 +150,7 @@ def long_cells() -> Iterator[None]:
 
 
 def is_copy_text(text: str, marks: Marks) -> bool:
-    """Whether it is the default format of COPY and MySQL: \\N is NULL, and a tab in a text is \\t."""
+    """Whether the text is in the default format of COPY and MySQL: \\N is NULL, and a tab in a text is \\t."""
     return (
         marks.delimiter == "\t"
         and '\t"' not in text
@@ -181,7 +181,7 @@ def filled(cells: Sequence[str]) -> int:
 
 
 def is_value(text: str) -> bool:
-    """Whether it is a number or a date, and thus not a column name. A year may be a name."""
+    """Whether the text is a number or a date, and thus not a column name. A year may be a name."""
     return (
         len(text) < 100
         and not _YEAR.fullmatch(text)
@@ -190,7 +190,8 @@ def is_value(text: str) -> bool:
 
 
 class Heading(NamedTuple):
-    """`top`: the first row of the table. `width`: how many columns most rows have."""
+    """Where the table in a file begins, and whether it has column names. `top`: the first row of the table. `width`:
+    how many columns most rows have."""
 
     top: int
     has_names: bool
@@ -227,8 +228,9 @@ def find_heading(rows: Sequence[Sequence[str]], delimiter: str = ",") -> Heading
 
 
 def _first_of_table(rows: Sequence[Sequence[str]], counts: Sequence[int], top: int, width: int) -> int:
-    """`top`, if what stands above it is a title. But the first rows of a table may be shorter than the others, as when
-    a program has begun to write one more field. `counts`: the filled cells of each row; 0 for comments."""
+    """Returns the first row of the table. That is `top` if what stands above it is a title. But the first rows of a
+    table may be shorter than the others, as when a program has begun to write one more field. `counts`: the filled
+    cells of each row; 0 for comments."""
     above = [index for index in range(top) if counts[index]]
     if not above:
         return top
@@ -317,7 +319,7 @@ def header_notes(
 
 
 class Footer(NamedTuple):
-    """`start`: its offset in the text, in characters."""
+    """The lines below the table in a file. `start`: its offset in the text, in characters."""
 
     start: int
     lines: list[str]

@@ -82,7 +82,8 @@ GUESSED_FROM = 1 << 16  # bytes of lines that are not ASCII
 
 
 class Recognized(NamedTuple):
-    """`path`: of the file to read. `name`: without the suffix of its compression."""
+    """A file whose format has been detected. `path`: of the file to read. `name`: without the suffix of its
+    compression."""
 
     path: str
     kind: str
@@ -101,7 +102,8 @@ def recognized(
     option: Callable[[str, str], str],
     folder: str | None = None,
 ) -> Iterator[Recognized]:
-    """`folder`: for temporary files. May raise BadFileFormat, CharacterNotInRepertoire or FileMissing."""
+    """Unpacks a file if need be, and detects its format and encoding. `folder`: for temporary files. May raise
+    BadFileFormat, CharacterNotInRepertoire or FileMissing."""
     notes: list[str] = []
     with ExitStack() as stack:
         new_file = partial(_temporary, stack, folder)
@@ -187,7 +189,7 @@ def _opened_packed(path: str, packed: str) -> Any:
 
 
 def _only_member(path: str) -> zipfile.ZipInfo | None:
-    """The file in a ZIP archive; None: it is a workbook. BadFileFormat: there are several."""
+    """The file in a ZIP archive; None: it is a workbook. Raises BadFileFormat if there are several."""
     try:
         with zipfile.ZipFile(path) as archive:
             members = [
@@ -352,6 +354,6 @@ class _Survey:
 
 
 def _has_utf8(data: bytes) -> bool:
-    """Whether it has more multi-byte UTF-8 sequences than chance would explain."""
+    """Whether the data has more multi-byte UTF-8 sequences than chance would explain."""
     pairs = len(re.findall(rb"[\xc3-\xf4][\x80-\xbf]+", data))
     return pairs > 2 and pairs > 0.7 * len(re.findall(rb"[\x80-\xff]+", data))

@@ -106,8 +106,8 @@ def opened_source(
     option: Option = option_of_command,
     folder: str | None = None,
 ) -> Iterator[SourceFile]:
-    """`file`: a path, or an open file of which the rest is read. `folder`: for temporary files. BadFileFormat,
-    CharacterNotInRepertoire, FileMissing."""
+    """Opens a file for reading, and detects what `dialect` leaves open. `file`: a path, or an open file of which the
+    rest is read. `folder`: for temporary files. May raise BadFileFormat, CharacterNotInRepertoire or FileMissing."""
     with (
         nullcontext(file) if isinstance(file, str) else spooled(file, folder) as path,
         recognized(path, name or path, dialect.kind, dialect.encoding, option, folder) as detected,

@@ -48,7 +48,7 @@ def _signed(text: str) -> str:
 
 
 def has_odd_sign(text: str) -> bool:
-    """Whether it is negative only as accountants write; (1) may as well be a footnote."""
+    """Whether the number is negative only as accountants write; (1) may as well be a footnote."""
     return text.rstrip()[-1:] in ")-\u2212\uff09\uff0d" and _signed(text) != _narrow(text)
 
 
@@ -180,8 +180,8 @@ _DAY_LIKE = re.compile(
 
 
 def looks_like_day(text: str) -> bool:
-    """Whether it may be meant as a date that we cannot parse: 15 mars 2024, 2024-03-15 10:00 CET, or 30:00.1, which is
-    what spreadsheets write to CSV for a timestamp with fractional seconds."""
+    """Whether the text may be meant as a date that we cannot parse: 15 mars 2024, 2024-03-15 10:00 CET, or 30:00.1,
+    which is what spreadsheets write to CSV for a timestamp with fractional seconds."""
     return _DAY_LIKE.match(text.strip()) is not None
 
 
@@ -196,7 +196,7 @@ def month_first(text: str) -> str | None:
 
 
 class Spelling(Struct, frozen=True):
-    """`option` and `value`: how a user selects it."""
+    """One way to write numbers or dates. `option` and `value`: how a user selects it."""
 
     read: Callable[[str], str | None]
     option: str

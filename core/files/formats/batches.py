@@ -21,8 +21,8 @@ def batches_of(
     path: str, form: FileFormat, names: Sequence[str], is_named: bool, report: Report | None = None
 ) -> tuple[Sequence[str], Iterator[Batch]]:
     """(columns, rows) of a file. Text and CSV are matched by position, other formats by name: these return only the
-    columns that the file has, unless `is_named`. `report` is called with the bytes read so far. BadFileFormat,
-    CharacterNotInRepertoire, UndefinedColumn."""
+    columns that the file has, unless `is_named`. `report` is called with the bytes read so far. May raise
+    BadFileFormat, CharacterNotInRepertoire or UndefinedColumn."""
     if form.kind in ("text", "csv", "jsonl"):
         require_narrow(path)
     if form.kind == "text":
@@ -43,7 +43,7 @@ def batches_of(
 
 
 def require_narrow(path: str) -> None:
-    """CharacterNotInRepertoire: the file is in UTF-16 or UTF-32."""
+    """Raises CharacterNotInRepertoire if the file is in UTF-16 or UTF-32."""
     with opened(path) as file:
         if encoding := wide_encoding(file.read(4096)):
             raise CharacterNotInRepertoire(f"the file is in {encoding.upper()}, which only FORMAT auto reads")

@@ -39,7 +39,7 @@ def row_writer(types: Sequence[Type], encoding: str) -> Callable[[Sequence[objec
 
 
 def batches(path: str, names: Sequence[str], types: Sequence[Type], encoding: str) -> Iterator[Batch]:
-    """BadFileFormat, and the errors of the types."""
+    """Reads a file in the binary format of COPY. May raise BadFileFormat, and the errors of the types."""
     readers = [binary_reader(type_, encoding) for type_ in types]
     with opened(path) as file:
         _skip_header(file)

@@ -29,7 +29,8 @@ def batches(
     report: Report | None = None,
     unused: Collection[str] = (),
 ) -> tuple[Sequence[str], Iterator[Batch]]:
-    """`unused`: columns that the caller will drop, so their types do not matter."""
+    """Returns the column names and the batches of a Parquet or Arrow file. `unused`: columns that the caller will drop,
+    so their types do not matter."""
     file = opened(path, report=report)
     try:
         schema, read = _opened(file, kind)
@@ -89,8 +90,8 @@ def columns_of(schema: pa.Schema) -> list[str]:
 
 
 def refuse_periods(schema: pa.Schema, names: Collection[str]) -> None:
-    """DatatypeMismatch: one of these columns has periods of pandas, which Arrow holds as counts since 1970. Unless the
-    program has made pandas register the type, only the field's metadata tells."""
+    """Raises DatatypeMismatch if one of these columns has periods of pandas, which Arrow holds as counts since 1970.
+    Unless the program has made pandas register the type, only the field's metadata tells."""
     for field in schema:
         type_ = getattr(field.type, "value_type", field.type)  # of a categorical column
         unregistered = (field.metadata or {}).get(b"ARROW:extension:name", b"").decode(errors="replace")

@@ -77,8 +77,8 @@ class _Blocks:
         return self.read(only_first=False)
 
     def read(self, *, only_first: bool) -> Iterator[bytes]:
-        """`only_first`: one record, and no more of the file than it needs. May raise BadFileFormat or
-        CharacterNotInRepertoire."""
+        """Yields blocks of whole records. `only_first`: one record, and no more of the file than it needs. May raise
+        BadFileFormat or CharacterNotInRepertoire."""
         data = b""
         while more := self._read(max(BLOCK_BYTES, len(data))):
             data += more
@@ -128,7 +128,7 @@ def count_lines(data: bytes) -> int:
 
 
 def first_record(path: str, file_format: FileFormat) -> list[str]:
-    """The cells of the first record; an empty file has none, an empty line one. BadFileFormat,
+    """The cells of the first record; an empty file has none, an empty line one. May raise BadFileFormat or
     CharacterNotInRepertoire."""
     import pyarrow as pa
 
@@ -198,7 +198,7 @@ class _Lines:
         return f"line {self.of(row)}"
 
     def are_empty(self) -> list[bool]:
-        """For each row, whether it has nothing but separators."""
+        """Returns for each row whether it has nothing but separators."""
         marks = f"{self._format.delimiter}\r\n ".encode()
         return [not record.strip(marks) for record in self._records() if self._has_empty or record.strip(b"\r\n")]
 
@@ -227,8 +227,8 @@ def batches(
     report: Report | None = None,
     dropped: Callable[[int], None] | None = None,
 ) -> Iterator[Batch]:
-    """`dropped` is called with the number of empty rows skipped. May raise BadFileFormat or
-    CharacterNotInRepertoire."""
+    """Reads a CSV file in batches. `dropped` is called with the number of empty rows skipped. May raise BadFileFormat
+    or CharacterNotInRepertoire."""
     first = first_record(path, file_format)
     if not first or not names:
         return
@@ -258,7 +258,7 @@ def _batch(
     cells: Sequence[str],
     dropped: Callable[[int], None] | None,
 ) -> Iterator[Batch]:
-    """`cells`: a name for each cell of a row; there may be one more than `names`."""
+    """Parses one block of records. `cells`: a name for each cell of a row; there may be one more than `names`."""
     import pyarrow as pa
     import pyarrow.compute as pc
 

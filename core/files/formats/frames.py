@@ -27,8 +27,8 @@ GAPS = b"phantomdb.gaps"  # in the metadata of a field: a byte for each row, set
 
 
 def reader_of(data: Any) -> pa.RecordBatchReader:
-    """The columns of a frame or of Arrow data; the second `id` is called `id_1`. DatatypeMismatch: the data has no
-    columns, or values for which Arrow has no type."""
+    """The columns of a frame or of Arrow data; the second `id` is called `id_1`. Raises DatatypeMismatch if the data
+    has no columns, or values for which Arrow has no type."""
     import pyarrow as pa
 
     is_dicts = isinstance(data, list | tuple) and all(isinstance(row, Mapping) for row in data)
@@ -64,7 +64,7 @@ def _table_of_dicts(rows: Sequence[Mapping[Any, object]]) -> pa.Table:
     return pa.table(arrays, pa.schema(fields))
 
 
-def _exact_array(name: str, values: list[object]) -> pa.Array:
+def _exact_array(name: str, values: list[Any]) -> pa.Array:
     """Arrow would give all values the type of the first, such as a date, or one zone to timestamps with and without."""
     import pyarrow as pa
 
@@ -154,7 +154,7 @@ def _exact_objects(column: pandas.Series) -> Any:
     return column
 
 
-def _elements(values: Iterable[object]) -> Iterator[object]:
+def _elements(values: Iterable[Any]) -> Iterator[object]:
     """The values, with the elements of lists in place of the lists, and without None."""
     for value in values:
         if (isinstance(value, list | tuple) and not isinstance(value, Interval)) or getattr(value, "ndim", 0) > 0:

@@ -157,8 +157,8 @@ def _decoded(decoder: msgspec.json.Decoder[dict[str, Any]], item: Item) -> dict[
 
 
 def batches(path: str, names: Sequence[str], report: Report | None = None, arrange: Arrange = iter) -> Iterator[Batch]:
-    """Names match exactly or in lower case. `arrange` turns the file's items into rows (json_layouts.py).
-    BadFileFormat; UndefinedColumn: an object has an unknown field."""
+    """Names match exactly or in lower case. `arrange` turns the file's items into rows (json_layouts.py). May raise
+    BadFileFormat. Raises UndefinedColumn if an object has an unknown field."""
     import msgspec
 
     decoder = msgspec.json.Decoder(dict[str, Any], float_hook=Decimal)
@@ -199,13 +199,14 @@ def names_of(path: str, arrange: Arrange = iter) -> list[str]:
 
 
 def is_extended(path: str) -> bool:
-    """Whether it is Extended JSON, as mongoexport writes it: {"$oid": "..."} for an ObjectId."""
+    """Whether the file is Extended JSON, as mongoexport writes it: {"$oid": "..."} for an ObjectId."""
     with opened(path) as file:
         return _EXTENDED.search(file.read(1 << 16)) is not None
 
 
 def documents(path: str, report: Report | None = None) -> Iterator[dict[str, Any]]:
-    """For a collection: with ObjectIds, dates and the like where it is Extended JSON. BadFileFormat."""
+    """Reads a file's documents for a collection, with ObjectIds, dates and the like if the file is Extended JSON. May
+    raise BadFileFormat."""
     from bson import json_util
 
     for item in items(path, report):

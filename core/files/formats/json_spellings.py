@@ -38,7 +38,7 @@ _WORDS = {
 
 
 def strict(text: str) -> str:
-    """The same value in strict JSON. Other errors are left for the parser to report."""
+    """Rewrites a text as strict JSON. Other errors are left for the parser to report."""
     assignment = _ASSIGNMENT.match(text)
     text = text if assignment is None else "\n" * assignment[0].count("\n") + text[assignment.end() :]
     return _LAST_COMMA.sub(lambda part: part[1] or "", _PART.sub(_strict_part, text))

@@ -10,7 +10,7 @@ import codecs
 import re
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.core.files.files import (
@@ -89,7 +89,7 @@ class TextFile:
         self.line += count
 
     def by_arrow(self, block: bytes) -> list[pa.Array] | None:
-        """None: the block must be read line by line."""
+        """Parses a block with Arrow. Returns None if the block must be read line by line."""
         import pyarrow as pa
         import pyarrow.compute as pc
         from pyarrow import csv as arrow_csv
@@ -127,7 +127,7 @@ class TextFile:
                 return None
         return [column.combine_chunks() for column in columns]
 
-    def by_line(self, block: bytes) -> tuple[list[Any], int]:
+    def by_line(self, block: bytes) -> tuple[list[list[str | None]], int]:
         """The columns and the number of rows, which a table without columns has, too."""
         import pyarrow as pa
 

@@ -21,7 +21,8 @@ DIGITS_MAX = 15  # that a spreadsheet keeps of a number
 
 
 class Sheet(NamedTuple):
-    """`first_row`: the number of the first of `rows` in the sheet. `others`: names of further sheets with rows."""
+    """The cells of a worksheet, as texts. `first_row`: the number of the first of `rows` in the sheet. `others`: names
+    of further sheets with rows."""
 
     name: str
     rows: list[list[str | None]]

@@ -142,8 +142,8 @@ def _locate(first: int, row: int) -> str:
 
 def load_batches(session: Session, table: Table, names: Sequence[str], batches: Iterable[Batch]) -> int:
     """Adds the rows of `batches`, each with the columns `names`, to the table and returns their number. Runs in the
-    session's transaction if one is open, else atomically. Errors as for INSERT; LimitExceeded: too much for a
-    transaction."""
+    session's transaction if one is open, else atomically. Errors as for INSERT. Raises LimitExceeded if the load is too
+    large for a transaction."""
     columns = _columns(table, names)
     if isinstance(view := session.catalog.get(table.id), View):
         return _load_instead(session, view, columns, batches)
@@ -200,7 +200,8 @@ def _load_instead(session: Session, view: View, columns: Sequence[Column], batch
 
 
 def _require_loading(session: Session, table: Table) -> bool:
-    """Whether the rows need no checks of the role's rights. FeatureNotSupported: policies apply, as in PostgreSQL."""
+    """Whether the rows need no checks of the role's rights. Raises FeatureNotSupported if policies apply, as in
+    PostgreSQL."""
     rights = session.identity.limited_rights(session.catalog)
     if rights is not None and rights.has_policies(table):
         raise FeatureNotSupported(
@@ -212,7 +213,7 @@ def _require_loading(session: Session, table: Table) -> bool:
 
 
 def _stoppable(batches: Iterable[Batch]) -> Iterator[Batch]:
-    """The same batches, with a check for cancellation before each."""
+    """Yields the batches, with a check for cancellation before each."""
     for batch in batches:
         check()
         yield batch
@@ -230,7 +231,8 @@ def _transaction(session: Session) -> Iterator[None]:
 
 
 def _columns(table: Table, names: Sequence[str]) -> list[Column]:
-    """UndefinedColumn, DuplicateColumn, GeneratedColumn; FeatureNotSupported: a flexible table."""
+    """Returns the columns with these names. May raise UndefinedColumn, DuplicateColumn or GeneratedColumn, and raises
+    FeatureNotSupported for a collection."""
     if table.is_flexible:
         raise FeatureNotSupported(f'loading into the collection "{table.name}"')
     columns = []
@@ -453,7 +455,7 @@ class _Ingest:
         return count
 
     def add(self, batch: Batch) -> int:
-        """The same through Python values: for generated columns, triggers, and keys that are computed."""
+        """Adds a batch by way of Python values: for generated columns, triggers, and keys that are computed."""
         rows = self.complete(batch)
         layout = self.layout
         if not layout.indexes and not self.outgoing:
@@ -516,8 +518,8 @@ class _Ingest:
         return rows
 
     def require_parents(self, outgoing: Reference, verified: set[bytes], rows: Sequence[Row], batch: Batch) -> None:
-        """ForeignKeyViolation: a row has no parent. These reads are not recorded one by one, since check() covers the
-        whole parent table."""
+        """Raises ForeignKeyViolation if a row has no parent. These reads are not recorded one by one, since check()
+        covers the whole parent table."""
         keys = [outgoing.parent_key(row) for row in rows]
         new_keys = [key for key in set(keys) - verified if key]
         parents = self.rows.space.multi_get(new_keys)

@@ -9,7 +9,6 @@ The values and the errors are those of values.py, which decides whatever is in d
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.arrow.writer import value_bytes
@@ -87,7 +86,7 @@ def _uuids(column: pa.Array) -> pa.Array | None:
 
 
 def by_python(batch: Batch, column: ColumnData, target: Type) -> pa.Array:
-    """The same for any column. Errors as for values_of()."""
+    """Converts any column of a batch for a stored column, also one that by_arrow() cannot. Raises as values_of()."""
     import pyarrow as pa
 
     if (
@@ -103,7 +102,7 @@ def by_python(batch: Batch, column: ColumnData, target: Type) -> pa.Array:
     return of_values(batch.values_of(column, target), target)
 
 
-def of_values(values: Sequence[object], type_: Type) -> pa.Array:
+def of_values(values: list[object], type_: Type) -> pa.Array:
     """Values of a stored column's type."""
     import pyarrow as pa
 

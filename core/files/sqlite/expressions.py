@@ -63,13 +63,13 @@ def items_of(tokens: Tokens) -> Iterator[Tokens]:
 
 
 def words_of(tokens: Tokens) -> str:
-    """For searching keywords: in capitals, between blanks."""
+    """Returns the unquoted tokens in capitals and between blanks, to be searched for keywords."""
     return " " + " ".join(token.upper() for token in tokens if token[0] not in "'\"`[") + " "
 
 
 def expression(tokens: Tokens, columns: Mapping[str, tuple[str, Type]]) -> str:
-    """`columns`: our name and type by SQLite's name in lower case. What we do not have is left for the parser to
-    refuse."""
+    """Translates an expression of SQLite into our SQL. `columns`: our name and type by SQLite's name in lower case.
+    What we do not have is left for the parser to refuse."""
     parts: list[str] = []
     is_truth = False  # numbers here are compared with a boolean column
     for at, token in enumerate(tokens):

@@ -29,8 +29,9 @@ from phantomdb.core.values import BIGINT, TEXT, Type
 
 
 class Keeper:
-    """`table` of the database at `path` has been imported as `name`. `tables`: all that are being imported, in order;
-    a foreign key is added once both its tables are there. A dry run only collects `statements`."""
+    """Carries the constraints and indexes of a SQLite table over. `table` of the database at `path` has been imported
+    as `name`. `tables`: all that are being imported, in order; a foreign key is added once both its tables are there. A
+    dry run only collects `statements`."""
 
     def __init__(self, sql: Any, path: str, table: str, name: Name, tables: Sequence[str], *, is_dry_run: bool) -> None:
         self.sql, self.is_dry_run = sql, is_dry_run
@@ -40,7 +41,7 @@ class Keeper:
         self.columns: dict[str, tuple[str, Type]] = {}  # our name and type, by SQLite's name in lower case
 
     def run(self, types: Mapping[str, Type], key: Sequence[str]) -> None:
-        """`types`, `key`: of the new table."""
+        """Adds the table's constraints and indexes. `types` and `key` are those of the new table."""
         self.columns = {
             theirs: (ours, types[ours]) for theirs, ours in self.names_of(self.table).items() if ours in types
         }
@@ -79,7 +80,8 @@ class Keeper:
         return None
 
     def keep(self, what: str, statement: str, *, has_rows_at_fault: bool = False) -> None:
-        """`has_rows_at_fault`: rows may break the constraint, as SQLite checks foreign keys only if asked to."""
+        """Runs a statement that adds a part of the schema, and reports a failure. `has_rows_at_fault`: rows may break
+        the constraint, as SQLite checks foreign keys only if asked to."""
         error = self.attempt(statement)
         if error is None:
             return
@@ -167,7 +169,7 @@ class Keeper:
                 self.keep(f"UNIQUE ({keys}) of {self.table}", f"CREATE UNIQUE INDEX ON {self.name} ({keys})")
 
     def keep_index(self, index: str, is_unique: bool, keys: str, partial: Tokens) -> None:
-        """`partial`: its definition, if that has a condition."""
+        """Creates one of the table's indexes. `partial`: its definition, if that has a condition."""
         where = ""
         if partial:
             start = partial.index("(")
@@ -179,7 +181,7 @@ class Keeper:
     # ---------------------------------------------------------------- the rest
 
     def keep_foreign_keys(self, child: str, waiting: set[str]) -> None:
-        """Those of `child` that have not been added, unless they refer to a table that is `waiting`."""
+        """Adds the foreign keys of `child` that are still missing, unless they refer to a table that is `waiting`."""
 
         def ours(table: str) -> Name:
             return self.name if table.lower() == self.table.lower() else Name(self.name.schema, table.lower())

@@ -10,7 +10,7 @@ from contextlib import closing
 from decimal import Decimal
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote
 
 from phantomdb.core.errors.statements import BadFileFormat
@@ -34,6 +34,9 @@ from phantomdb.core.values import (
     Kind,
     Type,
 )
+
+if TYPE_CHECKING:
+    from phantomdb.core.files.values import ColumnData
 
 MAGIC = b"SQLite format 3\0"
 BATCH_ROWS = 8_192
@@ -64,7 +67,8 @@ _DATETIMES = (DATE, TIMESTAMP, TIMESTAMPTZ)
 
 
 class Column(NamedTuple):
-    """`wanted`: the type that `declared` means. `fits`: all values are known to fit it. `place_in_key`: from 1."""
+    """A column of a SQLite table. `wanted`: the type that `declared` means. `fits`: all values are known to fit it.
+    `place_in_key`: from 1."""
 
     name: str
     declared: str
@@ -148,7 +152,7 @@ def columns_of(path: str, table: str) -> list[Column]:
 
 
 def batches(path: str, table: str, names: Sequence[str], types: Sequence[Type | None] = ()) -> Iterator[Batch]:
-    """`types`: those that the values are meant for, once they are known."""
+    """Reads columns of a SQLite table in batches. `types`: those that the values are meant for, once they are known."""
     rows, first = rows_of(path, f"SELECT {', '.join(map(_quoted, names))} FROM {_quoted(table)}"), 1
     while part := [row for _, row in zip(range(BATCH_ROWS), rows, strict=False)]:
         columns = [
@@ -159,7 +163,7 @@ def batches(path: str, table: str, names: Sequence[str], types: Sequence[Type | 
         first += len(part)
 
 
-def _values(column: Sequence[object], type_: Type | None) -> Any:
+def _values(column: Sequence[object], type_: Type | None) -> ColumnData:
     kind = None if type_ is None else type_.kind
     if kind is Kind.BYTES:
         return [value if value is None or value.__class__ is bytes else str(value).encode() for value in column]

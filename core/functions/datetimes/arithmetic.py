@@ -31,7 +31,7 @@ _MAX_INT32, _MAX_INT64 = (1 << 31) - 1, (1 << 63) - 1
 
 
 def interval(months: int, days: int, microseconds: int) -> Interval:
-    """DatetimeOutOfRange: more than 32 bits of months or days, or 64 of microseconds."""
+    """Makes an interval. Raises DatetimeOutOfRange for more than 32 bits of months or days, or 64 of microseconds."""
     if abs(months) > _MAX_INT32 or abs(days) > _MAX_INT32 or abs(microseconds) > _MAX_INT64:
         raise DatetimeOutOfRange("interval out of range")
     return Interval(months, days, microseconds)

@@ -350,8 +350,8 @@ def _read(text: str, template: str) -> _Fields:
 
 
 def parse_date(text: str, template: str) -> date:
-    """InvalidDatetime: the text does not follow the template, or its fields conflict. DatetimeOutOfRange: the date does
-    not exist, or is outside the years 1 to 9999."""
+    """Reads a date by a template, for to_date(). Raises InvalidDatetime if the text does not follow the template, or
+    its fields conflict. Raises DatetimeOutOfRange if the date does not exist, or is outside the years 1 to 9999."""
     fields = _read(text, template)
     _microseconds(fields, text)
     return _day(fields, text)

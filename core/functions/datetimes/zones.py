@@ -19,12 +19,13 @@ from phantomdb.core.values.time_zones import abbreviated, abbreviations, zone_na
 
 
 def zone_of(name: str) -> tzinfo:
-    """The zone that AT TIME ZONE names. InvalidParameterValue: there is no such zone."""
+    """The zone that AT TIME ZONE names. Raises InvalidParameterValue if there is no such zone."""
     return abbreviated(name.upper()) if name.upper() in abbreviations() else zone_named(name)
 
 
 def zone_of_interval(offset: Interval) -> tzinfo:
-    """The zone at an offset from UTC. InvalidParameterValue: the interval has months or days, or is too long."""
+    """The zone at an offset from UTC. Raises InvalidParameterValue if the interval has months or days, or is too
+    long."""
     if offset.months or offset.days:
         raise InvalidParameterValue(f'interval time zone "{offset}" must not include months or days')
     span = timedelta(microseconds=offset.microseconds - offset.microseconds % 1_000_000)

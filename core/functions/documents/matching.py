@@ -28,7 +28,7 @@ def _tuples(value: object) -> Any:
 
 @lru_cache(maxsize=1000)
 def matcher_of(tree: bytes) -> Matcher:
-    """ValueError, KeyError: `tree` does not encode a filter."""
+    """Compiles an encoded filter. Raises ValueError or KeyError if `tree` does not encode one."""
     return Matcher(tree_of(tree))
 
 

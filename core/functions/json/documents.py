@@ -127,8 +127,9 @@ def without_path(document: object, path: Sequence[str | None]) -> object:
 
 
 def with_path(document: object, path: Sequence[str | None], value: object, change: Change) -> object:
-    """InvalidParameterValue: the document is a scalar, or an insertion meets an existing key;
-    InvalidTextRepresentation: a step into an array is not a number."""
+    """Returns the document with a value set or inserted at a path. Raises InvalidParameterValue if the document is a
+    scalar, or an insertion meets an existing key. Raises InvalidTextRepresentation if a step into an array is not a
+    number."""
     if not _is_container(document):
         raise InvalidParameterValue("cannot set path in scalar")
     if not path or (not document and change == "replace"):

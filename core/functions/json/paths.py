@@ -45,7 +45,7 @@ _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
 _Number = int | float | Decimal
 _OF_NUMBER: dict[str, Callable[[_Number], _Number]] = {
     "double": lambda number: number,
-    "abs": operator.abs,
+    "abs": lambda number: number.__abs__(),
     "floor": math.floor,
     "ceiling": math.ceil,
 }
@@ -78,7 +78,7 @@ class _Query:
 
     def items(self, node: Node, item: object) -> list[object]:
         method: Callable[..., list[object]] | None = getattr(self, f"_{node[0]}", None)
-        result = [self.test(node, item)] if method is None else method(item, *node[1:])
+        result: list[object] = [self.test(node, item)] if method is None else method(item, *node[1:])
         self.work += 1 + len(result)
         if self.work > self.checked + _CHECKED_EACH:
             self.checked = self.work

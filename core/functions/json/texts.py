@@ -124,7 +124,7 @@ scalar("json_strip_nulls", (JSON_TEXT,), JSON_TEXT, _without_nulls, None, "the v
 
 
 def _table(
-    name: str, rows: Callable[[str, str], list[object]], result: Type, summary: str, has_key: bool = False
+    name: str, rows: Callable[[str, str], Sequence[object]], result: Type, summary: str, has_key: bool = False
 ) -> None:
     columns = (("key", TEXT), ("value", result)) if has_key else ()
     register(

@@ -22,8 +22,8 @@ WRITERS = {  # their result is json
 
 
 def twin_of(name: str, arguments: Sequence[Type], result: Type | None) -> tuple[str, int] | None:
-    """For a stored call that has a document where a function of json has a text: the function of jsonb, and how many of
-    the arguments it takes. `result`: None for a function that gives rows."""
+    """For a stored call that has a document where a function of json has a text, returns the function of jsonb, and how
+    many of the arguments it takes. `result`: None for a function that gives rows."""
     if name in READERS and arguments and arguments[0].kind is Kind.JSON:
         return READERS[name], len(arguments)
     if name in WRITERS and result is not None and result.kind is Kind.JSON:

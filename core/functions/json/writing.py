@@ -93,7 +93,8 @@ def _key_writer(type_: Type) -> Writer:
 
 
 def _to_json(types: Sequence[Type]) -> Callable[..., str]:
-    """Also array_to_json() and row_to_json(), whose second argument asks for line feeds between the outer items."""
+    """Makes to_json(), and also array_to_json() and row_to_json(), whose second argument asks for line feeds between
+    the outer items."""
     write, type_ = _writer(types[0]), types[0]
     if len(types) == 1:
         return write
@@ -199,7 +200,7 @@ for _arguments, _pairs, _summary in (
 
 
 class _Array:
-    """`are_rows`: the values are rows that have been written as json already."""
+    """The state of json_agg(). `are_rows`: the values are rows that have been written as json already."""
 
     def __init__(self, types: Sequence[Type], are_rows: bool = False) -> None:
         self.write = _writer(types[0])

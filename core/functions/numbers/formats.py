@@ -258,7 +258,7 @@ def _roman(value: Decimal) -> str:
 
 
 def _digits(template: _Template, text: str) -> str:
-    """`text` is the number, rounded to the template's places."""
+    """Lays a number out by a template. `text` is the number, rounded to the template's places."""
     sign, number = ("-", text[1:]) if text.startswith("-") else ("+", text)
     places = template.before + template.shift
     length = len(number.split(".")[0])
@@ -404,7 +404,8 @@ class _Writer:
 
 
 def parse_number(text: str, template_text: str) -> Decimal | None:
-    """InvalidTextRepresentation: there is no digit. NumericValueOutOfRange: there are more digits than places."""
+    """Reads a number by a template, for to_number(). Raises InvalidTextRepresentation if there is no digit. Raises
+    NumericValueOutOfRange if there are more digits than places."""
     template = _template(template_text)
     if not template_text:
         return None

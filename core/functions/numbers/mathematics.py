@@ -224,7 +224,7 @@ scalar(
 
 
 def _finite(function: Callable[[float], float]) -> Callable[[float], float]:
-    """`function`, which raises NumericValueOutOfRange for an infinite angle."""
+    """Wraps `function` so that it raises NumericValueOutOfRange for an infinite angle."""
 
     def compute(value: float) -> float:
         if math.isinf(value):

@@ -48,7 +48,7 @@ def _for_its_texts(arguments: Sequence[str], native: Callable[[str], str], *, ne
 
 
 def match_sql(*, ignores_case: bool, is_negated: bool) -> SqlWriter:
-    """Of the operator ~ and its kin."""
+    """Returns the writer of DuckDB's SQL for the operators ~, ~*, !~ and !~*."""
 
     def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
         if (source := _common(arguments[1])) is None:
@@ -63,8 +63,8 @@ def match_sql(*, ignores_case: bool, is_negated: bool) -> SqlWriter:
 
 
 def replace_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
-    """Of regexp_replace() of the first match. RE2 takes the first alternative that fits, and we take the longest; both
-    are the same without alternatives and optional groups, or if the match reaches to the end."""
+    """Writes DuckDB's SQL for regexp_replace() of the first match. RE2 takes the first alternative that fits, and we
+    take the longest; both are the same without alternatives and optional groups, or if the match reaches to the end."""
     if len(arguments) != 3 or (source := _common(arguments[1])) is None:
         return None
     operators, replacement = _LITERAL_PART.sub("x", source), text_of(arguments[2])

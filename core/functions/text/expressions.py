@@ -46,9 +46,10 @@ def _seconds(text: str) -> float:
 
 
 class Expression:
-    """`source` is the translated pattern, `pattern` the user's, for messages. InvalidRegularExpression: `source` does
-    not compile. Methods without a `limit` use the statement's. `takes_longest`: of the matches at one place, and not
-    the first that is found. `division`: another pattern, which divides each match of `source` among the groups."""
+    """A compiled regular expression. `source` is the translated pattern, `pattern` the user's, for messages. Raises
+    InvalidRegularExpression if `source` does not compile. Methods without a `limit` use the statement's.
+    `takes_longest`: of the matches at one place, and not the first that is found. `division`: another pattern, which
+    divides each match of `source` among the groups."""
 
     __slots__ = ("_compiled", "_division", "_pattern", "_unchecked")
 
@@ -69,7 +70,7 @@ class Expression:
         self._unchecked = 0  # matches since the last look at the clock
 
     def search(self, text: str, limit: TimeLimit | None = None) -> regex.Match[str] | None:
-        """The first match. StatementTooComplex: it takes too long. The limit raises StatementTimeout,
+        """The first match. Raises StatementTooComplex if it takes too long. The limit raises StatementTimeout,
         StatementCancelled and others."""
         if self._division is not None:
             return next(iter(self.matches(text, count=1, limit=limit)), None)

@@ -22,8 +22,8 @@ _CONSTRAINTS = ("(?=", "(?!", "(?<=", "(?<!")
 
 @dataclass
 class _Atom:
-    """`text`: the atom, or the opening of the group that has `branches`. `count`: its quantifier without the ? that
-    makes it lazy."""
+    """An atom of a regular expression, with its quantifier. `text`: the atom, or the opening of the group that has
+    `branches`. `count`: its quantifier without the ? that makes it lazy."""
 
     text: str
     branches: list[list[_Atom]] = field(default_factory=list)
@@ -31,7 +31,8 @@ class _Atom:
     is_lazy: bool = False
 
     def prefers_shortest(self) -> bool | None:
-        """None: it has no preference. A fixed count such as {2} leaves it to the atom."""
+        """Whether the atom prefers the shortest match; None if it has no preference. A fixed count such as {2} leaves
+        it to the atom."""
         if self.count and not re.fullmatch(r"\{\d+\}", self.count):
             return self.is_lazy
         return _prefers_shortest(self.branches) if self.text in _GROUPS else None
@@ -75,7 +76,8 @@ def _prefers_shortest(branches: list[list[_Atom]]) -> bool | None:
 
 
 def _written(branches: list[list[_Atom]], all_lazy: bool | None) -> str:
-    """`all_lazy`: whether all quantifiers become lazy or greedy; None: they keep their own way."""
+    """Writes branches back as a pattern. `all_lazy`: whether all quantifiers become lazy or greedy; None: they keep
+    their own way."""
     return "|".join("".join(_written_atom(atom, all_lazy) for atom in branch) for branch in branches)
 
 

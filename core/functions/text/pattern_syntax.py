@@ -27,7 +27,8 @@ from phantomdb.core.functions.text.greediness import extent_and_division, is_laz
 
 @lru_cache(maxsize=1024)
 def like_pattern(pattern: str, escape: str = "\\", is_case_blind: bool = False) -> re.Pattern[str]:
-    """InvalidEscapeSequence: the pattern ends with its escape character, or that is more than one character."""
+    """Compiles a pattern of LIKE. Raises InvalidEscapeSequence if the pattern ends with its escape character, or that
+    is more than one character."""
     if len(escape) > 1:
         raise InvalidEscapeSequence("invalid escape string: it must be empty or one character")
     parts, letters = [""], iter(pattern)  # the text between the % signs
@@ -145,7 +146,7 @@ _ESCAPES = {
 
 @lru_cache(maxsize=1024)
 def regular_expression(pattern: str, flags: str = "", *, is_test: bool = False) -> Expression:
-    """`is_test`: it only matters whether there is a match.
+    """Compiles a regular expression in PostgreSQL's syntax. `is_test`: it only matters whether there is a match.
 
     Flags: i ignores case; n (or m) is newline-sensitive, p and w partly so; x allows blanks and comments; q takes
     the pattern as plain text; c, s and t are the defaults; callers handle g.

@@ -65,7 +65,7 @@ def _random_letters(count: int) -> str:
 
 
 def _salt(scheme: str, rounds: int = 0) -> str:
-    """`rounds` 0: pgcrypto's default."""
+    """Makes a salt, for gen_salt(). With `rounds` 0 it takes pgcrypto's default."""
     match scheme.lower():
         case "bf" if 4 <= (rounds or 6) <= 31:
             import bcrypt
@@ -87,7 +87,7 @@ def _salt(scheme: str, rounds: int = 0) -> str:
 
 
 def _crypt(password: str, salt: str) -> str:
-    """`salt`: from gen_salt(), or an earlier result, which begins with its salt."""
+    """Hashes a password, for crypt(). `salt`: from gen_salt(), or an earlier result, which begins with its salt."""
     if (found := _BCRYPT_SALT.match(salt)) is not None and 4 <= int(found[1]) <= 31:
         if int(found[1]) > BCRYPT_COST_MAX:
             raise ProgramLimitExceeded(f"crypt() takes a cost of at most {BCRYPT_COST_MAX}, not {int(found[1])}")

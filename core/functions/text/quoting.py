@@ -125,10 +125,10 @@ def _format(types: Sequence[Type], template: str | None, *values: object) -> str
             raise InvalidParameterValue(f'unrecognized format() type specifier "{kind}"')
         columns, is_left = 0, bool(minus)
         if width.startswith("*"):
-            columns = take(width_number)[0] or 0
-            if not isinstance(columns, int):
+            given = take(width_number)[0] or 0
+            if not isinstance(given, int):
                 raise InvalidParameterValue("the width of format() must be an integer")
-            is_left, columns = is_left or columns < 0, abs(columns)
+            is_left, columns = is_left or given < 0, abs(given)
         elif width:
             columns = int(width)
         value, type_ = take(number)

@@ -12,7 +12,7 @@ from phantomdb.core.values.styles import Styles
 
 
 @lru_cache(maxsize=256)
-def _writer(type_: Type, styles: str) -> Callable[[Any], str]:
+def _writer(type_: Type, styles: str) -> Callable[[object], str]:
     return casts.writer(type_, Styles(*styles.split()))
 
 

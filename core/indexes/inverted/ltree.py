@@ -34,7 +34,7 @@ class Paths(TermClass):
         labels = _labels(value)
         return [_term(_WHOLE, labels), *_starts(_BELOW, labels)[1:], *[_term(_LABEL, [label]) for label in labels]]
 
-    def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
+    def query(self, operator: str, values: Sequence[str], type_: Type) -> Query | None:
         from phantomdb.core.types.ltree import patterns, searches  # they register functions, which few processes need
 
         if operator == "@":

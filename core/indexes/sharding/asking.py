@@ -110,7 +110,8 @@ class _Search:
         return sums
 
     def ranking(self, limit: int, here: Callable[[], Ranked]) -> Ranking:
-        """`limit`: of each group's first answer. `here` gives the same rows without the groups' help."""
+        """Merges the rankings of all groups. `limit`: of each group's first answer. `here` gives the same rows without
+        the groups' help."""
         answers = self._first(limit)
         rest = min([answer.rest for answer in answers if answer.rest is not None], default=None)
         return Ranking(_distinct(self._rounds(answers, limit, here)), rest)

@@ -35,7 +35,7 @@ class Attachment(Struct, frozen=True, array_like=True):
 
     @classmethod
     def of_entries(cls, batch: EntryBatch) -> Attachment:
-        """As a piece for the cache."""
+        """Packs index entries as an attachment, which is a piece for the cache."""
         return cls.of(msgpack.encode((batch.keys(), batch.values())))
 
     @property

@@ -104,7 +104,7 @@ def _lucene_stem(language: str, word: str) -> str:
 
 
 def _analyzer(pattern: str, stem: Callable[[str], str]) -> Analyzer:
-    """`stem` gives "" for a stop word."""
+    """Makes an analyzer that finds words by a pattern and stems them. `stem` gives "" for a stop word."""
     words = re.compile(pattern).findall
 
     def lexeme(word: str) -> bytes:

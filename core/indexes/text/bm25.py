@@ -106,7 +106,7 @@ class Bm25(LexemeMethod):
         return (f"{self.version} {configuration_of(index).name}; {configurations.version()}",) * len(texts)
 
     def keys(self, index: Index) -> OrderedKeys:
-        """Those of the index's layout."""
+        """Returns the key codec that the index's layout has."""
         return OrderedKeys(index.id, self.key_types(()), [False] * 2, [False] * 2)
 
     def layout(self, index: Index, table: Table, positions: dict[int, int]) -> IndexLayout:
@@ -194,7 +194,8 @@ def _text_of(vector: Part) -> plan.Expression:
 def _matching(
     reader: EntryReader, keys: OrderedKeys, parts: Parts, searches: Sequence[Search], fields: dict[int, Field]
 ) -> Rows | None:
-    """None: there are no searches. `fields`: those that the caller has read already, by their numbers."""
+    """Returns the rows that match all searches. None: there are no searches. `fields`: those that the caller has read
+    already, by their numbers."""
     found = None
     for condition, values in searches:
         number = condition.part - parts.text_count

@@ -49,7 +49,7 @@ class TextLists:
             self._groups = asking.InGroups(METHOD, index, table)
 
     def paths(self) -> list[str]:
-        """Those that may have texts. For a dynamic mapping it reads one entry of each."""
+        """Returns the paths that may have texts. For a dynamic mapping it reads one entry of each."""
         if not any(self.mapping.dynamic.values()):
             return list(self.mapping.fields)
         keys, start, paths = self._keys, self._keys.start, []
@@ -68,7 +68,7 @@ class TextLists:
         return len(selection.rows(self._field)) if self._groups is None else sum(1 for _ in self.ranked((), selection))
 
     def terms(self, words: Sequence[Word]) -> dict[Word, ScoredTerm]:
-        """For scoring a document as ranked() does."""
+        """Returns the term of each word, for scoring a document as ranked() does."""
         sums = None if self._groups is None else self._groups.counts(self._reader, self._keys, _order(words, AnyOf([])))
         if sums is None:
             return dict(zip(words, terms_of(self._field, words), strict=True))

@@ -71,7 +71,8 @@ class Field:
         return matching_rows(query, self.rows, self._reader.check)
 
     def term(self, lexeme: bytes, boost: float = 1.0, weights: int = 0, is_prefix: bool = False) -> ScoredTerm:
-        """For ranked(). All lexemes with a prefix count as one. The entries must have been written with lengths."""
+        """Returns the term of a lexeme, for ranked(). All lexemes with a prefix count as one. The entries must have
+        been written with lengths."""
         if self._totals is None:
             self._totals = sum_of(pieces_of(self._reader, list_prefix(self._prefix, b""), pack_totals))
         rows = self.rows(lexeme, weights, is_prefix)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import struct
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.indexes.operator_classes import OperatorClass
 from phantomdb.core.types.vectors.data_types import Halfvec, Vector
@@ -36,11 +36,11 @@ class VectorClass(OperatorClass):
     def takes(self, type_: Type) -> bool:
         return type_.name == self.type_name
 
-    def point(self, value: bytes) -> bytes | None:
-        """None: the value has no distance from any other."""
+    def point(self, value: Any) -> bytes | None:
+        """Returns the point by which a value is indexed, or None if the value has no distance from any other."""
         return self._values.reals(value)
 
-    def bound(self, between_points: float, query: bytes) -> float:
+    def bound(self, between_points: float, query: Any) -> float:
         """The least value of the operator for a bound between the points."""
         return math.sqrt(between_points) if between_points > 0 else 0.0
 
@@ -90,11 +90,10 @@ class Hamming(VectorClass):
 
     suffix, operator = "hamming", "<~>"
 
-    def point(self, value: bytes) -> bytes | None:
-        text: str = value
-        return text.translate(_OF_DIGIT).encode("latin-1")
+    def point(self, value: str) -> bytes | None:
+        return value.translate(_OF_DIGIT).encode("latin-1")
 
-    def bound(self, between_points: float, query: bytes) -> float:
+    def bound(self, between_points: float, query: str) -> float:
         return float(math.ceil(max(between_points, 0.0)))
 
 
@@ -103,7 +102,7 @@ class Jaccard(Hamming):
 
     suffix, operator = "jaccard", "<%>"
 
-    def bound(self, between_points: float, query: bytes) -> float:
+    def bound(self, between_points: float, query: str) -> float:
         different, ones = super().bound(between_points, query), query.count("1")
         return float(1 - ones / (ones + different)) if ones else 1.0
 

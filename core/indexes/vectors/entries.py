@@ -164,7 +164,7 @@ class VectorLayout(IndexLayout):
         return training.trained(sample or [point], len(row_keys) if sample else 1, self._class)
 
     def _next_set(self, space: TransactionKeySpace, newest: CentreSet) -> CentreSet | None:
-        """None: none is due."""
+        """Returns the next set of centres, or None if none is due."""
         if self.index.state is IndexState.WRITE_ONLY and newest.due > training.MANY_ROWS:
             return None  # the build has sampled the whole table, and counting would take a tenth of its time
         names = [key[len(self._marks) :] for key, _ in space.scan(self._marks, after(self._marks))]

@@ -34,7 +34,7 @@ FIRST_ROWS = 128  # are taken from the first lists. For each fourfold number of 
 
 
 def nearest(
-    reader: EntryReader, keys: OrderedKeys, operator_class: VectorClass, dimensions: int, query: bytes
+    reader: EntryReader, keys: OrderedKeys, operator_class: VectorClass, dimensions: int, query: object
 ) -> Iterator[tuple[float, bytes]]:
     """(bound, row key) for each row that has a distance from the query."""
     point = operator_class.point(query)

@@ -83,7 +83,8 @@ def _stretch(sample: Sequence[bytes]) -> float:
 
 
 def _many_centres(sample: Sequence[bytes], row_count: int, is_product: bool) -> Clusters | None:
-    """None: they are not worth it. The sample is in random order, and the trials at its start move no centre."""
+    """Clusters a sample around many centres, or returns None if they are not worth it. The sample is in random order,
+    and the trials at its start move no centre."""
     import numpy as np
 
     count, trials = len(sample) // CENTRE_POINTS, min(TRIALS, len(sample) // 8)
@@ -128,7 +129,7 @@ def _k_means(points: Floats, count: int) -> Floats:
 
 
 def _distances(points: Floats, others: Floats) -> Floats:
-    """For each point, numbers that are in the order of its distances from the others."""
+    """Returns for each point numbers that are in the order of its distances from the others."""
     products = points @ others.T
     products -= (others * others).sum(axis=1) / 2
     products *= -1

@@ -52,7 +52,7 @@ class Word(NamedTuple):
 
     @classmethod
     def read(cls, written: str) -> Word:
-        """`written` matches WORD. Raises NameTooLong."""
+        """Parses a text that matches WORD. Raises NameTooLong if the label is too long."""
         text = written.rstrip(_MODIFIERS)
         check_length(text)
         return cls(text, "".join([modifier for modifier in _MODIFIERS if modifier in written]))

@@ -32,7 +32,7 @@ class Keyed(bytes):
 
 
 class Subtype:
-    """`is_discrete`: spans are rewritten as `[a,b)`. Only integers and dates can be."""
+    """The type of a range's bounds. `is_discrete`: spans are rewritten as `[a,b)`. Only integers and dates can be."""
 
     def __init__(self, type_: Type, is_discrete: bool) -> None:
         self.type, self.is_discrete = type_, is_discrete

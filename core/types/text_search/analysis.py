@@ -40,7 +40,8 @@ def default_name() -> str:
 def _define(
     name: str, arguments: tuple[Type, ...], result: Type, python: Callable[..., object], summary: str, **more: Any
 ) -> None:
-    """`python` takes the name of a configuration first."""
+    """Registers a function twice: with a configuration, and with the default one. `python` takes the name of a
+    configuration first."""
     scalar(name, (REGCONFIG, *arguments), result, python, None, summary, **more)
     by_default = lambda *values: python(default_name(), *values)
     scalar(

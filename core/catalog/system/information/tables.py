@@ -340,7 +340,7 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
     keys=own("object_name"),
 )
 def _element_types(context: VirtualContext) -> Iterator[Row]:
-    """Of the columns that are arrays."""
+    """Yields the element type of each column that is an array."""
     for _, of in context.selected.all(Table):
         for column in of.columns:
             if column.type.element is not None:

@@ -125,7 +125,8 @@ def installed(directory: Directory) -> dict[str, Installed]:
 
 
 def stored_extensions(directory: Directory) -> dict[str, Installed]:
-    """Those that are objects of the catalog. The system tables list their types and functions in their schemas."""
+    """Returns the extensions that are objects of the catalog. The system tables list their types and functions in their
+    schemas."""
     extensions = directory.catalog.extensions(directory.database.id) if directory.database else {}
     return {
         name: Installed(
@@ -139,7 +140,7 @@ Homes = Mapping[str, int]  # the oids of the schemas of stored extensions, by th
 
 
 def per_extensions(make: Callable[[Homes], Iterable[Row]]) -> Callable[[Directory], CommonRows]:
-    """For rows of built-in objects, which differ between databases only by their extensions."""
+    """Caches the rows of built-in objects, which differ between databases only by their extensions."""
 
     @per_registered_types
     def rows(homes: tuple[tuple[str, int], ...]) -> CommonRows:
@@ -157,7 +158,8 @@ def in_homes(homes: Homes, extension: str, row: Row, namespace: str) -> Iterator
 
 
 def _called_extensions(directory: Directory) -> set[str]:
-    """Those whose functions a definition calls, which needs no CREATE EXTENSION here. A dump must create them."""
+    """Returns the extensions whose functions a definition calls, which needs no CREATE EXTENSION here. A dump must
+    create them."""
     return {
         EXTENSION_OF[name]
         for name in directory.index_by(_calls_of_extensions)
