@@ -372,7 +372,7 @@ class Database(Resource):
         self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
     ) -> Database:
         """An independent database with all that is committed here, in memory or in the new folder `path`. The two share
-        their table files, so the cost hardly depends on the size (docs/guides/copies.md). `as_of` is a timestamp within
+        their table files, so the cost hardly depends on the size (docs/guides/copies.md). `as_of` is a time within
         `retention_s`. The copy has this database's options, except for those given."""
         from phantomdb.core.storage.copying import copy_to_memory
 

@@ -10,7 +10,7 @@ import datetime
 import math
 from collections.abc import Callable
 from decimal import Decimal
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from phantomdb.core.errors.statements import InvalidPrecedingOrFollowingSize, NullValueNotAllowed
 from phantomdb.core.functions.registry import resolve
@@ -18,8 +18,6 @@ from phantomdb.core.values import DOUBLE, INTERVAL, NUMERIC, Interval, Kind, Typ
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.numbers import EXACT
 from phantomdb.core.values.ordering import Key, interval_key, sort_key
-
-Number = TypeVar("Number", float, Decimal)
 
 
 class Shift(NamedTuple):
@@ -57,7 +55,7 @@ def shift_of(type_: Type) -> Shift:
     )
 
 
-def _of_numbers(number: Callable[[Any], Number], add: Callable[[Number, Number], Number], key: Key) -> Shift:
+def _of_numbers(number: Callable[[Any], float | Decimal], add: Callable[[Any, Any], object], key: Key) -> Shift:
     def limit(value: object, offset: Any, sign: int, is_upper: bool) -> object:
         if offset == math.inf and value == -sign * math.inf:  # infinitely far from infinity is any number
             return key(number(math.inf if is_upper else -math.inf))

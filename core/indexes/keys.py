@@ -40,7 +40,7 @@ def after(prefix: bytes) -> bytes:
     return head[:-1] + bytes((head[-1] + 1,))
 
 
-def picker(positions: Sequence[int]) -> Callable[[Sequence[Value]], Row]:
+def picker(positions: Sequence[int]) -> Callable[[Sequence[Any]], Row]:
     """A function from a sequence to the tuple of its items at `positions`."""
     if len(positions) == 1:
         return partial(only_item, positions[0])

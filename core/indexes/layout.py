@@ -11,7 +11,7 @@ subclass of IndexLayout that sets `entries`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -112,7 +112,7 @@ class IndexLayout:
                 entries[key + row_key] = b""
         return entries
 
-    def is_distinct(self, values: tuple[Value, ...]) -> bool:
+    def is_distinct(self, values: tuple[Any, ...]) -> bool:
         """Whether these values must be unique."""
         return self.index.is_unique and (None not in values or not self.index.nulls_distinct)
 
@@ -127,7 +127,7 @@ class IndexLayout:
 
     def first_values(
         self, core: TransactionCore, within: ByteRange, is_reverse: bool, count: int, limit: int
-    ) -> list[tuple[Value, ...]]:
+    ) -> list[tuple[Any, ...]]:
         """The first `count` values, as keys store them, of up to `limit` entries of a range."""
         return [
             self.keys.codec.decode(key, ID_BYTES)[:count]
@@ -136,12 +136,12 @@ class IndexLayout:
 
     def skip_scan(
         self, core: TransactionCore, within: ByteRange, is_reverse: bool, count: int
-    ) -> Iterator[tuple[tuple[Value, ...], ByteRange]]:
+    ) -> Iterator[tuple[tuple[Any, ...], ByteRange]]:
         """The distinct first `count` values in a range, as keys store them, each with the range of its entries. It
         reads one entry for each, however many there are."""
         space, keys, (start, stop) = TransactionKeySpace(core, ROWS_PREFIX), self.keys, within
         while (entry := next(iter(space.scan(start, stop, is_reverse, 1)), None)) is not None:
-            values: tuple[Value, ...] = keys.codec.decode(entry[0], ID_BYTES)[:count]
+            values: tuple[Any, ...] = keys.codec.decode(entry[0], ID_BYTES)[:count]
             prefix = keys.prefix_of(values)
             behind = min(after(prefix), stop)
             if is_reverse:

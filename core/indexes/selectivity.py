@@ -101,7 +101,7 @@ def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
         return BOUND_FRACTION
 
 
-def _slices_below(histogram: Sequence[object], key: Key, value: Any) -> float:
+def _slices_below(histogram: Sequence[Any], key: Key, value: Any) -> float:
     """The number of histogram slices below a value, with a fraction for the slice that contains it."""
     at = key(value)
     first = bisect_left(histogram, at, key=key)

@@ -268,7 +268,7 @@ class _Compiler:
             from phantomdb.core.plans.repeated_calls import once_for_each
 
             return FunctionValue(once_for_each(function, [0], self.context), [argument], True)
-        return self.once_per_run(compiled, [argument]) if cast.type.kind in _MOMENTS else compiled
+        return self.once_per_run(compiled, [argument]) if cast.type.kind in _DATETIME_KINDS else compiled
 
     # ---- expressions that evaluate only the arguments they need
 
@@ -424,7 +424,7 @@ _SPECIAL: dict[Operation, Callable[[_Compiler, Call, int], RowExpression]] = {
 }
 
 
-_MOMENTS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
+_DATETIME_KINDS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
 _STEADY = (Source.CLOCK, Source.TIME_ZONE, Source.LANGUAGE, Source.CATALOG)  # the same throughout a run
 
 
@@ -437,7 +437,7 @@ def is_immutable_cast(source: Type, target: Type) -> bool:
         if found is not None and not found.is_immutable:
             return False
     kinds = [source.kind, target.kind]
-    if kinds[0] is Kind.TEXT and kinds[1] in _MOMENTS:
+    if kinds[0] is Kind.TEXT and kinds[1] in _DATETIME_KINDS:
         return False
     return kinds[0] is kinds[1] or Kind.TIMESTAMPTZ not in kinds
 
@@ -452,7 +452,7 @@ def _only_value(rows: Iterable[Row]) -> Value:
 
 
 def _can_hash(subquery: Subquery) -> bool:
-    """Whether it is IN or NOT IN, of values of the same types."""
+    """Whether the subquery is IN or NOT IN, of values of the same types."""
     pairs = zip(subquery.left, subquery.outputs, strict=True)
     is_membership = subquery.operator == ("=" if subquery.kind is SubqueryKind.ANY else "<>")
     return is_membership and all(_are_alike(one.type, other.type) for one, other in pairs)

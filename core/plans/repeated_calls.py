@@ -53,7 +53,7 @@ class _Results(dict[tuple[object, ...], Value]):
 
 
 def once_for_each(
-    function: Callable[..., object], varying: Sequence[int], context: EvaluationContext
+    function: Callable[..., Value], varying: Sequence[int], context: EvaluationContext
 ) -> Callable[..., Any]:
     """Wraps `function` so that its results are kept until the run ends. `varying`: the positions of the arguments that
     depend on the row."""
@@ -66,7 +66,7 @@ def once_for_each(
         results: _Results | None = kept.get(call)
         if results is None:
             results = kept[call] = _Results()
-        result: object = results.get(key, _UNKNOWN)
+        result: Any = results.get(key, _UNKNOWN)
         if result is _UNKNOWN:
             if (routines := current().routines) is None or (before := routines.volatile_steps) is None:
                 return function(*arguments)

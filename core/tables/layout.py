@@ -259,5 +259,5 @@ class TableLayout:
         raise KeyError(number)
 
 
-def _with_null(pick: Callable[[Sequence[Value]], Row]) -> Callable[[Sequence[Value]], Row]:
+def _with_null(pick: Callable[[Sequence[Any]], Row]) -> Callable[[Sequence[Any]], Row]:
     return lambda row: pick((*row, None))
