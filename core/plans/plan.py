@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import StrEnum
 from itertools import count
-from typing import TYPE_CHECKING, Any, Self, cast
+from typing import Any, Self, cast
 
 from msgspec import Struct
 
@@ -30,9 +30,6 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import PYTHON_PREFIX, SOLE_OVERLOADS, Overload, overload_of
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Type, Value
-
-if TYPE_CHECKING:
-    from phantomdb.core.plans.facts import Facts
 
 # Scan outputs that are not stored columns: the row's encoded primary key, and its record (the other columns in their
 # stored form), which only the row executor provides.
@@ -49,7 +46,7 @@ class Part:
     neither is part of the value."""
 
     __slots__ = ("_overload", "facts")
-    facts: Facts
+    facts: Any  # Facts, which cannot be imported here; msgspec evaluates this annotation
 
     def __hash__(self: Any) -> int:
         """In Python, so that a tree that is too deep raises RecursionError: Struct's would overflow the C stack."""

@@ -47,8 +47,8 @@ def refuse_rows(rows: RowTransaction, item: RefuseRows) -> None:
 
 
 def transfer_rows(rows: RowTransaction, item: TransferRows) -> None:
-    """Moves the rows that `item` describes to their new table. Raises ForeignKeyViolation if a row that leaves is
-    referenced, and may raise all errors of writing rows."""
+    """Moves or copies the rows that `item` describes to their new table. Raises ForeignKeyViolation if a row that
+    leaves is referenced, and may raise all errors of writing rows."""
     catalog, names = rows.catalog, [column.name for column in item.before.columns]
     rows.catalog = _without_actions(catalog, item.table)
     try:

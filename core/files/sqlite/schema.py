@@ -80,7 +80,7 @@ class Keeper:
         return None
 
     def keep(self, what: str, statement: str, *, has_rows_at_fault: bool = False) -> None:
-        """Runs a statement that adds a part of the schema, and reports a failure. `has_rows_at_fault`: rows may break
+        """Runs a statement that adds a part of the schema, and notes a failure. `has_rows_at_fault`: rows may break
         the constraint, as SQLite checks foreign keys only if asked to."""
         error = self.attempt(statement)
         if error is None:
