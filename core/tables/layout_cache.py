@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.tables.constraints import Reference
     from phantomdb.core.tables.layout import TableLayout
-    from phantomdb.core.tables.rules import TableRules
 
 
 class LayoutCache:
@@ -17,8 +15,8 @@ class LayoutCache:
 
     def __init__(self) -> None:
         self._layouts: dict[int, TableLayout] = {}
-        self.rules: dict[tuple[int, bool], TableRules] = {}  # of rules.rules_of
-        self.references: dict[tuple[int, str], Reference] = {}  # of constraints.reference_of
+        self.rules: dict[tuple[int, bool], Any] = {}  # of rules.rules_of
+        self.references: dict[tuple[int, str], Any] = {}  # of constraints.reference_of
 
     def of(self, table: Table) -> TableLayout:
         """Any thread may call this; concurrent callers may compute the same layout twice."""
