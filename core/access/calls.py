@@ -23,7 +23,8 @@ Call = plan.AnyCall | Support
 
 
 def calls_in(definition: object) -> Iterator[Call]:
-    """The calls that its author has written, without those in the bodies of inlined functions."""
+    """Yields the calls that the author of a definition has written, without those in the bodies of inlined
+    functions."""
     waiting = [definition]
     while waiting:
         part = waiting.pop()
@@ -38,20 +39,20 @@ def calls_in(definition: object) -> Iterator[Call]:
 
 
 def function_of(catalog: Catalog, call: Call) -> Function | None:
-    """The user's function that a call means."""
+    """Returns the user-defined function that a call means, or None for a built-in one."""
     function = catalog.get(call.function if isinstance(call, Support) else plan.called_routine(call) or 0)
     return function if isinstance(function, Function) else None
 
 
 def require_calls(catalog: Catalog, item: Owned, definition: object = None) -> None:
-    """Raises InsufficientPrivilege if the owner of `item` may not execute a function that it calls. `definition`: only
-    this part of it."""
+    """Raises InsufficientPrivilege if the owner of `item` may not execute a function that the item calls. With
+    `definition`, only that part of the item is checked."""
     if item.owned_by:
         _require(catalog, rights_of(catalog, item.owned_by), item if definition is None else definition, {item.id})
 
 
 def require_calls_of_writes(catalog: Catalog, table: Table) -> None:
-    """The same for all that is computed when a row is written, except policies."""
+    """Does require_calls() for everything that is computed when a row of the table is written, except policies."""
     if table.owned_by:
         rights, key = rights_of(catalog, table.owned_by), ("calls of writes", table.id)
         if key not in rights.cache:
@@ -60,15 +61,15 @@ def require_calls_of_writes(catalog: Catalog, table: Table) -> None:
 
 
 def require_calls_of_domains(catalog: Catalog, type_: Type, domain: int | None = None) -> None:
-    """The same for the domains that a value of the type is tested against."""
+    """Does require_calls() for the domains against which a value of the type is tested."""
     for item in map(catalog.get, domains_inside(catalog, type_, domain)):
         if isinstance(item, Owned):
             require_calls(catalog, item)
 
 
 def _require(catalog: Catalog, rights: Rights, definition: object, seen: set[int]) -> None:
-    """Another function of a role may call more in the defaults of its parameters, in its domains, or as an
-    aggregate."""
+    """Requires EXECUTE for each call in `definition`. A called function that a role owns is checked in turn, since it
+    may call others in the defaults of its parameters, in its domains, or as an aggregate."""
     if isinstance(definition, Function):
         for domain in (None, *definition.domains):
             require_calls_of_domains(catalog, definition.result, domain)

@@ -40,8 +40,9 @@ REVEALED_ROWS_MAX = 10_000  # that one commit shows or hides without changing th
 
 
 class GuardedChanges(ChangeStream):
-    """Nothing else may use `session`. A stream of named tables ends with InsufficientPrivilege as soon as the role may
-    not read one of them; a stream of all tables leaves these out."""
+    """A change feed with the rows and columns that a role may read. Nothing else may use `session`. A stream of named
+    tables ends with InsufficientPrivilege as soon as the role may not read one of them; a stream of all tables leaves
+    such tables out."""
 
     def __init__(
         self,
@@ -87,8 +88,8 @@ class GuardedChanges(ChangeStream):
         return {table for visible in self._visible.values() for table in visible.inputs}
 
     def _visible_in(self, catalog: Catalog) -> dict[int, VisibleRows]:
-        """For the tables that the stream delivers under this catalog. Where a policy cannot be applied, the first
-        change of the table raises that error."""
+        """Returns the VisibleRows of each table that the stream delivers under `catalog`. A table whose policy cannot
+        be applied is left out here, and its first change raises the policy's error."""
         found: dict[int, VisibleRows] = {}
         for number in catalog.objects if self._tables is None else self._tables:
             if isinstance(table := catalog.get(number), Table):
@@ -98,8 +99,8 @@ class GuardedChanges(ChangeStream):
         return found
 
     def _follow_rules(self, timestamp: int) -> set[int]:
-        """Takes over the newest catalog, for the commits after `timestamp`. Returns the tables whose rules are others
-        now. Raises FeedLost if these show other rows than the subscriber has."""
+        """Takes over the newest catalog for the commits after `timestamp`, and returns the tables whose rules have
+        changed. Raises FeedLost if the new rules show other rows than the subscriber has."""
         catalog = self._session.catalog
         if catalog.version == self._catalog.version:
             return set()
@@ -170,7 +171,7 @@ class GuardedChanges(ChangeStream):
 
 @contextmanager
 def _snapshot(session: Session, catalog: Catalog, timestamp: int) -> Iterator[RowTransaction]:
-    """The rows of a moment, with the given definitions."""
+    """Gives the rows as of `timestamp`, read with the definitions of `catalog`."""
     tables = session.engine.tables
     transaction = KeyTransaction(tables.store, 0, "snapshot", as_of=timestamp)
     try:
@@ -184,7 +185,7 @@ def _key_columns(table: Table) -> tuple[int, ...]:
 
 
 def _may_follow(rights: Rights, table: Table) -> bool:
-    """Every change has the key of its row."""
+    """Whether the role may get the changes of a table. It must be able to read the key, which every change has."""
     try:
         rights.require_use(table)
         rights.require("select", table, _key_columns(table))
@@ -194,7 +195,7 @@ def _may_follow(rights: Rights, table: Table) -> bool:
 
 
 class _Commit:
-    """Judges the changes of one commit."""
+    """Decides which changes of one commit the role sees."""
 
     def __init__(
         self, session: Session, rights: Rights, catalog: Catalog, timestamp: int, snapshots: ExitStack

@@ -43,7 +43,8 @@ from phantomdb.core.roles import OWNER
 
 
 class DefinitionCheck:
-    """For one step. `may_call_python` tells whether the role may call the Python function of a call."""
+    """Checks one change of the catalog. `may_call_python` tells whether the role may call the Python function of a
+    call."""
 
     def __init__(
         self,
@@ -57,7 +58,7 @@ class DefinitionCheck:
         self._search_path, self._may_call_python = search_path, may_call_python
 
     def require(self) -> None:
-        """Raises InsufficientPrivilege."""
+        """Raises InsufficientPrivilege unless the role may make the whole change."""
         allowed, foreign = set[int](), list[Owned]()
         for number in sorted(self._after.objects.differences(self._before.objects)):
             old, new = self._before.get(number), self._after.get(number)
@@ -81,7 +82,7 @@ class DefinitionCheck:
     # ---------------------------------------------------------------- roles and databases
 
     def _require_role(self, old: CatalogObject | None, new: CatalogObject | None) -> None:
-        """A role may change its own password and settings."""
+        """Checks a change of a role. A role may change only its own password and settings."""
         if not (isinstance(old, RoleDefinition) and isinstance(new, RoleDefinition)):
             raise InsufficientPrivilege(f"permission denied to {'create' if old is None else 'drop'} role")
         rest = replace(new, password=old.password, had_password=old.had_password, settings=old.settings)
@@ -90,7 +91,8 @@ class DefinitionCheck:
         _require_settings([(one.name, one.value) for one in new.settings if one not in old.settings])
 
     def _require_within(self, old: Database, new: Database) -> None:
-        """The database of another holds the role's default privileges, and the names of some extensions."""
+        """Checks a change of a database that the role does not own. The role may change only its own default privileges
+        and, with CREATE, the list of extensions, both of which are stored in the database."""
         if replace(new, default_grants=old.default_grants, extensions=old.extensions) != old:
             raise not_owner(old)
         self._require_own_defaults(old, new)
@@ -116,7 +118,7 @@ class DefinitionCheck:
         else:
             if isinstance(leader := self._before.get(leader_of(item) or 0), Owned):
                 self._rights.require_owner(leader)
-            self._require_room(self._rights, item)
+            self._require_create(self._rights, item)
             self._require_member(item.owned_by)
             self._require_uses(None, item)
 
@@ -126,11 +128,11 @@ class DefinitionCheck:
             if isinstance(new, Database) and not self._rights.creates_databases:
                 raise InsufficientPrivilege("permission denied to change owner of database")
             if not isinstance(new, Database):
-                self._require_room(
+                self._require_create(
                     self._rights if isinstance(new, Schema) else rights_of(self._after, new.owned_by), new
                 )
         if container_of(new) != container_of(old):
-            self._require_room(self._rights, new)
+            self._require_create(self._rights, new)
         if isinstance(old, Database) and isinstance(new, Database):
             self._require_own_defaults(old, new)
             _require_settings({*new.settings} - {*old.settings})
@@ -142,8 +144,8 @@ class DefinitionCheck:
             )
         self._require_uses(old, new)
 
-    def _require_room(self, rights: Rights, item: Owned) -> None:
-        """CREATE on the schema or database in which its name is, and CONNECT on that database."""
+    def _require_create(self, rights: Rights, item: Owned) -> None:
+        """Requires CREATE on the schema or database that contains the item, and CONNECT on that database."""
         database = self._before.objects[self._after.database_of(item)]
         scope = self._after.objects[scope_of(item)]
         assert isinstance(database, Database) and isinstance(scope, Schema | Database)
@@ -162,10 +164,10 @@ class DefinitionCheck:
         return isinstance(schema, Schema) and self._rights.owns(schema)
 
     def _require_uses(self, old: Owned | None, new: Owned) -> None:
-        """The privileges on what the object uses now, and did not use before."""
-        known = set(map(self._callee, calls_in(old)))
+        """Requires the privileges on what the object uses now and did not use before."""
+        called_before = set(map(self._callee, calls_in(old)))
         for call in calls_in(new):
-            if self._callee(call) not in known:
+            if self._callee(call) not in called_before:
                 self._require_call(call)
         if isinstance(new, Table | View):
             had = {trigger.function for trigger in old.triggers} if isinstance(old, Table | View) else set()
@@ -183,7 +185,8 @@ class DefinitionCheck:
         return call.name if function is None else function.id
 
     def _require_call(self, call: Call) -> None:
-        """Whoever uses the object evaluates the call, and that may be the admin."""
+        """Checks a call that a definition stores. Whoever uses the object evaluates the call, and that may be the
+        admin."""
         if (function := function_of(self._after, call)) is not None:
             self._rights.require_use(function)
             self._rights.require("execute", function)
@@ -201,7 +204,7 @@ class DefinitionCheck:
             )
 
     def _require_targets(self, old: Table | None, new: Table) -> None:
-        """REFERENCES for a foreign key, and USAGE for the sequence of a column."""
+        """Requires REFERENCES for each new foreign key, and USAGE for each new sequence of a column."""
         had = set() if old is None else set(_targets(old))
         for number, columns in set(_targets(new)) - had:
             target = self._before.get(number)
@@ -214,7 +217,8 @@ class DefinitionCheck:
     # ---------------------------------------------------------------- the objects of others
 
     def _require_consequences(self, foreign: list[Owned], allowed: set[int]) -> None:
-        """Each of these must depend on an object that the role may change, directly or through others of them."""
+        """Checks the changed objects that others own. Each must depend on an object that the role may change, directly
+        or through other `foreign` objects."""
         needs = {item.id: self._needs(item) for item in foreign}
         while reached := [number for number, needed in needs.items() if not needed.isdisjoint(allowed)]:
             for number in reached:
@@ -223,17 +227,21 @@ class DefinitionCheck:
         for old in foreign:
             new = self._after.get(old.id)
             is_reworded = bool(allowed) and new is not None and _without_texts(old) == _without_texts(new)
-            if not is_reworded and (old.id in needs or (new is not None and not self._only_follows(old, new))):
+            if is_reworded:
+                continue
+            is_unrelated = old.id in needs
+            if is_unrelated or (new is not None and not self._only_follows(old, new)):
                 raise not_owner(old)
 
     def _needs(self, item: Owned) -> set[int]:
-        """What it depends on; on its schema or database only if that is dropped."""
+        """Returns the ids of the objects on which the item depends. Its schema or database counts only if that is
+        dropped."""
         needed = {number for one in dependencies(self._before, item, self._search_path) for number in one.on}
         return needed if self._after.get(container_of(item)) is None else needed - {container_of(item)}
 
     def _only_follows(self, old: Owned, new: CatalogObject) -> bool:
-        """Whether it has kept its name, owner and rights. A view that was bound again from its text must read nothing
-        but what it has read before, or what the views in it read now."""
+        """Whether the object has kept its name, owner and rights. A view that was bound again from its text must read
+        nothing but what it has read before, or what the views inside it read now."""
         if isinstance(new, RoleDefinition) or type(new) is not type(old):
             return False
         if (old.name, scope_of(old), old.owned_by) != (new.name, scope_of(new), new.owned_by):
@@ -278,13 +286,13 @@ def _require_granted(rights: Rights, privilege: str, scope: Schema | Database) -
 
 
 def _require_settings(added: Collection[tuple[str, str]]) -> None:
-    """A role stores no setting that only the admin may make."""
+    """Raises InsufficientPrivilege if a role stores a setting that only the admin may make."""
     if ("session_replication_role", "replica") in added:
         raise InsufficientPrivilege('permission denied to set parameter "session_replication_role"')
 
 
 def _ranges(item: CatalogObject) -> list[int]:
-    """The ids under which it stores rows and entries."""
+    """Returns the ids under which a table stores its rows and index entries."""
     return [item.id, *(index.id for index in item.indexes)] if isinstance(item, Table) else []
 
 
@@ -295,7 +303,8 @@ def _targets(table: Table) -> Iterator[tuple[int, tuple[int, ...]]]:
 
 
 def _without_texts(item: CatalogObject) -> CatalogObject:
-    """After RENAME, the texts of views and policies get schemas where a name might now mean something else."""
+    """Returns the object without the texts of its view and policies, for a comparison. After RENAME these texts get
+    schemas where a name might now mean something else."""
 
     def bound(stored: StoredExpression | None) -> StoredExpression | None:
         return stored and replace(stored, text="")

@@ -4,8 +4,8 @@ frontend cannot forget that. The result is cached by the plan object, the role a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, TypeVar, cast
 
 from phantomdb.core._ext.rows.statement_runs import GuardedRun
 from phantomdb.core.plans import plan
@@ -17,14 +17,15 @@ from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
 from phantomdb.core.query.fast.statements import FastStatement, Parameters
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.row_expressions import ParameterTypes
     from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.programs import ChangeProgram, ReadSubquery
     from phantomdb.core.query.fast.attempts import Attempt
-    from phantomdb.core.query.query_executor import Profile, Row
-    from phantomdb.core.query.result import Result, RowStream
+    from phantomdb.core.query.query_executor import Profile
+    from phantomdb.core.query.result import Result, Row, RowStream
     from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -39,7 +40,8 @@ class GuardedQueries(PreparedQueries):
         self.engine, self._cache, self._session, self.shared = shared.engine, shared._cache, session, shared
 
     def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
-        """None: no rule can concern the session. Raises the errors of Guard."""
+        """Returns the statement with the role's checks and policies, or None if no rule can concern the session. Raises
+        the errors of Guard."""
         rights = self._session.identity.limited_rights(catalog)
         if rights is None:
             return None
@@ -109,11 +111,11 @@ class _GuardedQuery:
     def rows(
         self,
         core: TransactionCore | None,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         rows: RowTransaction | None = None,
         version: bytes | None = None,
         check: Callable[[], None] | None = None,
-    ) -> Any:
+    ) -> object:
         if self._session.cancellation is None and facts(self._prepared.query.plan).traits & CONTEXT:
             return None  # a policy needs the context of a running statement
         return self._prepared.rows(
@@ -122,17 +124,20 @@ class _GuardedQuery:
 
 
 class GuardedStatement(GuardedRun, FastStatement):
-    """A fast statement whose first parameters are computed (values.py). `count`: of the others; `fits` tests them."""
+    """A fast statement whose first parameters are computed (values.py). `count` is the number of the other parameters,
+    which the caller gives and `fits` tests."""
 
     __slots__ = ("_guarded",)
 
-    def __init__(self, inner: FastStatement, guarded: Guarded[Any], count: int, fits: Any) -> None:
+    def __init__(
+        self, inner: FastStatement, guarded: Guarded[plan.Statement], count: int, fits: ParameterTypes | None
+    ) -> None:
         FastStatement.__init__(self, inner.catalog, inner.tag, inner.is_exact)
         self.inner, self._guarded, self.fits = inner, guarded, fits
         self.session_values, self.run_values = guarded.session_values, guarded.run_values
         self.count, self.width = count, _parameter_count(guarded.statement)
 
-    def add_relations(self, relations: Any) -> None:
+    def add_relations(self, relations: Iterable[int]) -> None:
         self.inner.add_relations(relations)
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
@@ -162,16 +167,18 @@ class GuardedExecutor(Executor):
         self.unguarded.profiles = profiles
 
     def _ready(
-        self, statement: S, rows: RowTransaction, parameters: Sequence[Any]
-    ) -> tuple[S, RowTransaction, Sequence[Any]]:
-        """The arguments for `unguarded`."""
+        self, statement: S, rows: RowTransaction, parameters: Sequence[object]
+    ) -> tuple[S, RowTransaction, Sequence[object]]:
+        """Guards a statement, and returns the arguments with which `unguarded` runs it."""
         guarded = self.prepared.guarded(statement, rows.catalog)
         if guarded is None:
             return statement, rows.unguarded, parameters
         self._note(guarded, rows)
         return guarded.statement, rows.unguarded, guarded.parameters(self.session, parameters)
 
-    def execute(self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result:
+    def execute(
+        self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[object], tag: str
+    ) -> Result:
         guarded = self.prepared.guarded(statement, rows.catalog)
         if guarded is None:
             return self.unguarded.execute(statement, rows, parameters, tag)
@@ -180,7 +187,7 @@ class GuardedExecutor(Executor):
         self._note(guarded, rows)  # afterwards: FOR UPDATE must be the first to read
         return result
 
-    def execute_many(self, statement: plan.Change, rows: RowTransaction, parameters: Sequence[Sequence[Any]]) -> int:
+    def execute_many(self, statement: plan.Change, rows: RowTransaction, parameters: Sequence[Sequence[object]]) -> int:
         guarded = self.prepared.guarded(statement, rows.catalog)
         if guarded is None:
             return self.unguarded.execute_many(statement, rows, parameters)
@@ -189,8 +196,9 @@ class GuardedExecutor(Executor):
             guarded.statement, rows.unguarded, [guarded.parameters(self.session, row) for row in parameters]
         )
 
-    def _note(self, guarded: Guarded[Any], rows: RowTransaction) -> None:
-        """Makes the commit of a change fail if a grant, policy or role that allowed it has changed."""
+    def _note(self, guarded: Guarded[S], rows: RowTransaction) -> None:
+        """Records the relations that a statement uses. The commit of a change then fails if a grant, policy or role
+        that allowed it has changed."""
         if self.session.call_stack.read_relations is not None:
             self.session.call_stack.read_relations.update(guarded.used)
         if changes_rows(guarded.statement):
@@ -200,31 +208,35 @@ class GuardedExecutor(Executor):
         self,
         program: ChangeProgram,
         rows: RowTransaction,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         source: list[Row] | None = None,
         unfinished: Unfinished | None = None,
         readers: Sequence[ReadSubquery] | None = None,
     ) -> Result:
         return self.unguarded.change(program, rows.unguarded, parameters, source, unfinished, readers)
 
-    def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
+    def query(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"
+    ) -> Result:
         return self.unguarded.query(*self._ready(query, rows, parameters), tag)
 
-    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
+    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
         return self.unguarded.rows_of(*self._ready(query, rows, parameters))
 
-    def by_keys(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
+    def by_keys(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
         return self.unguarded.by_keys(*self._ready(query, rows, parameters))
 
-    def vector(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
+    def vector(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"
+    ) -> Result:
         return self.unguarded.vector(*self._ready(query, rows, parameters), tag)
 
     def stream(
-        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], use: Callable[[RowStream], T]
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], use: Callable[[RowStream], T]
     ) -> T:
         return self.unguarded.stream(*self._ready(query, rows, parameters), use)
 
-    def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> int:
+    def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> int:
         self.require_statistics(query, rows.catalog, "a profile")
         return self.unguarded.profiled(*self._ready(query, rows, parameters))
 

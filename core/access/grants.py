@@ -33,7 +33,8 @@ def with_grants(catalog: Catalog, number: int, grants: Collection[Grant], *, are
 
 
 def default_grants_of(catalog: Catalog, database: Database) -> list[DefaultGrant]:
-    """Those that hold. DROP SCHEMA leaves the ones for its schema in the database, whose owner may be another."""
+    """Returns the default grants of a database that are in effect. Those for a dropped schema stay stored, since
+    whoever drops the schema need not own the database."""
     return [one for one in database.default_grants if not one.schema or catalog.get(one.schema) is not None]
 
 

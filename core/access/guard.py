@@ -44,8 +44,8 @@ _common_tables = count(1 << 32)  # numbers above those that a binder assigns
 
 
 class Guarded(Struct, Generic[T], frozen=True):
-    """A statement as it runs for one role. `used`: the relations and roles on whose definitions that rests.
-    `lifted`: what `run_values` computes."""
+    """A statement as it runs for one role. `used`: the relations and roles on whose definitions the result of the guard
+    depends. `lifted`: the expressions that `run_values` computes."""
 
     statement: T
     used: frozenset[int]
@@ -53,17 +53,17 @@ class Guarded(Struct, Generic[T], frozen=True):
     run_values: Callable[[SessionState, Row], Row] | None
     lifted: tuple[plan.Expression, ...]
 
-    def parameters(self, session: SessionState, parameters: Sequence[Any]) -> Sequence[Any]:
-        """The parameters of `statement`, from those of the statement that it was made of."""
+    def parameters(self, session: SessionState, parameters: Sequence[object]) -> Sequence[Any]:
+        """Returns the parameters of the guarded statement, given those of the original one."""
         if self.session_values is not None:
             parameters = (*self.session_values.of(session), *parameters)
         return parameters if self.run_values is None else self.run_values(session, tuple(parameters))
 
 
 class _Reading(NamedTuple):
-    """How the relations in a part of a plan are read. `named`: the columns that the part reads. `view`: it is the
-    query of this view, which reads as its owner. `is_written`: the role has written it, and so names schemas. `rows`
-    replace `target`, the scan of a change."""
+    """How the relations in a part of a plan are read. `named`: the columns that the part reads. `view`: the part is the
+    query of this view, and so reads with the rights of the view's owner. `is_written`: the role has written the part
+    itself, and so needs USAGE on the schemas. `rows` replace `target`, the scan of a change."""
 
     named: set[int]
     view: View | None = None
@@ -90,7 +90,8 @@ class Guard:
         self._locks_in_views: dict[int, list[plan.RowLock]] = {}  # by the id of the key of a ViewScan
 
     def guarded(self, statement: plan.Statement) -> Guarded[plan.Statement]:
-        """Its `statement` is the same object if there was nothing to add."""
+        """Checks the rights for a statement, and adds the policies. The result has the same statement object if there
+        was nothing to add."""
         for part in walk(statement):
             function = self.catalog.get(plan.called_routine(part) or 0)
             if isinstance(function, Function) and function.is_definer:
@@ -108,7 +109,7 @@ class Guard:
         return replace(query, plan=self._read(query.plan, _Reading(references(query), view)))
 
     def part_of(self, view: View, expressions: T) -> T:
-        """The same for expressions from that query."""
+        """Does what query_of() does, for expressions taken from the view's query."""
         self._require_views_below(view)
         return self._read(expressions, _Reading(references(expressions), view))
 
@@ -144,7 +145,7 @@ class Guard:
     # ---------------------------------------------------------------- reading
 
     def _read(self, tree: T, reading: _Reading) -> T:
-        def guarded(part: Any) -> Any:
+        def guarded(part: object) -> object:
             if part is reading.target:
                 return reading.rows
             if isinstance(part, plan.Scan | plan.RowsByKey):
@@ -262,7 +263,7 @@ class Guard:
         return replace(query, plan=tree), locks
 
     def _require_locking(self, view: View) -> None:
-        """UPDATE on the view, and for its owner on the views that it names."""
+        """Requires UPDATE on the view, and of the view's owner UPDATE on the views that it names."""
         self._require_view("update", view, ())
         if view.owned_by and (reader := self._reader_in(view)) is not None:
             with self._with_rights(reader):
@@ -275,7 +276,8 @@ class Guard:
         self._used.update(view.depends_on if view.partition else ())
 
     def _if_owners(self, view: View) -> View | None:
-        """The view, if it has an owner to read as. A temporary one without an owner need not be the admin's."""
+        """Returns the view if it reads with its owner's rights, else None. A temporary view without an owner need not
+        be the admin's, so it reads with the session's."""
         return view if view.owned_by or self.catalog.schema_by_id(view.schema).name != TEMPORARY_SCHEMA else None
 
     def _reader_in(self, view: View) -> Rights | None:
@@ -284,7 +286,8 @@ class Guard:
         return self._of_session if is_sessions else owner_rights(self.catalog, view)
 
     def _require_views_below(self, view: View) -> None:
-        """A view's query contains those of the views that it names, and so does not tell what it reads of them."""
+        """Checks the rights on the views that a view names. Its query contains theirs, so the scans alone do not tell
+        what it reads of them."""
         self._used.add(view.id)
         require_calls(self.catalog, view, view.query)
         if (reader := self._reader_in(view)) is not None:
@@ -298,7 +301,7 @@ class Guard:
     # ---------------------------------------------------------------- changes
 
     def _instead(self, change: plan.Insert | plan.Update | plan.Delete, view: View) -> plan.Change:
-        """A change that the view's triggers make. Their statements are guarded when they run."""
+        """Guards a change that the view's INSTEAD OF triggers make. Their statements are guarded when they run."""
         self.rights.require_use(view)
         self._used.add(view.id)
         require_calls(self.catalog, view, view.triggers)
@@ -357,8 +360,8 @@ class Guard:
         return replace(after, policies=tuple(policies)) if policies and not isinstance(after, plan.Delete) else after
 
     def _read_checks(self, checks: T, view: View | None) -> T:
-        """WITH CHECK OPTION. The conditions do not tell which view they are from, so they are read as the owner of
-        each."""
+        """Guards the conditions of WITH CHECK OPTION. They do not tell which view they come from, so they are read as
+        the owner of each view."""
         owners: dict[str, View] = {}
         while view is not None:
             owners.setdefault(view.owned_by, view)
@@ -454,8 +457,8 @@ class Guard:
     def _conditions(
         self, table: Table, command: str, column: Callable[[int], plan.Column], is_of_new_row: bool
     ) -> list[tuple[str, plan.Expression]]:
-        """What must all be true: one of the permissive policies, and each restrictive one, which comes with its
-        name."""
+        """Returns the conditions that must all be true for a row: the OR of the permissive policies, with an empty
+        name, and each restrictive policy with its name."""
         if not self._applies_policies:
             raise InsufficientPrivilege(
                 f'query would be affected by row-level security policy for table "{table.name}"', table=table.name
@@ -509,15 +512,16 @@ class Guard:
 
 
 def is_of_roles(view: View) -> bool:
-    """Whether a role owns the view or one in it, so that rights count even for a session to which no rule applies."""
+    """Whether a role owns the view or a view inside it, so that rights count even for a session to which no rule
+    applies."""
     return view.partition is None and (
         bool(view.owned_by) or any(isinstance(part, plan.Scan) and part.through for part in walk(view.query))
     )
 
 
 def guard_for_views(catalog: Catalog, role: AnyRole) -> Guard:
-    """For a frontend that puts such a view into a plan: it adds the rights and policies of the owners. `role`: who uses
-    the view, and reads those with security_invoker."""
+    """Returns the guard for a frontend that puts a view of a role (is_of_roles) into a plan. It adds the rights and
+    policies of the owners. `role` is the user of the view, whose rights apply to views with security_invoker."""
     return Guard(rights_of(catalog, role), catalog, applies_policies=True, lifts=False)
 
 
@@ -530,13 +534,9 @@ def _has_subquery(policy: Policy) -> bool:
 
 
 def _any(conditions: Sequence[plan.Expression]) -> plan.Expression:
-    return (
-        plan.FALSE
-        if not conditions
-        else conditions[0]
-        if len(conditions) == 1
-        else plan.Call(BOOL, "or", tuple(conditions))
-    )
+    if len(conditions) > 1:
+        return plan.Call(BOOL, "or", tuple(conditions))
+    return conditions[0] if conditions else plan.FALSE
 
 
 def _named(table: Table, columns: Iterable[plan.ScanColumn], named: set[int]) -> list[int]:

@@ -65,14 +65,15 @@ def with_owners(before: Catalog, after: Catalog, creator: str) -> Catalog:
 
 
 def _is_creators(before: Catalog, after: Catalog, item: Owned) -> bool:
-    """What a new database has from its template keeps its owner. A session's temporary schema has none."""
+    """Whether a new object belongs to the role that creates it. What a new database has from its template keeps its
+    owner, and a session's temporary schema has none."""
     if isinstance(item, Schema) and item.name == TEMPORARY_SCHEMA:
         return False
     return isinstance(item, Database) or before.get(after.database_of(item)) is not None
 
 
 def _given(item: T, owner: str) -> T:
-    """The new owner gets the privileges that the old one had, which for the admin are all."""
+    """Returns the item with a new owner, who gets the privileges that the old owner had. The admin has had all."""
     old = item.owned_by
     if old == owner:
         return item

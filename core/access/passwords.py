@@ -1,4 +1,4 @@
-"""The passwords of roles. Only a verifier of SCRAM-SHA-256 (RFC 5802) is stored, in PostgreSQL's form."""
+"""The passwords of roles. Only a verifier of SCRAM-SHA-256 (RFC 5802) is stored, in PostgreSQL's format."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _PROHIBITED = [getattr(stringprep, f"in_table_{name}") for name in "a1 c12 c21_c
 
 
 class Verifier(NamedTuple):
-    """What a server needs to check a password. It lets nobody log in."""
+    """What a server needs to check a password. Knowing the verifier is not enough to log in."""
 
     iterations: int
     salt: bytes
@@ -61,7 +61,8 @@ def stored_password(text: str) -> str:
 
 
 def _prepared(password: str) -> str:
-    """SASLprep (RFC 4013). PostgreSQL and its clients take a password as it is if those rules refuse it."""
+    """Normalizes a password by SASLprep (RFC 4013). Like PostgreSQL and its clients, it leaves a password unchanged if
+    those rules refuse it."""
     mapped = "".join(
         [
             " " if stringprep.in_table_c12(character) else "" if stringprep.in_table_b1(character) else character

@@ -32,10 +32,10 @@ _CLASSES: dict[type, str] = {
 
 
 def class_of(item: Securable) -> str:
-    """Its key in PRIVILEGES."""
+    """Returns the key of the object's kind in PRIVILEGES."""
     return _CLASSES[type(item)]
 
 
 def of_owner(item: Securable, role: str) -> list[Grant]:
-    """All privileges on the object. Its owner has them until it revokes them from itself."""
+    """Returns grants of all privileges on the object. An owner has them until it revokes them from itself."""
     return [Grant(role, privilege) for privilege in PRIVILEGES[class_of(item)]]

@@ -37,7 +37,8 @@ _OF_DEFINITIONS = ("create", "temporary", "references", "trigger")
 
 
 class Privilege(Struct, frozen=True):
-    """`columns`: None for the whole object. `through`: the roles whose grants give it, "public" among them."""
+    """A privilege of the role. `columns` is None if it is on the whole object. `through`: the roles whose grants give
+    it, "public" among them."""
 
     name: str
     columns: list[str] | None
@@ -53,10 +54,11 @@ class AppliedPolicy(Struct, frozen=True):
 
 
 class Reached(Struct):
-    """An object. `name`: with its schema; of a function, with the types of its arguments. `columns`: those that the
-    role may read. `is_definer`: a function or a view that works with its owner's rights. `policies`: None if row
-    security does not apply. `refusal`: why SELECT fails although it is granted. `definers`: the functions with SECURITY
-    DEFINER that its triggers run. `routes`: the names under which a server offers it to users."""
+    """An object that a role can reach. `name` has the schema, and for a function the types of its arguments. `columns`:
+    those that the role may read. `is_definer`: it is a function or a view that works with its owner's rights.
+    `policies`: None if row security does not apply. `refusal`: why SELECT fails although it is granted. `definers`: the
+    functions with SECURITY DEFINER that its triggers run. `routes`: the names under which a server offers it to
+    users."""
 
     id: int
     kind: str
@@ -72,7 +74,8 @@ class Reached(Struct):
 
 
 class Reach(Struct, frozen=True):
-    """`inherits`: the roles whose grants it has. `may_set`: further ones that it can take by SET ROLE."""
+    """All that a role can reach. `inherits`: the roles whose grants it has. `may_set`: further roles that it can take
+    by SET ROLE."""
 
     role: str
     inherits: list[str]
@@ -82,7 +85,7 @@ class Reach(Struct, frozen=True):
 
 
 def reach_of(catalog: Catalog, role: AnyRole) -> Reach:
-    """Raises InsufficientPrivilege if there is no such role."""
+    """Returns all that a role can reach. Raises InsufficientPrivilege if there is no such role."""
     rights = rights_of(catalog, role)
     objects = [
         _reached(catalog, rights, database, item, privileges)
@@ -177,7 +180,8 @@ def _applied(policy: Policy) -> AppliedPolicy:
 
 
 def _refusal(catalog: Catalog, rights: Rights, relation: Table | View) -> str | None:
-    """A policy, or a view with security_invoker, may read something that the role may not."""
+    """Returns the message with which a SELECT from the relation fails, or None. A policy, or a view with
+    security_invoker, may read something that the role may not."""
     scan = plan.Scan(relation.id, ()) if isinstance(relation, Table) else plan.ViewScan(relation.id, ())
     one = plan.Item(plan.extra_column(BIGINT), plan.Literal(BIGINT, 1))
     try:

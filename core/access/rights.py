@@ -47,7 +47,7 @@ _OF_PREDEFINED: dict[tuple[type, str], tuple[str, ...]] = {
 
 
 def rights_of(catalog: Catalog, role: AnyRole) -> Rights:
-    """The rights of a role, cached with the catalog. InsufficientPrivilege: there is no such role."""
+    """The rights of a role, cached with the catalog. Raises InsufficientPrivilege if there is no such role."""
     rights: Rights | None = catalog.rights.get(role)
     if rights is None:
         if role in PREDEFINED:
@@ -99,9 +99,20 @@ def memberships(catalog: Catalog, name: str, *, only_inherited: bool) -> dict[st
     return found
 
 
+def _is_of_level(level: Role, privilege: str, item: Securable) -> bool:
+    """Whether reader, writer or admin has the privilege without a grant."""
+    if level is Role.ADMIN:
+        return True
+    if level is Role.WRITER:
+        return privilege not in _NOT_OF_WRITERS
+    advances_sequence = privilege == "usage" and isinstance(item, Sequence)
+    return privilege in _OF_READERS and not advances_sequence
+
+
 class Rights:
-    """All threads may share it. `is_limited` is false if no rule can concern the role, so that its statements need no
-    check. `key` tells apart, for one catalog, the roles that may not share a plan or a schema."""
+    """What one role may do in one catalog. All threads may share the object. `is_limited` is false if no rule can
+    concern the role, so that its statements need no check. Roles with different values of `key` may not share a plan or
+    a schema of that catalog."""
 
     def __init__(self, catalog: Catalog, role: AnyRole) -> None:
         inherited = memberships(catalog, str(role), only_inherited=True)
@@ -127,7 +138,7 @@ class Rights:
     # ---------------------------------------------------------------- ownership
 
     def owns(self, item: Owned) -> bool:
-        """Whether it may alter and drop the object, and grant privileges on it."""
+        """Whether the role may alter and drop the object, and grant privileges on it."""
         return self.role is Role.ADMIN or item.owned_by in self.names
 
     def require_owner(self, item: Owned) -> None:
@@ -136,8 +147,8 @@ class Rights:
 
     @cached_property
     def is_application(self) -> bool:
-        """Whether it has a password or owns something, as the role of an application does, and not that of its
-        users."""
+        """Whether the role has a password or owns something. The role of an application does, and the role of its users
+        does not."""
         return self._has_password or any(isinstance(item, Owned) and self.owns(item) for item in self._objects.values())
 
     # ---------------------------------------------------------------- grants
@@ -146,36 +157,25 @@ class Rights:
         """Whether the role has the privilege on the object, or on that column of it. TRUNCATE removes hidden rows,
         too, so under policies even a writer needs a grant for it."""
         passes_policies = privilege == "truncate" and isinstance(item, Table) and self.has_policies(item)
-        if (
-            self.level is not None
-            and not passes_policies
-            and (
-                self.level is Role.ADMIN
-                or (
-                    privilege not in _NOT_OF_WRITERS
-                    if self.level is Role.WRITER
-                    else privilege in _OF_READERS and not (privilege == "usage" and isinstance(item, Sequence))
-                )
-            )
-        ):
+        if self.level is not None and not passes_policies and _is_of_level(self.level, privilege, item):
             return True
         return self.is_granted(privilege, item, column)
 
     def is_granted(self, privilege: str, item: Securable, column: int | None = None) -> bool:
-        """The same without what reader, writer and admin may do anyway."""
+        """Like may(), but without what reader, writer and admin may do without a grant."""
         return not self.names.isdisjoint(predefined_holders(privilege, item)) or any(
             grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
             for grant in grants_of(item)
         )
 
     def may_any(self, privilege: str, relation: Table | View) -> bool:
-        """Whether it has the privilege on the relation, or on some column."""
+        """Whether the role has the privilege on the relation, or on some column."""
         return self.may(privilege, relation) or any(
             self.may(privilege, relation, column) for column in column_ids(relation)
         )
 
     def may_use(self, item: Table | View | Sequence | Function) -> bool:
-        """Whether it may name the object, which takes USAGE on its schema and CONNECT on its database."""
+        """Whether the role may name the object, which takes USAGE on its schema and CONNECT on its database."""
         return self._closed_to(item) is None
 
     def _closed_to(self, item: Table | View | Sequence | Function) -> Schema | Database | None:
@@ -190,20 +190,23 @@ class Rights:
             raise denied(closed)
 
     def require(self, privilege: str, item: Securable, columns: Iterable[int] | None = None) -> None:
-        """Raises InsufficientPrivilege unless it has the privilege on the object, or else on all `columns`; if these
-        are none, on some column."""
+        """Raises InsufficientPrivilege unless the role has the privilege on the object, or else on all `columns`. If
+        `columns` is empty, the privilege on any one column is enough."""
         if self.may(privilege, item):
             return
         if isinstance(item, Function):
             raise denied(item, "PUBLIC may not execute a new function here; its owner can GRANT EXECUTE on it.")
         if columns is not None and isinstance(item, Table | View):
             named = list(columns)
-            if all(self.may(privilege, item, column) for column in named) if named else self.may_any(privilege, item):
+            if not named and self.may_any(privilege, item):
+                return
+            if named and all(self.may(privilege, item, column) for column in named):
                 return
         raise denied(item)
 
     def require_sequences(self, table: Table, given: Collection[int]) -> None:
-        """For a new row: a serial column that is not `given` uses its sequence. An identity column needs no right."""
+        """Checks the rights for the defaults of a new row: a serial column that is not `given` uses its sequence. An
+        identity column needs no right."""
         for column in table.columns:
             if column.sequence is not None and not column.identity and column.id not in given:
                 sequence = self._objects[column.sequence]
@@ -215,7 +218,7 @@ class Rights:
             raise denied(item)
 
     def hidden_columns(self, table: Table) -> frozenset[int]:
-        """The ids of the columns that it may not read."""
+        """Returns the ids of the columns that the role may not read."""
         return frozenset([column for column in column_ids(table) if not self.may("select", table, column)])
 
     # ---------------------------------------------------------------- policies
@@ -226,7 +229,7 @@ class Rights:
         return table.has_row_security and not is_exempt
 
     def policies(self, table: Table, command: str) -> list[Policy]:
-        """Those that apply to the role for "select", "insert", "update" or "delete", by name."""
+        """Returns the policies that apply to the role for "select", "insert", "update" or "delete", sorted by name."""
         return sorted(
             (
                 policy
@@ -237,7 +240,7 @@ class Rights:
         )
 
     def sees_all(self, table: Table) -> bool:
-        """Whether it may read every row and column, so that statistics about the table tell it nothing new."""
+        """Whether the role may read every row and column, so that statistics about the table tell it nothing new."""
         return not self.is_limited or (
             not self.has_policies(table) and self.may("select", table) and self.may_use(table)
         )
@@ -251,20 +254,20 @@ class Rights:
         )
 
     def is_free_in(self, table: Table) -> bool:
-        """Whether no rule limits what it reads and changes in the table. A reader's session refuses changes itself."""
-        return not self.is_limited or (
-            self.sees_all(table)
-            and (
-                isinstance(self.role, Role)
-                or (
-                    all(self.may(privilege, table) for privilege in ("insert", "update", "delete"))
-                    and all(column.sequence is None for column in table.columns)
-                )
-            )
-        )
+        """Whether no rule limits what the role reads and changes in the table. A reader's session refuses changes
+        itself."""
+        if not self.is_limited:
+            return True
+        if not self.sees_all(table):
+            return False
+        if isinstance(self.role, Role):  # built-in roles need no grants
+            return True
+        uses_sequences = any(column.sequence is not None for column in table.columns)
+        return not uses_sequences and all(self.may(privilege, table) for privilege in ("insert", "update", "delete"))
 
     def require_statistics(self, what: str, tables: Iterable[Table] | None = None) -> None:
-        """Refuses plans and estimates, which tell of hidden rows. `tables`: those that they are about; None: any."""
+        """Raises InsufficientPrivilege if plans and estimates would reveal something about hidden rows. `tables` are
+        those that they are about; None: any table."""
         if not self.is_limited:
             return
         named = None if tables is None else list(tables)
@@ -273,7 +276,8 @@ class Rights:
             raise InsufficientPrivilege(f'permission denied: {what} would tell role "{self.role}" of hidden rows')
 
     def require_whole(self, view: View) -> None:
-        """Refuses a partition by its name where policies apply, since these are those of the partitioned table."""
+        """Raises InsufficientPrivilege if the view is a partition of a table whose policies apply to the role. The
+        policies belong to the partitioned table, so the rows are open only through that table."""
         root = view.partition and self._objects[view.partition.root]
         if isinstance(root, Table) and self.has_policies(root):
             raise InsufficientPrivilege(
@@ -283,10 +287,10 @@ class Rights:
             )
 
     def require_past(self, table: Table | View, what: str) -> None:
-        """Refuses earlier states, which may have rows that were hidden then or have been removed since."""
-        if not self.may_read_past and (
-            isinstance(self.role, str) or (isinstance(table, Table) and self.has_policies(table))
-        ):
+        """Raises InsufficientPrivilege unless the role may read earlier states, which may have rows that were hidden
+        then or have been removed since."""
+        is_limited_here = isinstance(self.role, str) or (isinstance(table, Table) and self.has_policies(table))
+        if is_limited_here and not self.may_read_past:
             raise InsufficientPrivilege(
                 f"permission denied for {what} of {table.name}: it takes ALTER ROLE {self.role} REPLICATION",
                 table=table.name,

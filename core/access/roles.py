@@ -30,7 +30,7 @@ def exists(catalog: Catalog, name: str) -> bool:
 
 
 def require_role(catalog: Catalog, name: str) -> None:
-    """Raises UndefinedObject, and FeatureNotSupported for a predefined role."""
+    """Raises UndefinedObject if the role is missing, and FeatureNotSupported if it is predefined."""
     if name in PREDEFINED:
         raise FeatureNotSupported(f'role "{name}" is predefined, and can only be granted to other roles')
     if not exists(catalog, name):
@@ -44,8 +44,8 @@ def require_grantable(catalog: Catalog, name: str) -> None:
 
 
 def definition_of(catalog: Catalog, name: str) -> RoleDefinition:
-    """The role to alter; reader and writer get their definition here. May raise UndefinedObject or
-    FeatureNotSupported."""
+    """Returns the definition of a role that is to be altered; reader and writer get theirs here. Raises UndefinedObject
+    if the role is missing, and FeatureNotSupported if it is the admin or predefined."""
     require_role(catalog, name)
     if name in ADMINS:
         raise FeatureNotSupported(f'role "{name}" may do everything, and cannot be altered; it logs in by a key')
@@ -115,7 +115,8 @@ def _leaving(catalog: Catalog, member: RoleDefinition, role: str) -> Catalog:
 
 
 def drop_role(catalog: Catalog, name: str) -> Catalog:
-    """UndefinedObject; DependentObjects: it owns an object, or a grant or a policy names it."""
+    """Drops a role. Raises UndefinedObject if it is missing, and DependentObjects if it owns an object, or a grant or a
+    policy names it."""
     definition = _own(catalog, name)
     if users := list(_users(catalog, name)):
         raise DependentObjects(

@@ -60,9 +60,14 @@ class RowTest:
         self.needs_rows = any(facts(check.condition).traits & (CONTEXT | SUBQUERY) for check in self.guarded.statement)
 
     def failed(
-        self, session: SessionState, rows: RowTransaction | None, row: Sequence[Any], verdicts: Verdicts | None = None
+        self,
+        session: SessionState,
+        rows: RowTransaction | None,
+        row: Sequence[object],
+        verdicts: Verdicts | None = None,
     ) -> str | None:
-        """The message of the policy that the row fails. `rows`: what subqueries read, if it `needs_rows`."""
+        """Returns the message of the policy that the row fails, or None. `rows` is what subqueries read, and is
+        required if `needs_rows`."""
         if not self.needs_rows:
             return self._checks.failed(self.guarded.parameters(session, ()), None, *self._what, row)
         assert rows is not None
@@ -76,7 +81,8 @@ class RowTest:
 def row_test(
     session: SessionState, catalog: Catalog, table: Table, command: str, is_of_new_row: bool = False
 ) -> RowTest | None:
-    """None: no policies apply. Raises the errors of Guard."""
+    """Returns the test of a table's policies for the session's role, or None if no policies apply. Raises the errors of
+    Guard."""
     rights = rights_of(catalog, session.identity.role)
     if not rights.has_policies(table):
         return None
@@ -90,8 +96,8 @@ def row_test(
 
 
 def masking(rights: Rights, table: Table, then: Table | None = None) -> Callable[[Row], Row] | None:
-    """The function that puts HIDDEN into a row; None: the role reads all columns. `then`: the definition that the row
-    has, if it is an earlier one."""
+    """Returns the function that replaces the hidden columns of a row by HIDDEN, or None if the role reads all columns.
+    `then` is the table's definition that the row has, if that is an earlier one."""
     are_hidden = [not rights.may("select", table, column.id) for column in (then or table).columns]
     return (
         None
@@ -122,7 +128,8 @@ def _forwarded(name: str) -> Any:
 
 
 class _SnapshotVerdicts:
-    """At "read committed" a cursor may outlive its snapshot, and the verdicts must not."""
+    """The results of policies for one snapshot. At "read committed" a cursor may outlive its snapshot, and the results
+    must not."""
 
     def __init__(self) -> None:
         self._timestamp = -1
@@ -151,8 +158,8 @@ class GuardedRows(RowTransaction):
             object.__setattr__(self, name, value)
 
     def for_statement(self) -> GuardedRows:
-        """The same rows for a statement that reads or changes many of one table. It runs a policy's subqueries once for
-        all rows with the same values, so use it no longer once another table may have changed."""
+        """Returns the same rows for a statement that reads or changes many rows of one table. They run a policy's
+        subqueries once for all rows with the same values, so stop using them once another table may have changed."""
         return GuardedRows(self.session, self._unguarded, _SnapshotVerdicts())
 
     def for_writer(self, before: GuardedRows | None) -> GuardedRows:
@@ -202,7 +209,7 @@ class GuardedRows(RowTransaction):
     def sees_all(self, table: Table) -> bool:
         return self.rights.sees_all(table)
 
-    def failed(self, table: Table, command: str, row: Sequence[Any], *, is_new: bool = False) -> str | None:
+    def failed(self, table: Table, command: str, row: Sequence[object], *, is_new: bool = False) -> str | None:
         """The message of the policy that a whole row fails."""
         test = row_test(self.session, self.catalog, table, command, is_new)
         if test is None:
@@ -213,7 +220,7 @@ class GuardedRows(RowTransaction):
         return test.failed(self.session, self._unguarded, row, verdicts)
 
     def mask(self, table: Table) -> Callable[[Row], Row] | None:
-        """As masking(). InsufficientPrivilege: the role may read nothing of the table."""
+        """Returns masking() for the table. Raises InsufficientPrivilege if the role may read nothing of the table."""
         if table.id not in self._masks:
             rights = self.rights
             rights.require_use(table)
@@ -222,7 +229,7 @@ class GuardedRows(RowTransaction):
         return self._masks[table.id]
 
     def shown(self, table: Table, row: Row | None, command: str = "select") -> Row | None:
-        """A whole row as the role sees it; None: it is hidden, or is not for `command`."""
+        """Returns a whole row as the role sees it, or None if the policies for `command` hide it."""
         mask = self.mask(table)
         if row is None or self.failed(table, command, row) is not None:
             return None
@@ -249,13 +256,14 @@ class GuardedRows(RowTransaction):
     def delete_ranges(self, ranges: Iterable[tuple[bytes, bytes]]) -> None:
         self._refuse()
 
-    def writer_class(self) -> Callable[..., Any]:
+    def writer_class(self) -> type[GuardedWriter]:
         return GuardedWriter
 
 
 class GuardedWriter(TableWriter):
-    """Takes and gives rows as GuardedRows show them. A change of a row that is there reads it, like an UPDATE with a
-    WHERE: so it takes SELECT, and the new row must be visible. A row that it may not change is left as it is."""
+    """A TableWriter that takes and gives rows as GuardedRows show them. A change of an existing row reads it, like an
+    UPDATE with a WHERE, so it takes SELECT, and the new row must be visible. A row that the role may not change is left
+    as it is."""
 
     def __init__(self, rules: TableRules, rows: GuardedRows, unfinished: Unfinished) -> None:
         self._shared, self._table, self._rights = rows, rules.table, rows.rights
@@ -269,7 +277,8 @@ class GuardedWriter(TableWriter):
 
     @property
     def _guarded(self) -> GuardedRows:
-        """The writers of a nested mutation take turns, and one may have changed what the policies of another read."""
+        """The rows for this writer's turn. The writers of a nested mutation take turns, and one may have changed what
+        the policies of another read."""
         self._own = self._shared.for_writer(self._own)
         return self._own
 
@@ -315,7 +324,8 @@ class GuardedWriter(TableWriter):
         return self._guarded.shown(self._table, self._guarded.unguarded.get(self.layout, row_key), command)
 
     def _checked(self, change: Callable[..., Row | None], *arguments: object) -> Row | None:
-        """The policies are checked for this row alone, not for those that its foreign keys change."""
+        """Calls `change` with the policies checked for this row alone, not for the rows that its foreign keys
+        change."""
         require = partial(self._require, self._guarded)
         set_checks(self, ((None, require),) if self._rights.has_policies(self._table) else ())
         try:
@@ -327,6 +337,6 @@ class GuardedWriter(TableWriter):
             set_checks(self, ())
         return row if row is None or self._mask is None else self._mask(row)
 
-    def _require(self, rows: GuardedRows, command: str, is_new: bool, row: Sequence[Any]) -> None:
+    def _require(self, rows: GuardedRows, command: str, is_new: bool, row: Sequence[object]) -> None:
         if (message := rows.failed(self._table, command, row, is_new=is_new)) is not None:
             raise InsufficientPrivilege(message, table=self._table.name)

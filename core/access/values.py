@@ -10,7 +10,7 @@ a barrier (planning/barriers.py): left in the plan, it would fail only if a row 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
@@ -29,12 +29,13 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.state import SessionState
 
 T = TypeVar("T")
-Row = tuple[Any, ...]
+Row = tuple[object, ...]
 _NO_TABLE = plan.Values((), ((),))
 
 
 class Lifter:
-    """Collects expressions. Each leaves a parameter with a negative index, until numbered() makes room for them."""
+    """Lifts expressions out of a plan. Each leaves a parameter with a negative index, until numbered() gives them the
+    first indexes."""
 
     def __init__(self) -> None:
         self.expressions: list[plan.Expression] = []
@@ -45,8 +46,8 @@ class Lifter:
         return plan.Parameter(expression.type, -1 - self.expressions.index(expression))
 
     def without_settings(self, condition: plan.Expression) -> plan.Expression:
-        """Lifts what depends on the user and the program's own settings alone. A CASE that stays keeps its branches,
-        which it may protect from errors."""
+        """Lifts the parts of a condition that depend only on the user and on the program's own settings. Nothing is
+        lifted out of a CASE that stays, since the CASE may protect its branches from errors."""
 
         def lifted(part: plan.Expression, _is_inside: bool) -> plan.Expression | None:
             if facts(part).traits & CONTEXT and all(map(_is_of_session, walk(part))):
@@ -64,7 +65,7 @@ class Lifter:
         def lifted(part: plan.Expression, _is_inside: bool) -> plan.Expression | None:
             return part if is_safe_operand(part) else self._lifted(part) if is_fixed(part) else None
 
-        def changed(node: Any) -> Any:
+        def changed(node: object) -> object:
             if not isinstance(node, plan.Filter | plan.Join) or node.condition is None:
                 return node
             before = conjuncts(node.condition)
@@ -93,21 +94,21 @@ class Lifter:
         )
 
 
-def _without_select(part: Any) -> Any:
-    """(SELECT auth.uid()) is how PostgreSQL's users have a value computed once."""
-    if (
-        isinstance(part, plan.Subquery)
-        and part.kind is plan.SubqueryKind.SCALAR
-        and isinstance(select := part.plan, plan.Project)
-        and select.input == _NO_TABLE
-        and len(select.items) == 1
-        and (all(map(_is_of_session, walk(value := select.items[0].expression))) and value.type == part.type)
-    ):
-        return value
-    return part
+def _without_select(part: object) -> object:
+    """Returns the value of a subquery such as (SELECT auth.uid()), which reads no table and depends on the session
+    alone, and any other part unchanged. PostgreSQL's users write such subqueries to have a value computed once."""
+    if not isinstance(part, plan.Subquery) or part.kind is not plan.SubqueryKind.SCALAR:
+        return part
+    select = part.plan
+    if not isinstance(select, plan.Project) or select.input != _NO_TABLE or len(select.items) != 1:
+        return part
+    value = select.items[0].expression
+    depends_on_session_alone = all(map(_is_of_session, walk(value)))
+    return value if depends_on_session_alone and value.type == part.type else part
 
 
 def _is_of_session(part: object) -> bool:
+    """Whether the node itself, its arguments aside, has one value for a session's user and settings."""
     match part:
         case plan.Call(operation=Operation.SETTING, arguments=(plan.Literal(value=str() as name), *_)):
             return "." in name  # others may follow the transaction

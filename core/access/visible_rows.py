@@ -36,8 +36,8 @@ COMPARED_ROWS_MAX = 200_000  # visible rows of a table, whose keys are held in m
 
 
 class VisibleRows:
-    """Of one table in one catalog. `rules` is equal for two catalogs that show the same rows. `inputs`: the tables that
-    the policies may read. `watcher` is the feed. Raises the errors of Guard."""
+    """The rows of one table that the policies of one catalog show. `rules` is equal for two catalogs that show the same
+    rows. `inputs`: the tables that the policies may read. `watcher` is the feed. Raises the errors of Guard."""
 
     def __init__(self, session: Session, catalog: Catalog, table: Table, watcher: Watcher) -> None:
         self.catalog, self.table, self._session = catalog, table, session
@@ -63,7 +63,7 @@ class VisibleRows:
         self.rules += (list(catalog.roles()), functions, [catalog.get(number) for number in relations])
 
     def _dependencies(self, query: Guarded[plan.Query]) -> list[Dependency]:
-        """Those of the subqueries."""
+        """Returns the rows on which the subqueries of the policies depend."""
         scanned = [part.table for part in walk(query.statement) if isinstance(part, plan.Scan)]
         scanned.remove(self.table.id)
         whole = [Dependency(table, (), (), None) for table in set(scanned)]
@@ -76,7 +76,7 @@ class VisibleRows:
         return [dependency for dependency in found if dependency.table in scanned]
 
     def _query(self) -> Guarded[plan.Query]:
-        """The keys of the visible rows."""
+        """Returns the query for the keys of the visible rows."""
         applies_policies = self._session.scope.applies_policies
         name = VisibleRows, self.table.id, applies_policies
         query: Guarded[plan.Query] | None = self._rights.cache.get(name)

@@ -31,7 +31,7 @@ UNNAMED = "(a change of keys)"
 
 
 class Backends:
-    """Those of one database in this process."""
+    """The backends of one database in this process."""
 
     def __init__(self) -> None:
         self._mutex = threading.Lock()
@@ -52,7 +52,8 @@ class Backends:
 
 
 class Backend(BackendFields):
-    """Belongs to the thread of its session, except for signal(). Other threads only read its fields."""
+    """One session as other threads see it. It belongs to the thread of its session; other threads may only read its
+    fields and call signal()."""
 
     # A server sets these. Any thread may call `end`, which ends the connection and with it the transaction, and `wake`,
     # which says that `listener` may have more; only a protocol that can tell its client things unasked has `wake`.
@@ -77,16 +78,16 @@ class Backend(BackendFields):
         self.all.add(self)
 
     def connect(self, protocol: str, address: str | None, end: Callable[[PhantomError], object] | None = None) -> None:
-        """Makes it a client's, until close()."""
+        """Marks the backend as that of a client's connection, until close()."""
         self.protocol, self.address, self.end, self.is_connected = protocol, address or "", end, True
 
     def subscribe(self, parent: Backend, language: str, text: str, end: Callable[[PhantomError], object]) -> None:
-        """Makes it the backend of a subscription that the client of `parent` has begun, until close()."""
+        """Marks the backend as that of a subscription which the client of `parent` has begun, until close()."""
         self.connect(parent.protocol, parent.address, end)
         self.subject, self.last = parent.subject, Statement(language, text, Cancellation(), None)
 
     def shared_with(self, session: Watched) -> Backend:
-        """Itself, as the backend of the session in which the client's transaction runs."""
+        """Adds the session in which the client's transaction runs, and returns this backend for it."""
         self._sessions = [self._sessions[0], ref(session)]
         return self
 
@@ -131,7 +132,7 @@ class Backend(BackendFields):
             self.finish(session, statement)
 
     def begin(self, session: Watched, language: str, text: str) -> Statement:
-        """For a frontend that cannot use run(). It must call finish()."""
+        """Begins a statement, for a frontend that cannot use run(). The frontend must call finish()."""
         request = session.within
         session.within = cancellation = request or Cancellation()
         self.statement = statement = Statement(language, text, cancellation, request)
@@ -149,8 +150,8 @@ class Backend(BackendFields):
         self.history.note(statement, session, self)
 
     def repeat(self, session: Watched, count: int, function: Callable[[], T]) -> T:
-        """run() for the further attempts at a call whose commit has met a conflict after its statements had ended.
-        `count`: that field before the first attempt."""
+        """Does run() for the further attempts at a call whose commit has met a conflict after its statements had ended.
+        `count` is the backend's count before the first attempt."""
 
         def marked() -> T:
             assert self.statement is not None
@@ -173,18 +174,19 @@ class Backend(BackendFields):
             self.history.note(statement, session, self)
 
     def note_inner_definition(self, text: str) -> None:
-        """For one that a routine runs; the log must tell whether it has changed rights."""
+        """Records a definition that a routine runs, since the log must tell whether the statement has changed
+        rights."""
         if (statement := self.statement) is not None:
             statement.inner_definitions = statement.inner_definitions or set()
             statement.inner_definitions.add(text[:TEXT_MAX])
 
     def note_rows(self, count: int) -> None:
-        """For a statement whose outcome is not a Result."""
+        """Records the number of rows of a statement whose outcome is not a Result."""
         if self.statement is not None:
             self.statement.rows = count
 
     def note_failure(self, session: Watched, language: str, text: str, code: str) -> None:
-        """For what has failed outside of a statement: a text that cannot be read, a commit."""
+        """Counts a failure outside of a statement, such as a text that cannot be parsed, or a commit."""
         if self.statement is None:
             statement = self.begin(session, language, text)
             statement.error = code
@@ -219,6 +221,6 @@ class Backend(BackendFields):
 
 
 def code_of(error: BaseException) -> str:
-    """What the log says of an error, whose message may quote data."""
+    """Returns the code by which the log names an error. The message is not logged, since it may quote data."""
     error = explained(error)
     return error.code if isinstance(error, PhantomError) and isinstance(error.code, str) else type(error).__name__

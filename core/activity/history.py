@@ -32,7 +32,7 @@ Key = tuple[Source, str]  # and the text
 
 
 class Watched(Protocol):
-    """A session."""
+    """What monitoring needs of a session."""
 
     name: str
     settings: Settings
@@ -48,7 +48,7 @@ class Watched(Protocol):
 
 
 class Origin(Protocol):
-    """Its Backend."""
+    """What the history needs of a session's Backend."""
 
     number: int
     protocol: str
@@ -59,7 +59,8 @@ class Origin(Protocol):
 
 
 class Statement:
-    """`request`: the cancellation that the session had before. `error`: its code."""
+    """One run of a statement. `request`: the cancellation that the session had before. `error`: the code of its
+    error."""
 
     duration_s, rows, error, changes_definitions = 0.0, 0, "", False
     is_repeated = False  # it stands for the attempts after a conflict
@@ -72,7 +73,8 @@ class Statement:
 
 
 class History(HistoryFields):
-    """Any thread may call any method. `slow_s`: a statement that takes so long is logged."""
+    """The statistics of one database's past statements. Any thread may call any method. A statement that takes `slow_s`
+    or longer is logged."""
 
     def __init__(self) -> None:
         self.slow_s = SLOW_S
@@ -109,7 +111,7 @@ class History(HistoryFields):
             _log(statement, session, backend)
 
     def make_room(self) -> None:
-        """Called before a text is added to `_fast`."""
+        """Limits the number of texts of fast statements. Compiled code calls it before it adds one to `_fast`."""
         with self._mutex:
             self._fast_count += 1
             if self._fast_count > FAST_MAX:
@@ -123,7 +125,7 @@ class History(HistoryFields):
             return dict(self._normalized)
 
     def failures(self) -> dict[tuple[str, str], int]:
-        """By language and code, since the start."""
+        """Returns the numbers of failed statements since the start, by language and error code."""
         with self._mutex:
             return dict(self._failures)
 
@@ -142,13 +144,13 @@ class History(HistoryFields):
     def _normalize(self) -> None:
         from phantomdb.core.activity.texts import normalized
 
-        recent, self._recent, known = self._recent, {}, self._normalized
+        recent, self._recent, totals = self._recent, {}, self._normalized
         for (source, text), statistics in recent.items():
-            known.setdefault((source, normalized(source[-1], text)), StatementStatistics()).add(statistics)
-        if len(known) > ENTRIES_MAX:
-            dropped = max(len(known) - ENTRIES_MAX, ENTRIES_MAX // 10)
-            for key in sorted(known, key=lambda key: known[key].total_s)[:dropped]:
-                del known[key]
+            totals.setdefault((source, normalized(source[-1], text)), StatementStatistics()).add(statistics)
+        if len(totals) > ENTRIES_MAX:
+            dropped = max(len(totals) - ENTRIES_MAX, ENTRIES_MAX // 10)
+            for key in sorted(totals, key=lambda key: totals[key].total_s)[:dropped]:
+                del totals[key]
 
 
 def _log(statement: Statement, session: Watched, backend: Origin) -> None:

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 
 class Login(Struct, frozen=True):
-    """Whose something is. `is_user`: of an application's user."""
+    """The user and role to which a session or statement belongs. `is_user`: it is one of an application's users."""
 
     user: str
     role: str
@@ -16,7 +16,7 @@ class Login(Struct, frozen=True):
 
 
 class SessionReport(Struct):
-    """Times are seconds since 1970; 0: there is none."""
+    """One session. Times are seconds since 1970, or 0 if there is none."""
 
     pid: int
     login: Login
@@ -66,7 +66,7 @@ class StatementReport(Struct):
 
 
 class Report(Struct):
-    """`silent`: the nodes that have not answered."""
+    """The sessions, locks and statements of one or more nodes. `silent`: the nodes that have not answered."""
 
     sessions: list[SessionReport] = []
     locks: list[LockReport] = []

@@ -42,19 +42,21 @@ def report(engine: QueryEngine, *, of_statements: bool) -> Report:
 
 
 def signal(engine: QueryEngine, pid: int, *, ends: bool) -> bool:
-    """Whether this node has such a session."""
+    """Signals the session `pid`, and returns whether this node has it."""
     if (backend := engine.shared(Backends).get(pid)) is not None:
         backend.signal(ends=ends)
     return backend is not None
 
 
 def _session(backend: Backend) -> SessionReport | None:
-    """None: it has no client, does nothing and holds nothing, and may only be waiting for the garbage collector."""
+    """Returns the report of a session, or None if it has no client, does nothing and holds nothing. Such a session may
+    only be waiting for the garbage collector."""
     sessions, running, last = backend.sessions, backend.statement, backend.last
     is_inside = any(session.in_transaction and not session.transaction_state.has_ended for session in sessions)
     if not sessions or not (backend.is_connected or running or is_inside or sessions[0].advisory_holder.holds_any):
         return None
-    session, state = sessions[0], "active" if running else "idle in transaction" if is_inside else "idle"
+    session = sessions[0]
+    state = "active" if running else "idle in transaction" if is_inside else "idle"
     if not running and any(one.transaction_state.is_failed for one in sessions):
         state += " (aborted)"
     found = SessionReport(
@@ -78,7 +80,7 @@ def _session(backend: Backend) -> SessionReport | None:
 
 
 def _locks(engine: QueryEngine) -> list[LockReport]:
-    """Those who wait for a lock follow its holders, in the order of their turns."""
+    """Returns this node's locks. The waiters for a lock follow its holders, in the order of their turns."""
     if not (entries := engine.store.term.locks.listed()):
         return []
     catalog, found = engine.tables.catalogs.as_of(0), []

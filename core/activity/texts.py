@@ -51,12 +51,12 @@ def normalized(language: str, text: str) -> str:
 
 
 def query_id(text: str) -> int:
-    """Of a normalized text; the same on every node."""
+    """Returns the id of a normalized text, which is the same on every node."""
     return mmh3.hash64(text.encode())[0]
 
 
 def printable(text: str) -> str:
-    """A refused statement may have characters that no text value can."""
+    """Replaces the characters that no text value can hold, and that a refused statement may have."""
     return text.encode(errors="replace").decode().replace("\0", "?")
 
 
@@ -65,5 +65,5 @@ def changes_rights(text: str) -> bool:
 
 
 def trace_id(trace_parent: str) -> str:
-    """Of that header; empty if it has another form."""
+    """Returns the trace id in a `traceparent` header, or an empty text if the header is malformed."""
     return found[1] if (found := _TRACE_PARENT.match(trace_parent)) else ""

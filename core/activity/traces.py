@@ -18,7 +18,7 @@ _FIRST_WORD = re.compile(r"[\w.-]+")
 
 
 class Spans:
-    """`provider` None: the program's global one."""
+    """Makes a span of each statement. If `provider` is None, the program's global one is used."""
 
     def __init__(self, provider: trace.TracerProvider | None) -> None:
         self._tracer = trace.get_tracer("phantomdb", __version__, provider)

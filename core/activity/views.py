@@ -31,7 +31,8 @@ LOOK_S = 0.05  # between two looks whether a terminated session has let go
 
 
 class Viewer:
-    """For one statement of `session`. Its pictures of sessions and locks all show the same moment."""
+    """Shows the activity to one statement of `session`. All that the statement sees of sessions and locks comes from
+    one report."""
 
     def __init__(self, session: SessionState, catalog: Catalog) -> None:
         self._session, self._catalog, self._nodes = session, catalog, session.backend.all.nodes
@@ -56,7 +57,7 @@ class Viewer:
         return report
 
     def _now(self) -> Report:
-        """Routines get a new one each time, since they may be waiting for a change."""
+        """Returns the statement's report. A routine gets a new one each time, since it may be waiting for a change."""
         if self._statement is None or self._session.call_stack.depth:
             return self._ask()
         if self._statement.report is None:
@@ -64,7 +65,8 @@ class Viewer:
         return self._statement.report
 
     def _owns(self, login: Login) -> bool:
-        """The users of an application share a role, but not their statements."""
+        """Whether a session or statement is the viewer's own. The users of an application share a role, but not their
+        statements."""
         session = self._session
         return self._is_admin or (
             not login.is_user
@@ -86,7 +88,7 @@ class Viewer:
         return None if database is None else oid(database.id)
 
     def _database_of(self, relation: int) -> int | None:
-        """None: this session does not see the relation."""
+        """Returns the oid of a relation's database, or None if this session does not see the relation."""
         schema = self._catalog.get(getattr(self._catalog.get(relation), "schema", 0))
         return oid(schema.database) if isinstance(schema, Schema) else None
 
@@ -95,7 +97,7 @@ class Viewer:
         return role_oids(self._catalog)
 
     def _role(self, login: Login) -> int | None:
-        """A key has no row in pg_roles, so its role stands for it."""
+        """Returns the oid of a login's role. An API key has no row in pg_roles, so its role stands for it."""
         return self._role_oids.get(login.role)
 
     # ---------------------------------------------------------------- tables
@@ -117,21 +119,19 @@ class Viewer:
                 "node": one.node or None,
             }
             if self._sees(one.login):
-                wait = (
-                    ("Lock", waits[one.pid])
-                    if one.pid in waits
-                    else (None, None)
-                    if one.state == "active"
-                    else ("Client", "ClientRead")
-                )
+                wait: tuple[str | None, str | None] = (None, None)
+                if one.pid in waits:
+                    wait = "Lock", waits[one.pid]
+                elif one.state != "active":
+                    wait = "Client", "ClientRead"
                 row |= {
                     "client_addr": one.address or None,
-                    "backend_start": _moment(one.started_s),
-                    "xact_start": _moment(one.transaction_started_s),
+                    "backend_start": _datetime_of(one.started_s),
+                    "xact_start": _datetime_of(one.transaction_started_s),
                     "state": one.state,
                     "query": one.text,
-                    "query_start": _moment(one.statement_started_s),
-                    "state_change": _moment(one.changed_s),
+                    "query_start": _datetime_of(one.statement_started_s),
+                    "state_change": _datetime_of(one.changed_s),
                     "query_id": texts.query_id(texts.normalized(one.language, one.text)) if one.text else None,
                     "wait_event_type": wait[0],
                     "wait_event": wait[1],
@@ -188,7 +188,7 @@ class Viewer:
     # ---------------------------------------------------------------- functions
 
     def blocking(self, pid: int) -> list[int]:
-        """Those who hold the lock that `pid` waits for, or wait for it before it."""
+        """Returns the sessions that hold the lock for which `pid` waits, or that are ahead of it in the queue."""
         locks = self._now().locks
         place = next((place for place, lock in enumerate(locks) if lock.pid == pid and not lock.is_granted), None)
         if place is None:
@@ -204,8 +204,8 @@ class Viewer:
         )
 
     def signal(self, pid: int, *, ends: bool, timeout_ms: int = 0) -> bool:
-        """Whether there is such a session; with `timeout_ms`, whether it has let go by then. May raise
-        InsufficientPrivilege."""
+        """Cancels or terminates a session, and returns whether it exists; with `timeout_ms`, whether it has become idle
+        and released its locks by then. May raise InsufficientPrivilege."""
         session = self._session
         if timeout_ms < 0:
             raise InvalidParameterValue('"timeout" must not be negative')
@@ -255,5 +255,5 @@ def _is_busy(report: Report, pid: int) -> bool:
     )
 
 
-def _moment(seconds: float) -> datetime | None:
+def _datetime_of(seconds: float) -> datetime | None:
     return datetime.fromtimestamp(seconds, UTC) if seconds else None

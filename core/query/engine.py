@@ -44,13 +44,13 @@ T = TypeVar("T")
 class _Part(Generic[T]):
     """A lazy attribute: it is created, and its module imported, on first access. After that it is a plain attribute."""
 
-    def __init__(self, make: Callable[[Any], T]) -> None:
+    def __init__(self, make: Callable[[QueryEngine], T]) -> None:
         self._make = make
 
     def __set_name__(self, owner: type, name: str) -> None:
         self._name = name
 
-    def __get__(self, engine: Any, owner: type) -> T:
+    def __get__(self, engine: QueryEngine, owner: type) -> T:
         with engine.parts_lock:
             if self._name not in vars(engine):
                 setattr(engine, self._name, self._make(engine))
@@ -59,7 +59,7 @@ class _Part(Generic[T]):
 
 
 class QueryEngine:
-    """Created on first use; all threads may share it."""
+    """What all sessions of a database share. It is created on first use, and all threads may use it."""
 
     def __init__(
         self, store: LocalStore, shortcuts: Shortcuts, open_session: Callable[[str], CallingSession] | None = None
@@ -72,7 +72,7 @@ class QueryEngine:
         self.functions: ProgramFunctions | None = None  # python_functions/registration.py sets it
         self.frames: dict[str, Any] = {}  # of Database.register()
         self._mutex = threading.Lock()
-        self._shared: dict[Any, Any] = {}
+        self._shared: dict[object, Any] = {}
         self._vector: VectorExecutor | None = None
         self._temporary: TemporaryFolder | None = None  # where statements spill
         if needs_upkeep(store.engine):
@@ -82,7 +82,8 @@ class QueryEngine:
 
     @_Part
     def copies(self) -> ColumnCopies:
-        """Starts with the first scan of the vector executor, or at once if there are copies to keep valid."""
+        """The column copies. They start with the first scan of the vector executor, or at once if there are copies to
+        keep valid."""
         from phantomdb.core.query.copies.keeper import ColumnCopies
 
         return ColumnCopies(self)
@@ -107,7 +108,8 @@ class QueryEngine:
 
     @_Part
     def upkeep(self) -> Upkeep:
-        """Starts with this process's first definition, or at once if the database has work pending."""
+        """The background work on tables. It starts with this process's first definition, or at once if the database has
+        work pending."""
         from phantomdb.core.tables.upkeep import Upkeep
 
         return Upkeep(self.tables, self.background_context)
@@ -118,7 +120,8 @@ class QueryEngine:
         return self.store.allowed_format() < FORMAT_OF_TYPES
 
     def may_have_outdated_keys(self) -> bool:
-        """Whether some key is more than plain values in order. Most databases thus load nothing to find out."""
+        """Whether some key is more than plain values in order, and so may have an outdated format. This test spares
+        most databases the import of the modules that find out."""
         try:
             tables = [item for item in self.tables.catalogs.as_of(0).objects.values() if isinstance(item, Table)]
         except PhantomError:  # the first statement reports it
@@ -139,7 +142,8 @@ class QueryEngine:
         return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0), caller, table)
 
     def background_context(self, table: int = 0) -> StatementContext:
-        """For computing the expressions of indexes without a session; those of a `table` as its owner."""
+        """Returns the context for computing the expressions of indexes without a session. Those of a `table` are
+        computed as its owner."""
         catalog = self.tables.catalogs.as_of(0)
         if isinstance(owned := catalog.get(table), Table) and owned.owned_by:
             return StatementContext(
@@ -161,7 +165,7 @@ class QueryEngine:
         """One of the lazy parts above; None if it has not been created."""
         return vars(self).get(part)
 
-    def shared(self, kind: Callable[..., T], *arguments: Any) -> T:
+    def shared(self, kind: Callable[..., T], *arguments: object) -> T:
         """An object that all sessions of this database share, such as a cache: one of each kind, created on first
         use."""
         instance = self._shared.get(kind)

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
-from phantomdb.core.query.query_executor import QueryExecutor, Row
-from phantomdb.core.query.result import Result
+from phantomdb.core.query.query_executor import QueryExecutor
+from phantomdb.core.query.result import Result, Row
 from phantomdb.core.query.sessions.earlier_view import StatementStart, each_since
 
 if TYPE_CHECKING:
@@ -27,7 +27,9 @@ if TYPE_CHECKING:
 class Executor(QueryExecutor):
     """Runs the statements of one session."""
 
-    def execute(self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result:
+    def execute(
+        self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[object], tag: str
+    ) -> Result:
         if isinstance(statement, plan.Query):
             query, attempt = statement, partial(self.query, statement, rows, parameters, tag)
         else:
@@ -52,12 +54,12 @@ class Executor(QueryExecutor):
         return statement if isinstance(statement, plan.Query) else self.prepared.derived(statement, _as_it_runs)
 
     def _change_by_query(
-        self, change: plan.Change, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]
+        self, change: plan.Change, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]
     ) -> Result:
         changed, types = self.rows_of(query, rows, parameters), tuple([column.type for column in query.columns])
         return Result(query.names, types, changed if types else None, None, type(change).__name__.upper(), len(changed))
 
-    def execute_many(self, statement: plan.Change, rows: RowTransaction, parameters: Sequence[Sequence[Any]]) -> int:
+    def execute_many(self, statement: plan.Change, rows: RowTransaction, parameters: Sequence[Sequence[object]]) -> int:
         """Runs the change for each row of parameters; returns the total number of changed rows."""
         is_plain = self.as_it_runs(statement) is statement
         if not is_plain or not (program := self.program(statement, rows.catalog)).takes_many:
@@ -77,7 +79,7 @@ class Executor(QueryExecutor):
         self,
         program: ChangeProgram,
         rows: RowTransaction,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         source: list[Row] | None = None,
         unfinished: Unfinished | None = None,
         readers: Sequence[ReadSubquery] | None = None,

@@ -1,7 +1,7 @@
 """Builds outdated indexes and primary keys again (core/indexes/formats.py).
 
 A database does so before its first statement, and a cluster's leader once the upgrade is finalized. Each key has a
-transaction of its own, so the work may end at any moment. An index that enforces nothing is built in the background if
+transaction of its own, so the work may end at any time. An index that enforces nothing is built in the background if
 its table is large. A key that cannot be built, such as a unique one whose values are now duplicates, stays as it is:
 the log and stats() name it, and REINDEX or the next opening tries again.
 """

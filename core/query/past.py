@@ -1,9 +1,9 @@
-"""AS OF SYSTEM TIME: which moment a value names, and a transaction that reads it."""
+"""AS OF SYSTEM TIME: which timestamp a value names, and a transaction that reads it."""
 
 from __future__ import annotations
 
 import datetime
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors.statements import InvalidParameterValue, QueryError
@@ -19,17 +19,18 @@ def begin_at(store: LocalStore, timestamp: int) -> TransactionCore:
     return TransactionCore(store.engine, False, timestamp, 1 << 20)
 
 
-def past_timestamp(value: Any, now: datetime.datetime, store: LocalStore) -> int:
-    """moment_of(), for reading. May raise ClockWasAhead."""
-    timestamp = moment_of(value, now)
+def past_timestamp(value: object, now: datetime.datetime, store: LocalStore) -> int:
+    """Does timestamp_from() for a statement that is about to read. Raises ClockWasAhead if the time cannot be
+    trusted."""
+    timestamp = timestamp_from(value, now)
     if not isinstance(value, int) and not (isinstance(value, str) and value.strip().isdigit()):
         store.check_moment(timestamp)
     return timestamp
 
 
-def moment_of(value: Any, now: datetime.datetime) -> int:
-    """The commit timestamp for an AS OF SYSTEM TIME value: a timestamp, a moment, or a time ago ('-10s', an
-    interval)."""
+def timestamp_from(value: object, now: datetime.datetime) -> int:
+    """Returns the commit timestamp for a value of AS OF SYSTEM TIME: a commit timestamp, a date and time, or a time ago
+    ('-10s', an interval)."""
     if isinstance(value, str):
         text = value.strip()
         if text.isdigit():

@@ -33,7 +33,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import LOCKS, MODIFIES, RECORD, ROUTINE, SUBQUERY, facts, has_guarded_subquery
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.result import TO_STORE, Result, RowStream, result_of
+from phantomdb.core.query.result import TO_STORE, Result, Row, RowStream, result_of
 from phantomdb.core.query.sessions.earlier_view import StatementStart, since
 from phantomdb.core.support.budgets import charged_to, current_budget
 
@@ -42,18 +42,18 @@ if TYPE_CHECKING:
     from phantomdb.core.query.rows.executor import RowPlan
     from phantomdb.core.query.rows.parts import NodeSummary
     from phantomdb.core.query.sessions.state import SessionState
+    from phantomdb.core.query.vector.profiles import VectorProfile
     from phantomdb.core.query.vector.results import VectorResult
     from phantomdb.core.query.vector.sources import TransactionSource, Way
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
-Row = tuple[Any, ...]
 _OWN_LIMITS = (NumericValueOutOfRange, DatetimeOutOfRange, FeatureNotSupported, ProgramLimitExceeded)
 
 
 def _may_be_needless(error: PhantomError, query: plan.Query) -> bool:
-    """DuckDB computes a subquery for all rows, also for those that CASE or another condition keeps from it. So only the
-    row executor can tell whether an error about values is the query's."""
+    """Whether the row executor might not have raised this error. DuckDB computes a subquery for all rows, also for
+    those that CASE or another condition keeps from it, so an error about values need not be the query's."""
     is_about_values = isinstance(error, QueryError) and error.sqlstate.startswith(("21", "22"))
     return is_about_values and bool(facts(query.plan).traits & SUBQUERY)
 
@@ -64,13 +64,13 @@ class Profile(Struct, frozen=True):
     query: plan.Query
     row_count: int
     summary: NodeSummary | None
-    vector: dict[str, Any] | None
+    vector: VectorProfile | None
     ways: Sequence[Way] = ()  # of the vector executor's scans
 
     @property
     def vector_rows(self) -> int:
         """Rows of the topmost of DuckDB's operators that counts them."""
-        waiting = list((self.vector or {}).get("operator", ()))
+        waiting = [] if self.vector is None else list(self.vector["operator"])
         while waiting:
             item = waiting.pop(0)
             if item["type"] not in ("RESULT_COLLECTOR", "EXPLAIN_ANALYZE"):
@@ -80,8 +80,8 @@ class Profile(Struct, frozen=True):
 
 
 def is_handed_back(error: PhantomError) -> bool:
-    """Whether an error of the vector executor may be its own, so that the row executor must decide. DuckDB's numbers
-    and moments have other ranges than ours, in intermediate results too."""
+    """Whether an error may come from the limits of the vector executor, so that the row executor must decide. DuckDB's
+    numbers and timestamps have other ranges than ours, in intermediate results too."""
     is_internal = type(error) is PhantomError
     return is_internal or isinstance(error, _OWN_LIMITS)
 
@@ -93,7 +93,9 @@ class QueryExecutor:
         self.session, self.prepared = session, prepared
         self.profiles: list[Profile] | None = None  # collects profiles, unless it is None
 
-    def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
+    def query(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"
+    ) -> Result:
         """Runs a query. Pass the same `query` object each time: plans are cached by identity. The source of a
         change has the `tag` TO_STORE."""
         prepared = self.prepared.of(query, rows.catalog)
@@ -104,16 +106,20 @@ class QueryExecutor:
             else result
         )
 
-    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
+    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
         """All rows of a query, read before the first change is made."""
         result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, TO_STORE)
         return result if isinstance(result, list) else result.fetchall()
 
     def consumed(
-        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], consume: Callable[[Iterable[Row]], T]
+        self,
+        query: plan.Query,
+        rows: RowTransaction,
+        parameters: Sequence[object],
+        consume: Callable[[Iterable[Row]], T],
     ) -> T:
-        """consume(rows_of()), if possible without a list of the rows. It is for a query of stored records, from which
-        the row executor never retreats. `consume` may change rows, and must not return None."""
+        """Returns consume(rows_of()), if possible without a list of the rows. The query must be one of stored records,
+        on which the row executor never gives up. `consume` may change rows, and must not return None."""
         if self.session.settings.only_executor is None and self.profiles is None:
             check = None if self.session.cancellation is None else self.session.cancellation.check
             result: T | None = self.prepared.of(query, rows.catalog).rows(
@@ -124,7 +130,7 @@ class QueryExecutor:
         return consume(self.rows_of(query, rows, parameters))
 
     def _run(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], tag: str
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], tag: str
     ) -> list[Row] | Result:
         result = self._by_rows(prepared, rows, parameters, is_stored=tag == TO_STORE)
         if result is not None:
@@ -137,7 +143,7 @@ class QueryExecutor:
             return self._taken_back(prepared, rows, parameters, reason)
 
     def _taken_back(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], reason: PhantomError
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], reason: PhantomError
     ) -> list[Row]:
         """Runs a query in the row executor after the vector executor has failed. Raises `reason` if that is the answer,
         or if the row executor cannot run the query."""
@@ -165,7 +171,7 @@ class QueryExecutor:
         return not self.session.settings.only_executor and caller is not None and caller[1] is rows.unguarded
 
     def _within_budget(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], reason: MemoryBudgetExceeded
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], reason: MemoryBudgetExceeded
     ) -> list[Row]:
         """Runs the query in the row executor, if the `reason` is that DuckDB might need too much memory."""
         from phantomdb.core.query.vector.bounds import Outgrown, OutOfBounds
@@ -183,7 +189,7 @@ class QueryExecutor:
         return self._to_the_end(row_plan, rows, parameters)
 
     def _to_the_end(
-        self, row_plan: RowPlan, rows: RowTransaction, parameters: Sequence[Any], *, is_profiled: bool = False
+        self, row_plan: RowPlan, rows: RowTransaction, parameters: Sequence[object], *, is_profiled: bool = False
     ) -> list[Row]:
         """Runs a plan of the row executor, however many rows it reads."""
         check = None if self.session.cancellation is None else self.session.cancellation.check
@@ -193,10 +199,10 @@ class QueryExecutor:
         return result
 
     def _by_rows(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], *, is_stored: bool = False
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool = False
     ) -> list[Row] | None:
-        """Runs the query in the row executor; None: use the vector executor. FeatureNotSupported: the session allows
-        only the row executor, which cannot run it."""
+        """Runs the query in the row executor; None: use the vector executor. Raises FeatureNotSupported if the session
+        allows only the row executor, which cannot run it."""
         if prepared.writes_beside_calls and self.session.call_stack.statement_start is None:
             run = partial(self._by_rows, prepared, rows, parameters, is_stored=is_stored)
             return since(self.session.call_stack, StatementStart.of(rows), run)
@@ -221,11 +227,11 @@ class QueryExecutor:
         prepared: PreparedQuery,
         row_plan: RowPlan,
         rows: RowTransaction,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         *,
         may_give_up: bool,
     ) -> list[Row] | None:
-        """None: it has read too many rows."""
+        """Runs a plan of the row executor. Returns None if it has read too many rows."""
         check = None if self.session.cancellation is None else self.session.cancellation.check
         try:
             found: list[Row] = row_plan.run(
@@ -256,14 +262,16 @@ class QueryExecutor:
         self.profiles.append(measured)
         return measured.vector_rows
 
-    def by_keys(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
+    def by_keys(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
         """The rows of a query over RowsByKey, from the row executor however many there are."""
         row_plan = self.prepared.of(query, rows.catalog).row_plan(is_forced=True)
         if row_plan is None:
             raise FeatureNotSupported("this query is not for the row executor")
         return self._to_the_end(row_plan, rows, parameters)
 
-    def vector(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
+    def vector(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"
+    ) -> Result:
         """Runs a query in the vector executor, whatever its size."""
         batches = self._batches(query, rows, parameters, is_streamed=False)
         return Result(query.names, tuple([column.type for column in query.columns]), None, batches, tag)
@@ -271,7 +279,8 @@ class QueryExecutor:
     def _batches(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], *, is_streamed: bool
     ) -> VectorResult:
-        """For a request with a budget, bounds stand in for it: DuckDB and the copies of tables are shared by all."""
+        """Starts the query in the vector executor. A request's budget of memory becomes bounds, since DuckDB and the
+        copies of tables are shared by all requests."""
         bounds = None
         if (budget := current_budget()) is not None:
             from phantomdb.core.query.vector.bounds import bounds_of
@@ -288,22 +297,23 @@ class QueryExecutor:
             )
 
     def _for_threads(self, query: plan.Query, rows: RowTransaction) -> AbstractContextManager[None]:
-        """The vector executor calls users' functions in its own threads, which cannot use the transaction.
-        FeatureNotSupported: they would miss what it has written."""
+        """Returns the context in which the vector executor calls user-defined functions. It calls them in its own
+        threads, which cannot use the transaction. Raises FeatureNotSupported if they would miss what the transaction
+        has written."""
         if not facts(query.plan).traits & ROUTINE or not any(map(plan.called_routine, walk(query.plan))):
             return nullcontext()
         if rows.transaction.core.write_count:
             raise FeatureNotSupported("this query cannot call a user's function in a transaction that has written")
         return context.use(replace(context.current(), routines=self.session.engine.detached_routines(self.session)))
 
-    def _tables(self, rows: RowTransaction, parameters: Sequence[Any]) -> TransactionSource:
+    def _tables(self, rows: RowTransaction, parameters: Sequence[object]) -> TransactionSource:
         """The tables that the vector executor may scan."""
         from phantomdb.core.query.vector.sources import TransactionSource
 
         return TransactionSource(self.prepared, rows, self.session.name, parameters)
 
     def stream(
-        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], use: Callable[[RowStream], T]
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], use: Callable[[RowStream], T]
     ) -> T:
         """Calls `use` with the rows, which the vector executor computes as `use` asks for them."""
         prepared = self.prepared.of(query, rows.catalog)
@@ -322,7 +332,7 @@ class QueryExecutor:
         finally:
             batches.close()
 
-    def _rehearsed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> VectorResult:
+    def _rehearsed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> VectorResult:
         """A stream that will not be handed back after its first rows. If the result is long, the columns in which that
         could happen are computed once before."""
         from phantomdb.core.query.vector.rehearsal import BUFFERED_BYTES, rehearsal_of

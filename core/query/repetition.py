@@ -86,7 +86,7 @@ class Repetition:
             self._transaction.holder.unlock(self._dropped_locks)
 
     def drop(self) -> None:
-        """Called between two attempts."""
+        """Drops an attempt: the cursors return to where they were, and its locks are kept until the statement ends."""
         self.count += 1
         self._session.cursors = {name: cursor for name, cursor, _ in self._cursors}
         for _, cursor, position in self._cursors:

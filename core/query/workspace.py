@@ -46,7 +46,7 @@ class Workspace(Struct, frozen=True):
         limit: int = 0,
     ) -> Iterator[T]:
         """A stable sort of the items by `key`; with a `limit`, only the first ones. The results have been packed and
-        unpacked, which must not change their keys. OutOfQueryMemory: `file_bytes` is too small."""
+        unpacked, which must not change their keys. Raises OutOfQueryMemory if `file_bytes` is too small."""
         if 0 < limit <= FEW_ROWS:
             return map(unpack, map(pack, heapq.nsmallest(limit, items, key)))
         return itertools.islice(self._sorted(items, key, pack, unpack), limit or None)
@@ -54,7 +54,7 @@ class Workspace(Struct, frozen=True):
     def _sorted(
         self, items: Iterable[T], key: Callable[[T], Any], pack: Callable[[T], bytes], unpack: Callable[[bytes], T]
     ) -> Iterator[T]:
-        rows: list[tuple[Any, bytes]] = []
+        rows: list[tuple[object, bytes]] = []
         runs: list[Iterator[T]] = []
         file: TemporaryRows | None = None
         size = 0
@@ -70,7 +70,7 @@ class Workspace(Struct, frozen=True):
         yield from heapq.merge(*runs, last, key=key) if runs else last
 
 
-def _in_order(rows: list[tuple[Any, bytes]]) -> Iterator[bytes]:
+def _in_order(rows: list[tuple[object, bytes]]) -> Iterator[bytes]:
     """Yields the rows in key order, removing each from the list to free its memory."""
     rows.sort(key=itemgetter(0))
     rows.reverse()

@@ -1,7 +1,7 @@
 """The operators around a ranked scan: one tells it when to stop, and one replaces it under a narrow condition."""
 
 from collections.abc import Callable, Iterable
-from typing import Any, final
+from typing import final
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.rows.row_operators import Operator
@@ -18,7 +18,7 @@ class BestRows(Operator):
         rank: int,
         worst: int,
         bounds: Iterable[RowExpression],
-        number: Callable[[Any, bool], int | None],
+        number: Callable[[int | None, bool], int | None],
         keeps_ties: bool,
     ) -> None: ...
 

@@ -15,7 +15,7 @@ class CommonRows:
         step: Operator,
         outputs: Iterable[int],
         latest: CommonRows,
-        functions: list[Callable[[Any], Any] | None] | None,
+        functions: list[Callable[[Any], object] | None] | None,
     ) -> None:
         """Makes the query recursive: `step` runs over the `latest` rows until it gives no new ones. `functions`: for
         UNION, the key function of each column."""

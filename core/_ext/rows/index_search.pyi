@@ -1,7 +1,7 @@
 """Searches of index methods: the reader of entries, and the operator that reads their rows."""
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, final
+from typing import final
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.rows.row_operators import Operator
@@ -55,11 +55,11 @@ class Searcher:
         scan: Callable[..., object],
         keys: object,
         parts: object,
-        search_class: type[tuple[Any, Any]],
+        search_class: type[tuple[object, object]],
         arguments: Iterable[tuple[object, Iterable[RowExpression]]],
         all_rows: tuple[bytes, bytes, int],
     ) -> None: ...
-    def __call__(self, reader: EntryReader, frame: list[Any]) -> Iterable[bytes]: ...
+    def __call__(self, reader: EntryReader, frame: list[object]) -> Iterable[bytes]: ...
 
 @final
 class SearchRead(Operator):
@@ -68,7 +68,7 @@ class SearchRead(Operator):
     def __init__(
         self,
         reader: RowReader,
-        search: Callable[[EntryReader, list[Any]], Iterable[bytes]],
+        search: Callable[[EntryReader, list[object]], Iterable[bytes]],
         tests: Iterable[RowExpression],
         base: int,
     ) -> None: ...

@@ -1,13 +1,15 @@
 """The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, TypeAlias
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.row_operators import RowProgram
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.query.rows.executor import RowPlan
 from phantomdb.core.tables.rows import RowTransaction
+
+_Consume: TypeAlias = Callable[[Iterable[tuple[Any, ...]]], object]  # takes the rows while they are computed
 
 class PlanRun:
     """The runs of a RowPlan, whose `_program()` makes another program when none is idle."""
@@ -21,13 +23,13 @@ class PlanRun:
     def run(
         self,
         core: TransactionCore | None,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         rows: RowTransaction | None = None,
         version: bytes | None = None,
         check: Callable[[], object] | None = None,
         is_profiled: bool = False,
         may_give_up: bool = True,
-        consume: Callable[[Iterable[Any]], Any] | None = None,
+        consume: _Consume | None = None,
     ) -> Any:
         """The rows as a list, or STALE as from RowReader. `core`: an open transaction; None: read the latest commit.
         TooManyRows: the run gave up, if it `may_give_up`. `consume`: see RowProgram.run()."""
@@ -46,19 +48,19 @@ class PreparedRun:
     def rows(
         self,
         core: TransactionCore | None,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         rows: RowTransaction | None = None,
         version: bytes | None = None,
         check: Callable[[], object] | None = None,
-        consume: Callable[[Iterable[Any]], Any] | None = None,
+        consume: _Consume | None = None,
     ) -> Any:
         """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""
     def few_rows(
         self,
         core: TransactionCore,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         most_cost: float,
-        consume: Callable[[Iterable[Any]], Any] | None = None,
+        consume: _Consume | None = None,
     ) -> Any:
         """rows(), but None if the plan costs more than that."""
 
@@ -69,7 +71,7 @@ class BriefRun:
     def rows(
         self,
         core: TransactionCore | None,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         rows: RowTransaction | None = None,
         version: bytes | None = None,
     ) -> Any:

@@ -15,24 +15,24 @@ class Invoker:
     def __init__(
         self,
         context: StatementContext,
-        function: Callable[..., Any],
+        function: Callable[..., object],
         takes_null: Iterable[bool],
-        converters: Iterable[Callable[[Any], Any] | None],
+        converters: Iterable[Callable[[Any], object] | None],
         plain: type | None,
-        convert: Callable[[Any], Any] | None,
+        convert: Callable[[Any], object] | None,
         translate: Callable[[Exception], Exception],
     ) -> None: ...
     @property
     def count(self) -> int:
         """Of the calls so far, including those that a NULL has skipped."""
 
-    def __call__(self, *arguments: Any) -> Any: ...
-    def of_lists(self, columns: Sequence[list[Any]]) -> list[Any]: ...
+    def __call__(self, *arguments: object) -> object: ...
+    def of_lists(self, columns: Sequence[Sequence[object]]) -> list[object]: ...
 
 @final
 class RunCall(RowExpression):
     """`make_invoker()` gives the Invoker for the running statement. It lasts in `kept` until the run ends."""
 
     def __init__(
-        self, make_invoker: Callable[[], Invoker], arguments: Iterable[RowExpression], kept: dict[Any, Any]
+        self, make_invoker: Callable[[], Invoker], arguments: Iterable[RowExpression], kept: dict[object, Invoker]
     ) -> None: ...

@@ -39,7 +39,7 @@ class ResultCursor:
     @property
     def description(self) -> list[tuple[str, Type, None, None, int | None, int | None, None]] | None:
         """(name, type, None, None, precision, scale, None) of each column; None for a statement without rows."""
-    def execute(self, operation: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Self:
+    def execute(self, operation: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Self:
         """Runs a statement and returns the cursor. Raises the errors of PEP 249."""
     def fetchall(self) -> list[tuple[Any, ...]]:
         """The rows that are left."""

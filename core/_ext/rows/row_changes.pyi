@@ -45,7 +45,7 @@ class RowChange:
         core: TransactionCore,
         rows: RowTransaction | None,
         source: Iterable[_Row],
-        tail: Sequence[Any],
+        tail: Sequence[object],
         is_raw: bool,
         routines: Routines | None,
     ) -> int | list[_Row]:

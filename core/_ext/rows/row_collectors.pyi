@@ -15,7 +15,7 @@ GREATEST: Final[int]
 GATHER: Final[int]  # finish(list of values)
 CALL: Final[int]  # state = make(); state.add(*values) for each row; state.result()
 
-_Compared = Callable[[Any], Any] | None  # what to compare a value by, None for itself
+_Compared = Callable[[Any], object] | None  # what to compare a value by, None for itself
 
 class Collector(Operator):
     """Buffers all its rows before it returns the first, each as a tuple of the values at the positions `saved`."""
@@ -35,7 +35,7 @@ class WindowRows(Collector):
         self,
         source: Operator,
         expressions: Iterable[RowExpression],
-        compute: Callable[[list[tuple[Any, ...]]], list[tuple[int, tuple[Any, ...]]]],
+        compute: Callable[[list[tuple[Any, ...]]], list[tuple[int, tuple[object, ...]]]],
         saved: Iterable[int],
         positions: Iterable[int],
     ) -> None: ...
@@ -52,7 +52,7 @@ class Folding:
         arguments: Iterable[RowExpression],
         condition: RowExpression | None,
         distinct: _Compared,
-        finish: Any,
+        finish: Callable[..., object] | None,
     ) -> None: ...
 
 class AggregateRows(Collector):

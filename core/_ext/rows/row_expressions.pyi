@@ -1,16 +1,18 @@
 """Expressions over a row as trees of small objects: `expression(row)`."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Self
+from typing import Any, Self, TypeAlias
 
-_Evaluator = Callable[[Any], Any]  # a RowExpression, or any function of a row
+_Operator: TypeAlias = Callable[[Any, Any], object]  # a binary function of core/functions
+
+_Evaluator = Callable[[Any], object]  # a RowExpression, or any function of a row
 
 class RowExpression:
     """An expression that yields a value for each row."""
 
-    def __call__(self, row: Sequence[Any]) -> Any: ...
+    def __call__(self, row: Sequence[object]) -> Any: ...
 
-def computed_rows(rows: Iterable[Any], expressions: tuple[RowExpression, ...]) -> list[tuple[Any, ...]]:
+def computed_rows(rows: Iterable[Sequence[object]], expressions: tuple[RowExpression, ...]) -> list[tuple[Any, ...]]:
     """A list with a tuple of the expressions' values for each row."""
 
 class RowFunction(RowExpression):
@@ -24,14 +26,14 @@ class ColumnValue(RowExpression):
     position: int
     def __init__(self, position: int) -> None: ...
 
-def only_item(position: int, values: Sequence[Any]) -> tuple[Any]:
+def only_item(position: int, values: Sequence[object]) -> tuple[Any]:
     """A tuple of the value at a position that is not negative."""
 
 class Constant(RowExpression):
     """The same for every row."""
 
     constant: Any
-    def __init__(self, constant: Any) -> None: ...
+    def __init__(self, constant: object) -> None: ...
 
 class EvaluationContext:
     """The surroundings of compiled expressions: the parameters, a cache of values that depend on them, the hook for
@@ -40,9 +42,9 @@ class EvaluationContext:
     parameters: Sequence[Any]
     subquery: Callable[[Any, Any], Callable[[Sequence[Any]], Iterable[Sequence[Any]]]] | None
     rows: Any
-    kept: dict[Any, Any]
+    kept: dict[object, Any]
     def __init__(
-        self, parameters: Sequence[Any] = (), subquery: Callable[[Any, Any], Any] | None = None, rows: Any = None
+        self, parameters: Sequence[object] = (), subquery: Callable[[Any, Any], Any] | None = None, rows: Any = None
     ) -> None: ...
     def end_run(self) -> None:
         """Forgets the parameters and all that was kept for them."""
@@ -56,7 +58,7 @@ class ParameterResult(RowExpression):
     """`expression`, which depends on parameters alone: computed when it is first asked for, and kept in
     `context.kept`."""
 
-    def __init__(self, context: Any, expression: RowExpression) -> None: ...
+    def __init__(self, context: EvaluationContext, expression: RowExpression) -> None: ...
 
 class ParameterTypes:
     """Tests whether parameters have the types that a statement was bound with. `rules` has a tuple for each: its class
@@ -69,7 +71,7 @@ class ParameterTypes:
     def __new__(
         cls, rules: Sequence[tuple[type | None, bool, int, bool | None, Callable[[object], object] | None]]
     ) -> Self: ...
-    def __call__(self, parameters: Sequence[Any]) -> Sequence[Any] | None:
+    def __call__(self, parameters: Sequence[object]) -> Sequence[Any] | None:
         """The values to use; None: they have other types."""
     def __len__(self) -> int: ...
     def all(self, rows: Iterable[Sequence[Any]]) -> list[Sequence[Any]] | None:
@@ -78,21 +80,19 @@ class ParameterTypes:
 class Strict:
     """A function of one value that gives NULL for NULL."""
 
-    def __init__(self, function: Callable[[Any], Any]) -> None: ...
-    def __call__(self, value: Any) -> Any: ...
+    def __init__(self, function: Callable[[Any], object]) -> None: ...
+    def __call__(self, value: object) -> Any: ...
 
 class FunctionValue(RowExpression):
     """A function of the arguments' values. Strict: NULL when one of them is."""
 
-    def __init__(self, function: Callable[..., Any], arguments: Iterable[_Evaluator], is_strict: bool) -> None: ...
+    def __init__(self, function: Callable[..., object], arguments: Iterable[_Evaluator], is_strict: bool) -> None: ...
 
 class Arithmetic(RowExpression):
     """+, -, * or / of two floats, or these and % of two integers whose result fits `bits`. All other cases, such as
     an overflow, go to `function`."""
 
-    def __init__(
-        self, name: str, function: Callable[[Any, Any], Any], left: _Evaluator, right: _Evaluator, bits: int
-    ) -> None: ...
+    def __init__(self, name: str, function: _Operator, left: _Evaluator, right: _Evaluator, bits: int) -> None: ...
 
 class Comparison(RowExpression):
     """=, <>, <, <=, >, >= of two values that Python compares as SQL does."""
@@ -122,19 +122,17 @@ class NullTest(RowExpression):
 class DistinctTest(RowExpression):
     """IS DISTINCT FROM, or NOT: `equal` compares two values that are not NULL."""
 
-    def __init__(
-        self, equal: Callable[[Any, Any], Any], left: _Evaluator, right: _Evaluator, is_distinct: bool
-    ) -> None: ...
+    def __init__(self, equal: _Operator, left: _Evaluator, right: _Evaluator, is_distinct: bool) -> None: ...
 
 class SetMembership(RowExpression):
     """IN of constants that Python compares as SQL does."""
 
-    def __init__(self, argument: _Evaluator, items: Sequence[Any]) -> None: ...
+    def __init__(self, argument: _Evaluator, items: Sequence[object]) -> None: ...
 
 class Membership(RowExpression):
     """IN. `tests`: (equal, item) of each item; `equal` compares two values that are not NULL."""
 
-    def __init__(self, argument: _Evaluator, tests: Iterable[tuple[Callable[[Any, Any], Any], _Evaluator]]) -> None: ...
+    def __init__(self, argument: _Evaluator, tests: Iterable[tuple[_Operator, _Evaluator]]) -> None: ...
 
 class BetweenTest(RowExpression):
     """`argument` BETWEEN `low` AND `high`; the functions are the two comparisons."""
@@ -144,8 +142,8 @@ class BetweenTest(RowExpression):
         argument: _Evaluator,
         low: _Evaluator,
         high: _Evaluator,
-        not_less: Callable[[Any, Any], Any],
-        not_more: Callable[[Any, Any], Any],
+        not_less: _Operator,
+        not_more: _Operator,
     ) -> None: ...
 
 class CaseValue(RowExpression):

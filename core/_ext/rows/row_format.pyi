@@ -20,8 +20,8 @@ class RowFormat:
         key_positions: Sequence[int] | None,
         records: RecordCodec,
         record_positions: Sequence[int],
-        missing: Iterable[Any],
-        restores: Iterable[Callable[[Any], Any] | None],
+        missing: Iterable[object],
+        restores: Iterable[Callable[[Any], object] | None],
     ) -> Self: ...
     def add_entries(
         self, core: TransactionCore, index: ColumnIndex, start: bytes, stop: bytes, most: int

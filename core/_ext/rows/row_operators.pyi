@@ -1,11 +1,13 @@
 """The row executor's operators: a query as a tree of iterators that pass rows to each other in one frame."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
-from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+
+_Consume: TypeAlias = Callable[[Iterable[tuple[Any, ...]]], object]  # takes the rows while they are computed
 
 INNER: Final[int]  # join modes
 LEFT: Final[int]
@@ -46,7 +48,7 @@ class RowProgram:
         root: Operator,
         width: int,
         outputs: Iterable[int],
-        context: Any,
+        context: EvaluationContext,
         subqueries: Iterable[SubqueryRows],
     ) -> None: ...
     @property
@@ -57,12 +59,12 @@ class RowProgram:
     def run(
         self,
         core: TransactionCore | None,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         version: bytes | None = None,
         read_limit: int | None = None,
         check: Callable[[], object] | None = None,
         is_profiled: bool = False,
-        consume: Callable[[Iterable[Any]], Any] | None = None,
+        consume: _Consume | None = None,
     ) -> Any:
         """The rows as a list of tuples, or what `consume` makes of them. That may write: it gets the rows one at a
         time only from a single scan, which does not see later writes.
@@ -80,14 +82,14 @@ class ValuesRows(Operator):
 class FunctionRows(Operator):
     """The rows of the iterable call(frame), at `base` of the frame, fetched lazily."""
 
-    def __init__(self, call: Callable[[list[Any]], Iterable[tuple[Any, ...]]], base: int) -> None: ...
+    def __init__(self, call: Callable[[list[Any]], Iterable[tuple[object, ...]]], base: int) -> None: ...
 
 class EachValue(Operator):
     """The distinct non-NULL values of some expressions, or with `is_array` of the elements of one, each at `position`
     of the frame. `key` maps a value to what is compared; None: the value itself."""
 
     def __init__(
-        self, expressions: Iterable[RowExpression], position: int, key: Callable[[Any], Any] | None, is_array: bool
+        self, expressions: Iterable[RowExpression], position: int, key: Callable[[Any], object] | None, is_array: bool
     ) -> None: ...
 
 class FilterRows(Operator):
@@ -112,7 +114,7 @@ class LimitRows(Operator):
         source: Operator,
         count: RowExpression | None,
         offset: RowExpression | None,
-        number: Callable[[Any, bool], int | None],
+        number: Callable[[int | None, bool], int | None],
     ) -> None: ...
 
 class NestedLoop(Operator):
@@ -128,4 +130,4 @@ class SubqueryRows:
     uncorrelated subquery are cached for the whole run."""
 
     def __init__(self, root: Operator, outputs: Iterable[int], limit: int, is_correlated: bool) -> None: ...
-    def __call__(self, row: Sequence[Any]) -> list[tuple[Any, ...]]: ...
+    def __call__(self, row: Sequence[object]) -> list[tuple[Any, ...]]: ...

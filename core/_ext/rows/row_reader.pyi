@@ -14,7 +14,7 @@ FROM_RECORD: Final[int]
 FROM_ROW_KEY: Final[int]
 FROM_NOTHING: Final[int]
 FROM_WHOLE_RECORD: Final[int]
-STALE: Final[Any]
+STALE: Final[object]
 
 class RowReader:
     """Reads some values of the rows of one table. `prefix`: of its keys. `outputs` has a tuple for each value:
@@ -35,7 +35,7 @@ class RowReader:
         prefix: bytes,
         keys: KeyCodec,
         records: RecordCodec,
-        outputs: Sequence[tuple[int, int, object, Callable[[Any], Any] | FieldPath | None]],
+        outputs: Sequence[tuple[int, int, object, Callable[[Any], object] | FieldPath | None]],
     ) -> Self: ...
     def get(self, core: TransactionCore | None, values: Sequence[object], version: bytes | None = None) -> Any:
         """A list with the row whose key has `values` (a list or tuple), an empty list, or STALE."""

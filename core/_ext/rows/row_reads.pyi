@@ -68,7 +68,7 @@ class RangeRead(Operator):
         is_reverse: bool,
         first_rows: int = 0,
         array_mark: bytes | None = None,
-        label: Any = None,
+        label: object = None,
         skipped: int | None = None,
         tested: Iterable[Iterable[int]] | None = None,
     ) -> None: ...
@@ -85,7 +85,7 @@ class RangeQuery:
         reader: RowReader,
         keys: OrderedKeys,
         is_index: bool,
-        equal: Callable[[Sequence[Any]], tuple[Any, ...]],
+        equal: Callable[[Sequence[object]], tuple[object, ...]],
         low: Operand | None,
         high: Operand | None,
         low_inclusive: bool,
@@ -93,9 +93,9 @@ class RangeQuery:
         limit: Operand | None,
         is_reverse: bool,
     ) -> None: ...
-    def __call__(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None) -> Any:
+    def __call__(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any:
         """The rows, or STALE as from RowReader. None: the limit is invalid."""
-    def few(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None) -> Any:
+    def few(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any:
         """The same for callers that must not block; None also if there are more than 100 rows."""
 
 def sample_rows(

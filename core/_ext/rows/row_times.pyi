@@ -8,9 +8,11 @@ from phantomdb.core._ext.rows.row_expressions import RowExpression
 class TransactionTime(RowExpression):
     """The start of the transaction. `context` gives the statement's context; if it gives None, `function` is called."""
 
-    def __init__(self, context: Callable[[], Any], function: Callable[[], Any]) -> None: ...
+    def __init__(self, context: Callable[[], object], function: Callable[[], object]) -> None: ...
 
 class LocalTime(RowExpression):
     """What clocks in the session's zone show at a moment. `function` is the cast, for any zone but UTC."""
 
-    def __init__(self, context: Callable[[], Any], function: Callable[[Any], Any], moment: RowExpression) -> None: ...
+    def __init__(
+        self, context: Callable[[], object], function: Callable[[Any], object], moment: RowExpression
+    ) -> None: ...

@@ -6,14 +6,18 @@ from typing import Any, TypeAlias
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
 from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core.access.values import SessionValues
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.fast.prepared import PreparedQuery
+from phantomdb.core.query.fast.statements import FastStatement
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import Type
+
+_Write: TypeAlias = Callable[..., int | list[tuple[Any, ...]] | None]  # RowChange.attempt()
 
 _Row: TypeAlias = tuple[Any, ...]
 
@@ -50,31 +54,31 @@ class StatementRun(RunCounter):
     fences: tuple[bytes, ...]
     version_row: bytes
     def is_for(self, catalog: Catalog) -> bool: ...
-    def counted(self, session: SessionState, parameters: Sequence[Any]) -> Result | None:
+    def counted(self, session: SessionState, parameters: Sequence[object]) -> Result | None:
         """run() for a client's statement, which pg_stat_statements counts."""
 
 class ControlRun(StatementRun):
     """Does what its tag says."""
 
-    def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
+    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
 
 class ReadRun(StatementRun):
     """Runs `read`."""
 
     names: tuple[str, ...]
     types: tuple[Type, ...]
-    read: Callable[[TransactionCore | None, Sequence[Any], bytes | None], Any]
+    read: Callable[[TransactionCore | None, Sequence[object], bytes | None], Any]
     parameter_count: int
     def counted_read(
         self,
         session: SessionState,
         read: Callable[..., object],
         core: TransactionCore | None,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         version: bytes | None,
     ) -> object:
         """counted() for a caller that needs no Result, and brings the `read`."""
-    def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
+    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
 
 class QueryRun(StatementRun):
     """Runs `prepared`."""
@@ -82,8 +86,8 @@ class QueryRun(StatementRun):
     names: tuple[str, ...]
     types: tuple[Type, ...]
     prepared: PreparedQuery
-    def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
-    def run_in(self, attempt: Attempt, parameters: Sequence[Any]) -> Result | None: ...
+    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
+    def run_in(self, attempt: Attempt, parameters: Sequence[object]) -> Result | None: ...
 
 class ChangeRun(StatementRun):
     """Runs `apply`; with `needs_attempt`, inside an Attempt."""
@@ -95,28 +99,28 @@ class ChangeRun(StatementRun):
     types: tuple[Type, ...]
     takes_numbers: bool
     needs_attempt: bool
-    def run(self, session: SessionState, parameters: Sequence[Any]) -> Result | None: ...
-    def run_in(self, attempt: Attempt, parameters: Sequence[Any]) -> Result | None: ...
-    def _run(self, session: SessionState, apply: Callable[..., Any], parameters: Any) -> Any:
+    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
+    def run_in(self, attempt: Attempt, parameters: Sequence[object]) -> Result | None: ...
+    def _run(self, session: SessionState, apply: Callable[..., Any], parameters: object) -> Any:
         """The result of `apply`, in the open transaction or in one of its own. None: nothing has changed."""
 
 class GuardedRun(StatementRun):
-    inner: Any
-    session_values: Any
-    run_values: Any
+    inner: FastStatement
+    session_values: SessionValues | None
+    run_values: Callable[[SessionState, _Row], _Row] | None
     count: int
     width: int
-    def run(self, session: Any, parameters: Sequence[Any]) -> Any: ...
+    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
 
 class KeyRead:
     """A read by key, whose values `key_of` takes from the parameters."""
 
-    def __init__(self, get: Callable[..., Any], key_of: Callable[[Sequence[Any]], _Row]) -> None: ...
-    def read(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None) -> Any: ...
+    def __init__(self, get: Callable[..., object], key_of: Callable[[Sequence[object]], _Row]) -> None: ...
+    def read(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any: ...
 
 class ComparedRead:
-    def __init__(self, get: Any, key: tuple[int, ...], compared: int, kind: type) -> None: ...
-    def read(self, core: Any, parameters: Sequence[Any], version: bytes | None) -> Any: ...
+    def __init__(self, get: Callable[..., object], key: tuple[int, ...], compared: int, kind: type) -> None: ...
+    def read(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any: ...
 
 class ValuesChange:
     """Writes the rows of VALUES by `write`, a RowChange.attempt. `is_raw`: the writer tests the parameters, not
@@ -124,7 +128,7 @@ class ValuesChange:
 
     def __init__(
         self,
-        write: Callable[..., Any],
+        write: _Write,
         fits: ParameterTypes,
         cells: tuple[tuple[RowExpression, ...], ...],
         is_raw: bool,
@@ -132,14 +136,14 @@ class ValuesChange:
     def apply(
         self,
         core: TransactionCore,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         rows: RowTransaction | None = None,
         attempt: Attempt | None = None,
     ) -> int | list[_Row] | None: ...
     def apply_many(
         self,
         core: TransactionCore,
-        many: Sequence[Sequence[Any]],
+        many: Sequence[Sequence[object]],
         rows: RowTransaction | None = None,
         attempt: Attempt | None = None,
     ) -> int | None: ...
@@ -149,7 +153,7 @@ class KeyChange:
 
     def __init__(
         self,
-        write: Callable[..., Any],
+        write: _Write,
         fits: ParameterTypes,
         query: KeyQuery,
         shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None,
@@ -157,7 +161,7 @@ class KeyChange:
     def apply(
         self,
         core: TransactionCore,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         rows: RowTransaction | None = None,
         attempt: Attempt | None = None,
     ) -> int | list[_Row] | None: ...
@@ -167,7 +171,7 @@ class ScanChange:
 
     def __init__(
         self,
-        write: Callable[..., Any],
+        write: _Write,
         fits: ParameterTypes,
         query: PreparedQuery,
         most_cost: float,
@@ -177,7 +181,7 @@ class ScanChange:
     def apply(
         self,
         core: TransactionCore,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         rows: RowTransaction | None = None,
         attempt: Attempt | None = None,
     ) -> int | list[_Row] | None: ...
@@ -186,9 +190,9 @@ class KeyQuery:
     """Computes expressions over the row that `reader` finds by its key, and the parameters."""
 
     def __init__(
-        self, reader: RowReader, key_of: Callable[[Sequence[Any]], _Row], expressions: tuple[RowExpression, ...]
+        self, reader: RowReader, key_of: Callable[[Sequence[object]], _Row], expressions: tuple[RowExpression, ...]
     ) -> None: ...
-    def read(self, core: TransactionCore, parameters: Sequence[Any]) -> list[_Row] | None:
+    def read(self, core: TransactionCore, parameters: Sequence[object]) -> list[_Row] | None:
         """None: the key needs a conversion."""
 
 class ParameterOrder:
@@ -206,5 +210,5 @@ class KnownTexts:
     session: Session
     configuration: Any
     notices: list[str]
-    def execute_stored(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
+    def execute_stored(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
         """Runs the statements of a text; gives the result of the last."""

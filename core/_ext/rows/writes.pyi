@@ -1,12 +1,15 @@
 """Single writes of a transaction at internal keys, the test whether a key is free, and autocommit changes."""
 
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, TypeVar
 
 from typing_extensions import Buffer
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core.query.sessions.state import Commits
+
+_T = TypeVar("_T")
 
 def fence(core: TransactionCore, fences: tuple[bytes, ...]) -> None:
     """Adds the table definitions at these internal keys to the read set."""
@@ -27,10 +30,10 @@ class LoneChanges:
         serializable: bool,
         version: bytes,
         fences: tuple[bytes, ...],
-        apply: Callable[[TransactionCore, Any], Any],
-        argument: Any,
+        apply: Callable[[TransactionCore, _T], object],
+        argument: _T,
         refusals: tuple[type[BaseException], ...],
-        commits: Any,
+        commits: Commits | None,
     ) -> Any:
         """Returns apply(transaction, argument) once the transaction is committed or `commits` has taken it over. None:
         nothing was written, because `apply` returned None or raised one of `refusals`, or because of a conflict or a

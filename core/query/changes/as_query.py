@@ -17,7 +17,7 @@ from phantomdb.core.plans.rewrite import outputs, substitute
 
 
 def as_it_runs(change: plan.Change) -> plan.Statement:
-    """The change itself if it is plain, or else a query with a row for each changed row."""
+    """Returns the change itself if it can run as a program, or else a query with a row for each changed row."""
     if is_plain(change):
         return change
     source = change.source

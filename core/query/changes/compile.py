@@ -1,7 +1,7 @@
 """Compiles INSERT, UPDATE, DELETE and MERGE to programs (programs.py).
 
 The query of a program computes what it can before the first row is changed. Calls of users' functions that may change
-rows are left for the moment when their row is written, so that they see the rows before it.
+rows are left until their row is written, so that they see the rows before it.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ _NO_RECORD = plan.Literal(BYTES, None)
 def compile_change(
     statement: plan.Change, engine: QueryEngine, catalog: Catalog, *, reads_records: bool
 ) -> ChangeProgram:
-    """`reads_records`: the query may return stored records, which only the row executor can. Raises WrongObjectType
-    and FeatureNotSupported."""
+    """Compiles a change to a program. `reads_records`: its query may return stored records, which only the row executor
+    can. Raises WrongObjectType and FeatureNotSupported."""
     if isinstance(view := catalog.get(statement.table), View) and not isinstance(statement, plan.Merge):
         return _Compiler(statement, engine, catalog).of_view(statement, view)
     statement = with_early_calls(statement, catalog)
@@ -130,7 +130,7 @@ class _Compiler:
         )
 
     def stored(self, statement: plan.Update | plan.Delete, reads_records: bool) -> ChangeProgram:
-        """An UPDATE or a DELETE."""
+        """Compiles an UPDATE or a DELETE."""
         is_scan = _is_scan(self.source)
         record = self.record(statement.key) if is_scan and reads_records else _NO_RECORD
         assignments = statement.assignments if isinstance(statement, plan.Update) else ()
@@ -157,7 +157,7 @@ class _Compiler:
         return [column for column in outputs(self.source) if column.id in wanted]
 
     def of_view(self, statement: plan.Insert | plan.Update | plan.Delete, view: View) -> ChangeProgram:
-        """A change that triggers make instead."""
+        """Compiles a change of a view, which its INSTEAD OF triggers make."""
         from phantomdb.core.query.changes.instead import ViewChange
 
         assignments = () if isinstance(statement, plan.Delete) else statement.assignments
@@ -251,13 +251,11 @@ class _Compiler:
         reach = reach_of(self.operations)
         # Functions and triggers could tell in which order rows are computed and written. A delete takes a list, whose
         # index entries it sorts.
+        is_plain_update = isinstance(change, RowUpdate) and self.late is None and not reach.has_triggers
         is_streamed = (
-            isinstance(change, RowUpdate)
+            is_plain_update
             and query is not None
-            and self.late is None
-            and (
-                not reach.has_triggers and facts(query.plan).traits & (RECORD | ROUTINE | SUBQUERY | VOLATILE) == RECORD
-            )
+            and facts(query.plan).traits & (RECORD | ROUTINE | SUBQUERY | VOLATILE) == RECORD
         )
         return ChangeProgram(
             statement.table,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
 from phantomdb.core.catalog.triggers import table_for
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import View
     from phantomdb.core.tables.rows import RowTransaction
 
-Row = tuple[Any, ...]
+Row = tuple[object, ...]
 
 
 class ViewChange:
@@ -48,14 +48,14 @@ class ViewChange:
             trigger.fire_once(rows.routines, self._event)
         return count if self._returning is None else returned
 
-    def _fired(self, rows: RowTransaction, values: Row) -> Sequence[Any] | None:
+    def _fired(self, rows: RowTransaction, values: Row) -> Sequence[object] | None:
         """The row that RETURNING sees: what the last trigger returns, or the deleted row."""
         given = len(self._positions)
         old = None if self._event == "INSERT" else values[given : given + self._width]
         assigned = list(old or [None] * self._width)
         for position, value in zip(self._positions, values, strict=False):
             assigned[position] = value
-        new: Sequence[Any] | None = None if self._event == "DELETE" else assigned
+        new: Sequence[object] | None = None if self._event == "DELETE" else assigned
         for trigger in self._instead:
             if (returned := trigger.fire(rows.routines, new, old)) is None:
                 return None

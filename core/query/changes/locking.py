@@ -32,10 +32,9 @@ PAUSE_S = 0.0005  # until the commit that has changed a row is visible
 
 def run(session: SessionState, rows: RowTransaction, attempt: Callable[[], T], *, has_effects: bool) -> T:
     """Runs a statement that locks rows. If its transaction has read nothing yet, the snapshot then includes what the
-    previous holders have written. `has_effects`: it is repeated only after a wait or a changed row.
-
-    LockNotAvailable: NOWAIT met a locked row; RetryableConflict: the wait was too long, there is a deadlock, or a row
-    has changed since the transaction began; InsufficientPrivilege."""
+    previous holders have written. A statement that `has_effects` is repeated only after a wait or a changed row. Raises
+    LockNotAvailable if NOWAIT meets a locked row; RetryableConflict after a wait that is too long, a deadlock, or if a
+    row has changed since the transaction began; and InsufficientPrivilege for a reader."""
     transaction = rows.transaction
     if not _begin(session, rows):
         return attempt()
@@ -65,7 +64,7 @@ def run_once(session: SessionState, rows: RowTransaction, attempt: Callable[[], 
 
 
 def _begin(session: SessionState, rows: RowTransaction) -> bool:
-    """Returns whether the snapshot may still move."""
+    """Checks that the session may lock rows, and returns whether its snapshot may still move."""
     session.identity.require_writing("lock rows")
     rows.transaction.term.require()  # or nothing would keep the rows from changing
     return session.transaction_state.refresh(rows)
@@ -95,7 +94,8 @@ class RowLocker:
         self._tables = [(lock, _mode_of(lock), layout, slot) for lock, layout, slot in tables]
 
     def lock(self, frame: Sequence[Any]) -> bool:
-        """False: SKIP LOCKED leaves the row out. Raises as run() does, and StaleRows."""
+        """Locks the rows in the frame. Returns False if SKIP LOCKED leaves them out. Raises as run() does, and
+        StaleRows."""
         caller = context.caller()
         assert caller is not None
         session, rows = caller
@@ -141,7 +141,8 @@ def _take(session: SessionState, rows: RowTransaction, lock: plan.RowLock, parts
 
 
 def _leave_out(rows: RowTransaction, lock: plan.RowLock) -> bool:
-    """False for SKIP LOCKED; raises LockNotAvailable for NOWAIT."""
+    """Handles a row that is locked by another: returns False for SKIP LOCKED, and raises LockNotAvailable for
+    NOWAIT."""
     if lock.wait is plan.LockWait.NOWAIT:
         name = rows.catalog.table(lock.table).name
         raise LockNotAvailable(f'could not obtain lock on row in relation "{name}"')
@@ -195,7 +196,7 @@ def _require_current(
     if repetition is None or repetition.depth != session.call_stack.depth:
         if has_changed and not transaction.renews:
             raise RetryableConflict(CONCURRENT_UPDATE)
-        if has_changed:  # the statement around the routine then does not settle
+        if has_changed:  # the statement around the routine then fails its validation
             rows.validate_row(parts)
     elif has_changed or (has_waited and not transaction.renews and _may_be_behind(session, rows)):
         if repetition.count < HASTY_ATTEMPTS or lock.wait is plan.LockWait.SKIP:

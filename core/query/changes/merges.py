@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_changes import require_unchanged, set_checks
@@ -17,6 +17,7 @@ from phantomdb.core.query.sessions.earlier_view import StatementStart, since
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.query.result import Row
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.tables.rules import TableRules
 
@@ -31,8 +32,8 @@ class Clause(NamedTuple):
 
 
 class RowMerge:
-    """Source rows begin with the row key of their match, or None. Expressions read them, followed by the tail.
-    `has_late_calls`: they call functions that may change rows."""
+    """Applies the clauses of a MERGE. A source row begins with the row key of its match, or None. The expressions read
+    that row, followed by the tail (see ChangeProgram). `has_late_calls`: they call functions that may change rows."""
 
     def __init__(self, rules: TableRules, clauses: Sequence[Clause], *, has_late_calls: bool) -> None:
         self._rules, self._clauses, self._has_late_calls = rules, clauses, has_late_calls
@@ -41,8 +42,8 @@ class RowMerge:
         self,
         core: TransactionCore,
         rows: RowTransaction,
-        source: Iterable[tuple[Any, ...]],
-        tail: tuple[Any, ...],
+        source: Iterable[Row],
+        tail: Row,
         checks: tuple[tuple[str | None, Callable[..., object]], ...],
         unfinished: Unfinished | None = None,
     ) -> int:
@@ -89,7 +90,7 @@ class RowMerge:
             finish(writer)
         return count
 
-    def _clause_for(self, row: tuple[Any, ...]) -> Clause | None:
+    def _clause_for(self, row: tuple[object, ...]) -> Clause | None:
         for clause in self._clauses:
             if clause.is_matched is (row[0] is not None) and (
                 clause.condition is None or clause.condition(row) is True

@@ -41,7 +41,7 @@ class RowCondition:
         value_at: Callable[..., plan.Expression] = plan.Parameter if has_subquery else plan.Column
         used: dict[int, int] = {}
 
-        def placed(part: Any) -> Any:
+        def placed(part: object) -> object:
             if isinstance(part, plan.Parameter):
                 at = width + part.index
             elif isinstance(part, plan.Column) and part.id in own:
@@ -61,7 +61,8 @@ class RowCondition:
             self._evaluate = compile_expression(condition, used, EvaluationContext())
 
     def holds(self, row: Row, parameters: Row, run: RunQuery | None, verdicts: Verdicts | None) -> bool:
-        """Takes the answer from `verdicts` if an earlier row had the same values, and else adds it."""
+        """Whether the condition is true for the row. The answer comes from `verdicts` if an earlier row had the same
+        values, and is else added there."""
         if verdicts is None or self._inputs is None:
             return self._computed(row, parameters, run)
         if (values := exact_key([row[position] for position in self._inputs])) is None:
@@ -131,6 +132,7 @@ class RowChecks:
         row: Row,
         verdicts: Verdicts | None = None,
     ) -> None:
-        """With its first two arguments bound, this is what the row writer calls. May raise InsufficientPrivilege."""
+        """Raises InsufficientPrivilege if the row fails a check. The row writer calls this, with the first two
+        arguments bound."""
         if (message := self.failed(parameters, run, command, is_new, row, verdicts)) is not None:
             raise InsufficientPrivilege(message, table=self._table)

@@ -29,7 +29,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.plans.rewrite import references, substitute
-from phantomdb.core.query.result import TO_STORE, Result
+from phantomdb.core.query.result import TO_STORE, Result, Row
 from phantomdb.core.tables.rows import DEFAULT
 
 if TYPE_CHECKING:
@@ -43,7 +43,6 @@ if TYPE_CHECKING:
     from phantomdb.core.values import Type
 
 T = TypeVar("T")
-Row = tuple[Any, ...]
 Cells = tuple[tuple[RowExpression, ...], ...]
 Checks = tuple[tuple[str | None, Callable[..., object]], ...]  # see row_changes.set_checks()
 ReadSubquery = Callable[[Sequence[Any]], list[Row]]  # the values of RowSubquery.outer -> the rows
@@ -53,10 +52,14 @@ PART_ROWS = 1000  # rows that INSERT ... SELECT holds as Python's values at a ti
 class Queries(Protocol):
     """What a change needs of the QueryExecutor."""
 
-    def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result: ...
-    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]: ...
+    def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str) -> Result: ...
+    def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]: ...
     def consumed(
-        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], consume: Callable[[Iterable[Row]], T]
+        self,
+        query: plan.Query,
+        rows: RowTransaction,
+        parameters: Sequence[object],
+        consume: Callable[[Iterable[Row]], T],
     ) -> T: ...
 
 
@@ -98,7 +101,7 @@ class ChangeProgram(Struct, frozen=True):
         self,
         executor: Queries,
         rows: RowTransaction,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         source: list[Row] | None = None,
         unfinished: Unfinished | None = None,
         readers: Sequence[ReadSubquery] | None = None,
@@ -132,7 +135,7 @@ class ChangeProgram(Struct, frozen=True):
             return executor.consumed(self.query, rows, parameters, write)
         return write(executor.rows_of(self.query, rows, parameters))
 
-    def run_many(self, rows: RowTransaction, parameters: Sequence[Sequence[Any]]) -> int:
+    def run_many(self, rows: RowTransaction, parameters: Sequence[Sequence[object]]) -> int:
         """Runs an INSERT that `takes_many` for all rows of parameters as one statement."""
         changed = self.change.run(rows.transaction.core, rows, self.rows_of_cells(parameters), (), self._checks(()))
         return changed if isinstance(changed, int) else len(changed)
@@ -142,13 +145,13 @@ class ChangeProgram(Struct, frozen=True):
             return Result((), (), None, None, self.tag, changed)
         return Result(self.names, self.types, changed, None, self.tag, len(changed))
 
-    def rows_of_cells(self, tails: Sequence[Sequence[Any]]) -> Iterable[Row]:
+    def rows_of_cells(self, tails: Sequence[Sequence[object]]) -> Iterable[Row]:
         if not self.is_late:
             return rows_of_cells(self.cells, tails)
         return (computed_rows((tail,), cells)[0] for tail in tails for cells in self.cells)
 
     def shaped(self, source: Iterable[Row], tail: Row) -> Iterable[Row]:
-        """The source rows for the rows of the query."""
+        """Turns the rows of the query into source rows: one for each row key, with the late expressions computed."""
         if self.key is not None:
             source = _first_of_each(source, self.key)
         if (late := self.late) is None:
@@ -165,7 +168,9 @@ class ChangeProgram(Struct, frozen=True):
         return (None, partial(self.row_checks.require, parameters, run, verdicts={})), *checks
 
 
-def _in_advance(executor: Queries, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> ReadSubquery:
+def _in_advance(
+    executor: Queries, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]
+) -> ReadSubquery:
     """Computes a subquery now. An error about its values counts only if a row reaches the subquery."""
     try:
         found = executor.rows_of(query, rows, parameters)
@@ -176,15 +181,15 @@ def _in_advance(executor: Queries, query: plan.Query, rows: RowTransaction, para
     return lambda _outer: found
 
 
-def _raise(error: QueryError, _outer: Sequence[Any]) -> list[Row]:
+def _raise(error: QueryError, _outer: Sequence[object]) -> list[Row]:
     raise error
 
 
-def _with_tail(expression: RowExpression, tail: Row, row: Sequence[Any]) -> object:
+def _with_tail(expression: RowExpression, tail: Row, row: Sequence[object]) -> object:
     return expression((*row, *tail))
 
 
-def rows_of_cells(cells: Cells, tails: Sequence[Sequence[Any]]) -> list[Row]:
+def rows_of_cells(cells: Cells, tails: Sequence[Sequence[object]]) -> list[Row]:
     if len(cells) == 1:
         return computed_rows(tails, cells[0])
     return [row for tail in tails for expressions in cells for row in computed_rows((tail,), expressions)]
@@ -192,10 +197,10 @@ def rows_of_cells(cells: Cells, tails: Sequence[Sequence[Any]]) -> list[Row]:
 
 def _first_of_each(rows: Iterable[Row], key: int) -> list[Row]:
     """The rows without repetitions of the same `key`, which joins may give; the first one counts."""
-    known: dict[bytes, Row] = {}
+    by_key: dict[bytes, Row] = {}
     for row in rows:
-        known.setdefault(row[key], row)
-    return list(known.values())
+        by_key.setdefault(row[key], row)
+    return list(by_key.values())
 
 
 def over_row(
@@ -219,7 +224,7 @@ def over_row(
         positions[column.id] = width + part.index
         return column
 
-    def rows_of(subquery: plan.Subquery, _positions: object) -> Callable[[Sequence[Any]], list[Row]]:
+    def rows_of(subquery: plan.Subquery, _positions: object) -> Callable[[Sequence[object]], list[Row]]:
         outer = tuple(references(subquery.plan) & columns.keys())
         if subqueries is None or not facts(subquery.plan).columns.issuperset(outer):
             raise FeatureNotSupported("a subquery here may not name columns of the row")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.statement_reads import EarlierWrites
 from phantomdb.core.plans import plan
@@ -13,13 +13,14 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core.tables.rows import RowTransaction
 
-Frame = list[Any]
-Row = tuple[Any, ...]
+Frame = list[object]
+Row = tuple[object, ...]
 Complete = Callable[[Frame], object]  # runs a part of the plan to its end, unless that has happened
 
 
 class Changes:
-    """Belongs to one program of the row executor, so it has one run at a time."""
+    """Coordinates the changes in one plan. It belongs to one program of the row executor, so it has one run at a
+    time."""
 
     def __init__(self) -> None:
         self.earlier = EarlierWrites()
@@ -28,8 +29,8 @@ class Changes:
         self._statement: RowStatement | None = None
 
     def run(self, rows: RowTransaction, frame: Frame, query: Callable[[Frame], list[Row]]) -> list[Row]:
-        """The rows of `query`. The changes that it has not read follow it, the last one first, as in PostgreSQL.
-        Foreign keys, their actions and triggers AFTER wait for all."""
+        """Returns the rows of `query`. Then the changes in WITH that it has not read are run, the last one first, as in
+        PostgreSQL. Foreign keys, their actions and AFTER triggers wait for all changes."""
         self.earlier.begin(rows.transaction.core)
         self._statement = RowStatement(rows)
         try:
@@ -42,8 +43,9 @@ class Changes:
             self._statement = None
 
     def before_writing(self, change: plan.Change, frame: Frame) -> Unfinished:
-        """Returns where the change leaves the work for the end. An INSERT without ON CONFLICT first lets the updates
-        and deletes of its table that are written before it run, since they may free its keys."""
+        """Runs what must precede a change, and returns the object in which the change leaves its work for the end of
+        the statement. An INSERT without ON CONFLICT first lets the updates and deletes of its table run that stand
+        before it, since they may free its keys."""
         for complete in self.reads_ahead:
             complete(frame)
         if isinstance(change, plan.Insert) and change.on_conflict is None:

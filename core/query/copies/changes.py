@@ -44,8 +44,9 @@ class _TableChanges:
 
 
 class ChangedKeys:
-    """Thread safe. Keys are whole keys, with the table's id. `most_changes(table)`: the number of keys in one commit
-    beyond which its changes are of no use, or None."""
+    """Follows the changes of the copied tables. Any thread may use it. Keys are whole keys, with the table's id.
+    `most_changes(table)` gives the number of keys in one commit beyond which the table's changes are of no use, or
+    None."""
 
     def __init__(self, store: LocalStore, most_changes: Callable[[int], int | None]) -> None:
         self._most_changes = most_changes
@@ -62,7 +63,7 @@ class ChangedKeys:
             self._tables[id_prefix(table)] = _TableChanges(table, timestamp)
 
     def begin(self, table: int) -> Snapshot:
-        """Follows a table from now on. Returns the present, which the caller closes."""
+        """Follows a table from now on. Returns a snapshot of the present, which the caller closes."""
         with self._lock:
             if self._feed is not None:
                 self._advance()  # it may close the feed
@@ -107,15 +108,12 @@ class ChangedKeys:
         never be known."""
         with self._lock:
             changes = self._tables.get(id_prefix(table))
-            if (
-                changes is None
-                or timestamp < changes.since
-                or (
-                    changes.is_behind
-                    and changes.until < min(self._store.log_complete_from_ts, self._store.control.gc_floor_ts())
-                )
-            ):
+            if changes is None or timestamp < changes.since:
                 return None
+            if changes.is_behind:
+                oldest_in_feed = min(self._store.log_complete_from_ts, self._store.control.gc_floor_ts())
+                if changes.until < oldest_in_feed:
+                    return None
             return changes.until, len(changes.keys) - bisect_right(changes.timestamps, timestamp)
 
     def trim(self, table: int, timestamp: int) -> None:
@@ -127,7 +125,8 @@ class ChangedKeys:
                 del changes.timestamps[:count], changes.keys[:count]
 
     def advance(self, most_unused: int) -> None:
-        """Catches up with the present. It closes the feed if that has handed over so many changes for nothing."""
+        """Catches up with the present. Closes the feed if it has delivered more than `most_unused` changes since a
+        query came."""
         with self._lock:
             if self._tables:
                 self._advance(may_close=True)
@@ -142,7 +141,8 @@ class ChangedKeys:
     # ---- under the lock
 
     def _advance(self, *, may_close: bool = False) -> None:
-        """`may_close`: no query waits for the changes."""
+        """Moves `until` of all tables towards the present. `may_close`: no query waits for the changes, so the feed may
+        be closed."""
         snapshot = self._rows.snapshot_at(0)
         now = snapshot.timestamp
         if self._feed is not None:
@@ -209,8 +209,8 @@ class ChangedKeys:
                 changes.restart(timestamp)
 
     def _reaches(self, timestamp: int, row_count: int) -> bool:
-        """Whether the feed can begin there for less than a new copy costs. Without the log it passes all entries of the
-        store, and holds the newer ones in memory."""
+        """Whether opening the feed at `timestamp` costs less than a new copy. Where the log no longer reaches, the feed
+        passes all entries of the store, and holds the newer ones in memory."""
         if self._store.log_complete_from_ts <= timestamp:
             return True
         files = list(self._store.tree.tables())

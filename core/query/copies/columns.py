@@ -62,7 +62,7 @@ class Unfit(Exception):
 
 
 def key_of(table: Table, source: plan.Source) -> ColumnKey | None:
-    """None: the table has no such column."""
+    """Returns the key of a column, or None if the table has no such column."""
     if source == plan.ROW_KEY:
         return ColumnKey(source, BYTES, "")
     number = source.stored if isinstance(source, plan.FieldSource) else source
@@ -105,7 +105,8 @@ def row_bytes(keys: Iterable[ColumnKey], statistics: PlannerStatistics, stored_b
 
 
 class ColumnReader:
-    """Rows as Arrow batches with the identity and these columns. May raise Unfit."""
+    """Reads rows as Arrow batches that have the rows' identity and the given columns. Its methods raise Unfit if a
+    value does not fit its column."""
 
     def __init__(self, layout: TableLayout, columns: Columns, secret: bytes) -> None:
         from phantomdb.core.query.vector.table_reading import arrow_column

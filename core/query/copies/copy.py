@@ -54,7 +54,8 @@ class LookupColumn(Struct):
 
 
 class ColumnCopy:
-    """`lock` guards all that changes; it is held while the copy is brought forward, and not while it is read."""
+    """A columnar copy of one table. `lock` guards all that changes; it is held while the copy is brought forward, and
+    not while it is read."""
 
     def __init__(self, description: Description, path: str | None, folder: CopyFolder | None) -> None:
         """`path`: of its file; None: it is in memory. `folder`: where it outlives the process, if it does."""
@@ -109,7 +110,7 @@ class ColumnCopy:
         connection.execute(f"DETACH DATABASE IF EXISTS {self.alias}")
 
     def remove_files(self) -> None:
-        """Readers keep the file that DuckDB has open."""
+        """Removes the copy's files. Running statements can go on reading the file that DuckDB has open."""
         if self.folder is not None:
             self.folder.remove(self.name)
         elif self.path is not None:
@@ -119,7 +120,8 @@ class ColumnCopy:
     def fill(
         self, connection: DuckConnection, layout: TableLayout, snapshot: Snapshot, check: Callable[[], None]
     ) -> None:
-        """`check` is called after each batch, with `row_count` up to date. Unfit, and what `check` raises."""
+        """Fills the copy with all rows of a snapshot. `check` is called after each batch, with `row_count` up to date.
+        Raises Unfit if a value does not fit its column, and whatever `check` raises."""
         from phantomdb.core.query.vector.connections import Stream
 
         reader = ColumnReader(layout, self.columns, self.secret)
@@ -143,9 +145,9 @@ class ColumnCopy:
         keys: Sequence[bytes],
         held: Callable[[Sequence[bytes]], Records | None],
     ) -> None:
-        """`keys`: all that changed up to the snapshot. `held` gives the records that the copy has for some of them, or
-        None if they are not known. Columns that the table has lost, or that a new value does not fit, leave the copy.
-        """
+        """Applies the changes up to a snapshot. `keys` are all that have changed. `held` gives the records that the
+        copy has for some of them, or None if they are not known. Columns that the table has lost, or that a new value
+        does not fit, leave the copy."""
         if self.saved_timestamp is not None and self.folder is not None:
             self.folder.withdraw(self.name)
             self.saved_timestamp = None
@@ -174,9 +176,11 @@ class ColumnCopy:
     def _update(
         self, connection: DuckConnection, layout: TableLayout, keys: Sequence[bytes], old: Records, new: Records
     ) -> bool:
-        """Changes the rows that the copy has in their places. False: they must be deleted."""
+        """Updates the copy's rows in place. Returns False if they must be deleted and inserted instead."""
         kept = [None if before is None else after for before, after in zip(old, new, strict=True)]
-        if not old.count(None) == kept.count(None) < len(keys):  # some are gone, or all are new
+        new_count = old.count(None)
+        has_deleted_rows = kept.count(None) != new_count
+        if has_deleted_rows or new_count == len(keys):
             return False
         reader = ColumnReader(layout, self.columns, self.secret)
         try:
@@ -199,7 +203,7 @@ class ColumnCopy:
         connection.execute(f"CHECKPOINT {self.alias}")
 
     def describe(self) -> None:
-        """Call it when the file is on disk, and so are the commits in it."""
+        """Writes the copy's description. The copy's file must be on disk by then, and so must the commits in it."""
         assert self.folder is not None
         self.folder.describe(
             Description(
@@ -217,7 +221,7 @@ class ColumnCopy:
         self.saved_timestamp = self.timestamp
 
     def columns_for(self, layout: TableLayout, keys: Sequence[ColumnKey]) -> dict[ColumnKey, CopiedColumn] | None:
-        """None: it lacks one of them."""
+        """Returns the copied columns for `keys`, or None if the copy lacks one or the table has another primary key."""
         columns = self.columns
         if self.primary_key != layout.table.primary_key or not all(key in columns for key in keys):
             return None

@@ -84,13 +84,13 @@ class CopyFolder:
         return os.path.join(self.path, f"{name}.about")
 
     def _origin(self) -> tuple[object, ...]:
-        """Timestamps mean the same only within one history. A database that was restored, repaired or replaced has
-        another FORMAT file."""
+        """Identifies the history of the database, within which alone timestamps can be compared. A database that was
+        restored, repaired or replaced has another FORMAT file."""
         status = os.stat(os.path.join(self._store.home, FORMAT))
         return __version__, self._store.manifest.database_id, str(status.st_ino), status.st_ctime_ns
 
     def descriptions(self) -> Iterator[Description]:
-        """Those that hold. The files of all others are removed."""
+        """Yields the descriptions that are still valid, and removes the files of all other copies."""
         try:
             names = {match[1] for match in map(_NAME.fullmatch, os.listdir(self.path)) if match}
         except OSError:
@@ -116,7 +116,7 @@ class CopyFolder:
             return None
 
     def describe(self, description: Description) -> None:
-        """Call it when the file is on disk. May raise OSError or DatabaseClosed."""
+        """Writes a description. The copy's file must be on disk by then. May raise OSError or DatabaseClosed."""
         *fields, _ = description
         columns = tuple((tuple(key), tuple(column)) for key, column in description.columns.items())
         data = codec.encode((self._origin(), *fields, columns))

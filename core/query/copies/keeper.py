@@ -65,7 +65,8 @@ class _Demand(Struct):
 
 
 class ColumnCopies:
-    """Thread safe. A copy's lock is taken before `_mutex`."""
+    """Makes, updates and discards the column copies of one database. Any thread may use it. A copy's lock is taken
+    before `_mutex`."""
 
     def __init__(self, engine: Host) -> None:
         self._engine, self.store = engine, engine.store
@@ -182,8 +183,8 @@ class ColumnCopies:
     # ---------------------------------------------------------------- with the lock of a copy
 
     def catch_up(self, copy: ColumnCopy, timestamp: int) -> set[bytes] | None:
-        """Brings a copy to a later timestamp, if it may move. Returns the keys in which it still differs from that
-        moment; None: it cannot serve that moment."""
+        """Brings a copy to a later timestamp, if it may move. Returns the keys in which the copy still differs from the
+        table at `timestamp`, or None if it cannot serve that timestamp."""
         keys = self.changes.between(copy.table, copy.timestamp, timestamp, copy.row_count)
         if timestamp <= copy.timestamp:
             return keys
@@ -204,7 +205,8 @@ class ColumnCopies:
         return max(FEW_CHANGES, round(copy.row_count * CHANGED_SHARE))
 
     def _most_changes_of(self, table: int) -> int | None:
-        """None: a new copy is being made, whose size is not known yet. It needs no lock."""
+        """Returns most_changes() of the table's copy, or None if there is none, or a new one is being made whose size
+        is not known yet. The caller needs no lock."""
         demand = self._demands.get(table)
         if demand is not None and demand.making is not None:
             return None
@@ -221,7 +223,8 @@ class ColumnCopies:
             copy.bring_forward(connection, tables.layouts.of(table), snapshot, keys, partial(self._held, copy, table))
 
     def _held(self, copy: ColumnCopy, table: Table, keys: Sequence[bytes]) -> Records | None:
-        """The records of these keys at the copy's moment; None: they are gone, or were of another definition."""
+        """Returns the records of these keys at the copy's timestamp, or None if they are gone, or were of another
+        definition."""
         try:
             with self._rows.snapshot_at(copy.timestamp) as snapshot:
                 is_same = self._engine.tables.catalogs.as_of(copy.timestamp).get(copy.table) == table
@@ -252,7 +255,7 @@ class ColumnCopies:
         self.discard(copy, keeps_files=is_closing and copy.saved_timestamp is not None)
 
     def discard(self, copy: ColumnCopy, *, keeps_files: bool = False) -> None:
-        """Statements that read it go on."""
+        """Stops using a copy. Statements that are reading it go on."""
         if copy.is_discarded:
             return
         copy.is_discarded = True
@@ -308,11 +311,8 @@ class ColumnCopies:
         for copy in copies:
             with copy.lock:
                 is_deleted = copy.path is not None and not os.path.exists(copy.path)  # DuckDB holds its space
-                if (
-                    catalog.get(copy.table) is None
-                    or is_deleted
-                    or (is_short and copy.folder is not None and copy.is_writable)
-                ):
+                must_free_disk = is_short and copy.folder is not None and copy.is_writable
+                if catalog.get(copy.table) is None or is_deleted or must_free_disk:
                     self.discard(copy)
                 elif not copy.is_discarded:
                     self._tend(copy, saves=saves)
@@ -350,7 +350,7 @@ class ColumnCopies:
 
     @staticmethod
     def _is_worn(copy: ColumnCopy) -> bool:
-        """Whether it should be written anew: it has many deleted rows, or has outgrown memory."""
+        """Whether the copy should be written anew, because it has many deleted rows or has outgrown memory."""
         from phantomdb.core.query.copies.making import SMALL_BYTES
 
         return copy.dead_count > max(PENDING_CHANGES, copy.row_count * DEAD_SHARE) or (
@@ -368,7 +368,8 @@ class ColumnCopies:
                 self._engine.vector.close_idle()  # their prepared statements keep the file open
 
     def stop(self) -> None:
-        """Begins no more work, and lets the upkeep end its round: a copy whose change is interrupted is lost."""
+        """Begins no more work, and waits for the upkeep to end its round, since a copy whose change is interrupted is
+        lost."""
         self._stopped.set()
         if self._thread is not None and self._thread is not threading.current_thread():
             self._thread.join(STOP_S)
@@ -390,7 +391,7 @@ class ColumnCopies:
         self.changes.close()
 
     def metrics(self) -> dict[str, object]:
-        """For Database.stats()."""
+        """Returns the part of Database.stats() about column copies."""
         catalog, listed = self._engine.tables.catalogs.as_of(0), []
         for copy in self.all():
             if isinstance(table := catalog.get(copy.table), Table):

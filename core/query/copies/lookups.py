@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import reduce
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.own_keys import own_keys
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -36,7 +36,7 @@ MOST_CHANGED = 200  # changed rows that each lookup reads; with more the values 
 USES = 4  # lookups between two readings of the values, at least
 
 _FUNCTIONS = {"=": "equal", "<": "less", "<=": "less_equal", ">": "greater", ">=": "greater_equal"}
-Comparison = tuple[str, Any, Type]  # an operator, and the value to its right
+Comparison = tuple[str, object, Type]  # an operator, and the value to its right
 
 
 def row_keys(
@@ -47,13 +47,13 @@ def row_keys(
     if copy is None or key is None or copy.columns_for(layout, [key]) is None:
         return None
     own = own_keys(core, *layout.range(), MOST_MATCHES) if core.write_count else []
-    known = None if own is None else _known(copies, copy, layout, key, core.snapshot_timestamp)
-    if own is None or known is None or (matches := _matches(known[0], comparisons)) is None:
+    cached = None if own is None else _cached_values(copies, copy, layout, key, core.snapshot_timestamp)
+    if own is None or cached is None or (matches := _matches(cached[0], comparisons)) is None:
         return None
     copy.served_count += 1
     copies.changes.unused = 0
     rows.space.cover(*layout.range())
-    keys, changed = set(matches), list(known[1].union(own))
+    keys, changed = set(matches), list(cached[1].union(own))
     for whole, record in zip(changed, rows.space.multi_get(changed), strict=True):
         if record is None:
             keys.discard(whole[ID_BYTES:])
@@ -62,10 +62,11 @@ def row_keys(
     return sorted(keys)
 
 
-def _known(
+def _cached_values(
     copies: ColumnCopies, copy: ColumnCopy, layout: TableLayout, key: ColumnKey, timestamp: int
 ) -> tuple[pa.Table, set[bytes]] | None:
-    """(the values and keys at some moment, the keys that differ at `timestamp`)"""
+    """Returns the values of a column with their rows' keys as of some timestamp, and the keys that differ at
+    `timestamp`. Returns None if the values cannot be kept, or are not worth reading again yet."""
     held = copy.lookup_columns.get(key)
     if held is not None:
         held.use_count += 1
@@ -77,10 +78,10 @@ def _known(
         if held.use_count < USES or timestamp < held.timestamp:
             return None
     options = copies.store.options
-    room = min(options.column_cache_bytes, options.query_memory_bytes // 16) - sum(
+    free_bytes = min(options.column_cache_bytes, options.query_memory_bytes // 16) - sum(
         column.size for other in copies.all() for column in other.lookup_columns.values() if column is not held
     )
-    values = _read(copies, copy, layout, key, timestamp, min(EAGER_BYTES, room))
+    values = _read(copies, copy, layout, key, timestamp, min(EAGER_BYTES, free_bytes))
     copy.lookup_columns = {**copy.lookup_columns, key: LookupColumn(timestamp, values)}  # others may iterate it
     return None if values is None else (values, set())
 
@@ -88,7 +89,8 @@ def _known(
 def _read(
     copies: ColumnCopies, copy: ColumnCopy, layout: TableLayout, key: ColumnKey, timestamp: int, most_bytes: int
 ) -> pa.Table | None:
-    """The committed rows; None: they are too large, or a value does not fit."""
+    """Reads the committed values of a column with their rows' keys. Returns None if they are too large, or a value does
+    not fit."""
     import pyarrow as pa
 
     row_key = key_of(layout.table, plan.ROW_KEY)

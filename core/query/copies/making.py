@@ -40,7 +40,7 @@ class NoRoom(Exception):
 
 
 class Making:
-    """A copy on its way. `asked`: the columns that queries have read."""
+    """A copy that is being made. `asked`: the columns that queries have read."""
 
     def __init__(self, table: int, asked: Sequence[ColumnKey]) -> None:
         self.table, self.asked = table, asked
@@ -51,7 +51,8 @@ class Making:
         self._expected_rows, self._began, self._was_awaited = 0.0, 0.0, False
 
     def wait(self, check: Callable[[], None]) -> None:
-        """Returns when it has ended, or will take too long. Raises what `check` raises."""
+        """Waits until the copy is made or has failed, or until it turns out to take too long. Raises what `check`
+        raises."""
         patience_s = WAIT_S * (LATER_FACTOR if self._was_awaited else 1)
         deadline = time.monotonic() + 2 * patience_s  # who has waited does not give up just before the end
         self._was_awaited = True
@@ -65,8 +66,8 @@ class Making:
         return max(0.0, self._expected_rows / copy.row_count - 1) * elapsed
 
     def run(self, engine: Host, connection: DuckConnection, snapshot: Snapshot, places: Places) -> ColumnCopy:
-        """Returns the filled copy; after an error `copy` may hold the remains. NoRoom, UndefinedTable, errors of the
-        store and of DuckDB."""
+        """Makes the copy and returns it. After an error `copy` may hold the remains. Raises NoRoom, UndefinedTable, and
+        the errors of the store and of DuckDB."""
         self.timestamp = snapshot.timestamp
         table = engine.tables.catalogs.as_of(self.timestamp).table(self.table)
         statistics = engine.statistics.of(table)
@@ -96,7 +97,7 @@ class Making:
         snapshot: Snapshot,
         check: Callable[[], None],
     ) -> None:
-        """Starts again when a column needs a larger scale, or must be left out."""
+        """Fills the copy, and starts again when a column needs a larger scale or must be left out."""
         while True:
             try:
                 return copy.fill(connection, layout, snapshot, check)
@@ -139,7 +140,8 @@ class Places:
         return os.path.join(self._temporary, f"{name}.duckdb"), None
 
     def check(self, copy: ColumnCopy) -> None:
-        """NoRoom: the estimate was too low, or others have filled the disk."""
+        """Raises NoRoom if the copy has outgrown its place: the estimate was too low, or others have filled the
+        disk."""
         if copy.path is not None and (
             not files.has_room(os.path.dirname(copy.path), 0)
             or (copy.folder is None and copy.size > self._temporary_left)

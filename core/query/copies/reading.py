@@ -89,7 +89,8 @@ class CopyReading:
         return True
 
     def _hold(self, copy: ColumnCopy, timestamp: int) -> set[bytes] | None:
-        """Makes the copy stand still for this statement. Returns the keys in which it differs from that moment."""
+        """Keeps the copy as it is for this statement. Returns the keys in which it differs from the table at
+        `timestamp`, or None if it cannot serve the statement."""
         copies = self._copies
         if copy in self._held:
             return copies.changes.between(copy.table, self._held[copy][0], timestamp)
@@ -123,7 +124,7 @@ class CopyReading:
                 self._copies.fail(copy, error)
 
     def release(self) -> None:
-        """It takes no lock, since the garbage collector may call it."""
+        """Lets go of the copies. It takes no lock, since the garbage collector may call it."""
         for copy in self._held:
             copy.blocking_readers.discard(self)
             copy.readers.discard(self)
@@ -135,7 +136,7 @@ def _keys(layout: TableLayout, sources: Sequence[plan.Source]) -> list[ColumnKey
 
 
 def _read(rows: RowTransaction, reader: ColumnReader, keys: list[bytes]) -> pa.Table:
-    """The rows are not recorded as read, since the scan may be of a range that they are not in."""
+    """Reads rows by key without recording them as read, since the scan may be of a range that they are not in."""
     core = rows.transaction.core
     tracks = core.track_reads(False)
     try:

@@ -1,7 +1,7 @@
 """The statements that put changed rows into a copy.
 
     rows that are new                        INSERT
-    rows in which numbers or moments differ  UPDATE of just those columns; none if no copied column differs
+    rows in which numbers or times differ    UPDATE of just those columns; none if no copied column differs
     all else                                 DELETE and INSERT
 
 Each statement costs a millisecond, and one that must find rows scans the row groups that may hold them. Deleted rows
@@ -58,8 +58,8 @@ def updated_columns(old: pa.Table, new: pa.Table, row_count: int) -> list[str] |
 
 
 def _suits_update(column: pa.ChunkedArray) -> bool:
-    """DuckDB keeps each replaced text in memory. And it skips a value that it finds equal to the old one, as -0.0 is to
-    0.0, and 30 days are to a month."""
+    """Whether DuckDB's UPDATE is right for these values. It keeps each replaced text in memory. And it skips a value
+    that it finds equal to the old one, as -0.0 is to 0.0, and 30 days are to a month."""
     from pyarrow import types
 
     type_ = column.type

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 from msgspec.structs import astuple
 
@@ -90,7 +89,8 @@ def _call(expression: plan.Call) -> str:
 
 
 def _internal(overload: Overload, arguments: list[str]) -> str:
-    """Most internal functions only convert or check a value, which then stands for the call."""
+    """Returns the text for a call of an internal function. Most only convert or check a value, which then stands for
+    the call."""
     return overload.shown_as.format(*arguments, all=", ".join(arguments), rest=", ".join(arguments[1:]))
 
 
@@ -122,13 +122,13 @@ def _aggregate(expression: plan.AggregateCall) -> str:
 
 
 def subqueries_in(node: plan.Node) -> Iterator[plan.Subquery]:
-    """Those in the node's own expressions, not in its inputs."""
+    """Yields the subqueries in the node's own expressions, not those in its inputs."""
     for value in astuple(node):
         if not isinstance(value, plan.Node):
             yield from _subqueries(value)
 
 
-def _subqueries(value: Any) -> Iterator[plan.Subquery]:
+def _subqueries(value: object) -> Iterator[plan.Subquery]:
     if isinstance(value, plan.Subquery):
         yield value
     elif isinstance(value, tuple):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 
@@ -25,6 +25,7 @@ from phantomdb.core.query.rows import parts as row_plan
 
 if TYPE_CHECKING:
     from phantomdb.core.query.copies.keeper import ColumnCopies
+    from phantomdb.core.query.vector.profiles import OperatorProfile, VectorProfile
     from phantomdb.core.query.vector.sources import Way
     from phantomdb.core.tables.rows import TableStore
 
@@ -77,7 +78,7 @@ class Operators:
         self.names = {f"c{part.id}": part.name for part in parts if isinstance(part, plan.Column) and part.name}
         self.names |= {f"r{index}": name for index, name in enumerate(query.names)}
 
-    def tree(self, profile: dict[str, Any]) -> ExplainedNode:
+    def tree(self, profile: VectorProfile) -> ExplainedNode:
         operators = profile["operator"]
         while len(operators) == 1 and operators[0]["type"] in ("RESULT_COLLECTOR", "EXPLAIN_ANALYZE"):
             operators = operators[0]["children"]
@@ -94,7 +95,7 @@ class Operators:
         ]
         return root
 
-    def _shown(self, item: dict[str, Any]) -> ExplainedNode:
+    def _shown(self, item: OperatorProfile) -> ExplainedNode:
         children, details = item.get("children", ()), dict(item["extra_info"])
         name, estimated = item["type"].replace("_", " ").title().strip(), details.pop("Estimated Cardinality", None)
         inputs = [self._shown(one) for one in children]
@@ -117,8 +118,9 @@ class Operators:
         shown.time_ms = item["timing"] * 1000 + sum(one.time_ms for one in shown.inputs)
         return shown
 
-    def _way(self, item: dict[str, Any]) -> Way | None:
-        """The way of a scan. Each copy calls its columns v0, v1, ...: they get their names for the operators above."""
+    def _way(self, item: OperatorProfile) -> Way | None:
+        """Returns how the scan of a profile was served. Each copy calls its columns v0, v1, ..., so this also notes
+        their names for the operators above."""
         table = item["extra_info"].get("Table", "")
         stored = [way for way in self.ways if way.stored is not None and way.stored.relation.split(".")[0] in table]
         for way in stored:
@@ -143,7 +145,7 @@ class Operators:
         return self._NAMES.sub(name, text)
 
 
-def _columns(item: dict[str, Any]) -> list[str]:
+def _columns(item: OperatorProfile) -> list[str]:
     """The columns that an operator gives, as far as the profile has them."""
     names = item["extra_info"].get("Projections")
     if names:
@@ -273,7 +275,7 @@ class Tree:
 
 
 def groups_of(tables: TableStore, table: Table) -> str | None:
-    """The groups that a statement on a spread table asks; None: the table is not spread."""
+    """The groups that a statement on a sharded table asks; None: the table is not sharded."""
     if not tables.store.engine.has_rules:
         return None
     from phantomdb.core.query.planning.trips import trips_of

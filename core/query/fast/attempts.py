@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, NoReturn, cast
+from typing import TYPE_CHECKING, NoReturn, cast
 
 from phantomdb.core._ext.rows.session_fields import AttemptFields
 from phantomdb.core._ext.values.giving_up import GiveUp
@@ -44,8 +44,8 @@ class NeedsSession(GiveUp):
 
 
 def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
-    """Whether computing it may have an effect, wait, or read more than rows of tables. With `tries_functions`, those of
-    users do not count."""
+    """Whether computing the part may have an effect, wait, or read more than rows of tables. With `tries_functions`,
+    calls of user-defined functions do not count."""
     traits = facts(part).traits
     return bool(traits & (ELSEWHERE if tries_functions else ROUTINE | ELSEWHERE)) or (
         bool(traits & VOLATILE)
@@ -69,7 +69,8 @@ class Attempt(AttemptFields):
     if not TYPE_CHECKING:  # a type checker would accept any name
 
         def __getattr__(self, name: str) -> NoReturn:
-            """NeedsSession for what the objects have that it stands for. Any other name is a fault."""
+            """Raises NeedsSession for an attribute of the objects that an Attempt stands for. Any other name is a
+            fault."""
             from inspect import getattr_static
 
             from phantomdb.core.tables.rows import RowTransaction
@@ -118,7 +119,7 @@ class Attempt(AttemptFields):
         return self
 
     def check(self) -> None:
-        """Such a statement is too short to be cancelled."""
+        """Does nothing, since a fast statement is too short to be cancelled."""
 
     # ---------------------------------------------------------------- for triggers
 
@@ -145,11 +146,11 @@ class QueryAttempt(Attempt):
     def call(
         self,
         function: int,
-        arguments: Sequence[Any],
+        arguments: Sequence[object],
         _may_write: bool,
         columns: Sequence[Type] | None = None,
         types: Sequence[Type] = (),
-    ) -> Any:
+    ) -> object:
         """See context.Routines."""
         if self._depth >= MAX_DEPTH:
             raise NeedsSession

@@ -9,6 +9,7 @@ A FastChange finds its rows by the row executor, and only if these are few, sinc
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_changes import RowChange
@@ -22,7 +23,7 @@ from phantomdb.core.query.changes.as_query import is_plain
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row
 from phantomdb.core.query.fast.attempts import Attempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
-from phantomdb.core.query.fast.parts import PLAIN_MOMENTS, NotFast, Preparer, simple_scan_of
+from phantomdb.core.query.fast.parts import ISO_PARSERS, NotFast, Preparer, simple_scan_of
 from phantomdb.core.query.fast.prepared import MOST_PASSED
 from phantomdb.core.query.fast.statements import FastChange, FastStatement, Parameters, values_of
 from phantomdb.core.query.rows.executor import MOST_COST
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.state import SessionState
+    from phantomdb.core.values import Type
 
 
 def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog) -> FastStatement | None:
@@ -46,50 +48,47 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
     query = None if program.query is None else prepared.of(program.query, catalog)
     # Subqueries and the checks of policies would pass the parameters on to other executors.
     only_cells = program.values if program.takes_many and program.row_checks is None else ()
-    fits = fitting((*program.values, program.expressions, () if query is None else (query.query.plan,)), only_cells)
+    query_plans = () if query is None else (query.query.plan,)
+    fits = fitting((*program.values, program.expressions, query_plans), only_cells)
     if fits is None:
         return None
-    try:
-        read = None if query is None else _read_by_key(query.query, Preparer(prepared.engine, catalog, program.tag))
-    except NotFast:
-        read = None
+    read = None
+    if query is not None:
+        with suppress(NotFast):
+            read = _read_by_key(query.query, Preparer(prepared.engine, catalog, program.tag))
+    cells = [cell for row in program.values for cell in row if _iso_conversion(cell) is None]
+    computed = [*cells, *program.expressions, *program.reach.expressions, *query_plans]
     change = program.change
-    parts = [
-        *(cell for row in program.values for cell in row if _moment(cell) is None),
-        *program.expressions,
-        *program.reach.expressions,
-        *(() if query is None else (query.query.plan,)),
-    ]
-    if (
-        not isinstance(change, RowChange)
-        or program.reach.expires
-        or program.subqueries
-        or program.view_checks
-        or (program.row_checks is not None and program.row_checks.has_queries)
-        or any(map(needs_session, parts))
-    ):
+    if not isinstance(change, RowChange) or _has_work_for_session(program) or any(map(needs_session, computed)):
         return SessionChange(catalog, program, fits, read, None)
-    fast = (
-        _of_values(program, change, fits, catalog)
-        if query is None
-        else _of_query(program, change, fits, read, query, catalog)
-    )
+
+    if query is None:
+        fast = _of_values(program, change, fits, catalog)
+    else:
+        fast = _of_query(program, change, fits, read, query, catalog)
+        if read is None:
+            fast.has_many_rows = query.has_many_rows
+    has_triggers = program.reach.has_triggers
     fast.add_relations(program.reach.fences)
     fast.fits = fits
-    if query is not None and read is None:
-        fast.has_many_rows = query.has_many_rows
-    fast.takes_numbers = change.takes_numbers or program.reach.has_triggers
-    fast.needs_attempt = program.reach.has_triggers or any(facts(part).traits & CONTEXT for part in parts)
+    fast.takes_numbers = change.takes_numbers or has_triggers
+    fast.needs_attempt = has_triggers or any(facts(part).traits & CONTEXT for part in computed)
     if program.names:
         fast.names, fast.types = program.names, program.types
-    return SessionChange(catalog, program, fits, read, fast) if program.reach.has_triggers else fast
+    return SessionChange(catalog, program, fits, read, fast) if has_triggers else fast
+
+
+def _has_work_for_session(program: ChangeProgram) -> bool:
+    """Whether the change meets rows that expire, has the checks of a view, or runs queries between its rows."""
+    has_policy_queries = program.row_checks is not None and program.row_checks.has_queries
+    return bool(program.reach.expires or program.view_checks or program.subqueries or has_policy_queries)
 
 
 class SessionChange(FastStatement):
-    """Unlike other fast statements, it raises the errors of its change.
+    """A change that runs in its session. Unlike other fast statements, it raises the errors of its change.
 
-    `fast`: the same without a session, which is tried first, since only a run tells whether triggers need one. After
-    each failure it is passed over for twice as many runs."""
+    `fast` is the same change without a session. It is tried first, since only a run tells whether triggers need a
+    session. After each failure it is skipped for twice as many runs."""
 
     __slots__ = ("_fast", "_fits", "_passed", "_program", "_read", "_to_pass")
 
@@ -108,7 +107,7 @@ class SessionChange(FastStatement):
 
     @property
     def needs_session(self) -> bool:
-        """Whether it is known before a run."""
+        """Whether the change is known to need its session before it has run."""
         return self._fast is None
 
     def add_relations(self, relations: Iterable[int]) -> None:
@@ -134,7 +133,7 @@ class SessionChange(FastStatement):
         return session.backend.run(session, "sql", self.text, self._run_in_session, session, values)
 
     def _run_in_session(self, session: Session, values: Parameters) -> Result | None:
-        """It may wait, fail or take long, so other sessions must see it."""
+        """Runs the change as a statement that other sessions can see, since it may wait, fail or take long."""
 
         def work(rows: RowTransaction) -> Result:
             if rows.catalog is not self.catalog and not self.is_for(rows.catalog):
@@ -165,7 +164,7 @@ def _of_values(program: ChangeProgram, change: RowChange, fits: ParameterTypes, 
         if raw is not None
         else tuple(
             [
-                tuple([_moment(value) or cell for value, cell in zip(*row, strict=True)])
+                tuple([_iso_conversion(value) or cell for value, cell in zip(*row, strict=True)])
                 for row in zip(program.values, program.cells, strict=True)
             ]
         )
@@ -189,33 +188,33 @@ def _raw_cells(program: ChangeProgram, change: RowChange) -> tuple[RowExpression
         ):
             compiled.append(over_row(cell))
             continue
-        argument = (
-            cell.argument
-            if isinstance(cell, plan.Cast)
-            and cell.type == type_
-            and (type_.kind in (Kind.INT, Kind.TEXT) or cell.argument.type.kind is Kind.NULL)
-            else cell
-        )
-        if (
-            not isinstance(argument, plan.Parameter)
-            or not takes_values(type_)
-            or (argument.type.kind not in (type_.kind, Kind.NULL))
-            or type_.kind is Kind.INTERVAL
-        ):
+        argument = _without_checked_cast(cell, type_)
+        takes_parameter = takes_values(type_) and type_.kind is not Kind.INTERVAL
+        if not (takes_parameter and isinstance(argument, plan.Parameter)):
+            return None
+        if argument.type.kind not in (type_.kind, Kind.NULL):
             return None
         compiled.append(ColumnValue(argument.index))
     return tuple(compiled)
 
 
-def _moment(cell: plan.Expression) -> RowExpression | None:
-    """The conversion of a text parameter to a date or a moment, which accepts ISO form only, since any other depends on
-    settings."""
+def _without_checked_cast(cell: plan.Expression, column_type: Type) -> plan.Expression:
+    """Returns the cell without a cast to its column's type, if the writer's own checks do all that the cast does."""
+    if not isinstance(cell, plan.Cast) or cell.type != column_type:
+        return cell
+    only_checks_size = column_type.kind in (Kind.INT, Kind.TEXT)
+    return cell.argument if only_checks_size or cell.argument.type.kind is Kind.NULL else cell
+
+
+def _iso_conversion(cell: plan.Expression) -> RowExpression | None:
+    """Returns the conversion of a text parameter to a date or timestamp, or None if the cell is something else. The
+    conversion accepts only the ISO format, since any other depends on settings."""
     if (
         isinstance(cell, plan.Cast)
         and isinstance(cell.argument, plan.Parameter)
-        and (cell.argument.type.kind is Kind.TEXT and cell.type.kind in PLAIN_MOMENTS)
+        and (cell.argument.type.kind is Kind.TEXT and cell.type.kind in ISO_PARSERS)
     ):
-        return FunctionValue(PLAIN_MOMENTS[cell.type.kind], [ColumnValue(cell.argument.index)], True)
+        return FunctionValue(ISO_PARSERS[cell.type.kind], [ColumnValue(cell.argument.index)], True)
     return None
 
 
@@ -240,7 +239,8 @@ def _of_query(
 
 
 def _read_by_key(query: plan.Query, preparer: Preparer) -> KeyQuery:
-    """Runs a query for one row by key with a call of the row reader, without operators."""
+    """Returns what runs a query for one row by key with one call of the row reader, without operators. Raises NotFast
+    for any other query."""
     if not isinstance(query.plan, plan.Project) or facts(query.plan).traits & SUBQUERY:
         raise NotFast
     simple = simple_scan_of(query.plan.input)

@@ -1,7 +1,7 @@
 """Tests whether the parameters of a run have the types with which a fast statement was bound.
 
-Most values tell their type by their class, with the size of an integer and the zone of a moment. A list tells it by its
-items, and a dict or a timedelta needs a check or a conversion: these call Python, for that value alone.
+Most values tell their type by their class, with the size of an integer and the zone of a timestamp. A list tells it by
+its items, and a dict or a timedelta needs a check or a conversion: these call Python, for that value alone.
 """
 
 from __future__ import annotations
@@ -84,6 +84,8 @@ def fitting(
 
 
 def _free_places(part: object) -> list[plan.Expression]:
+    """Returns the operands of a node at which a parameter may be NULL, or an integer of another size, without changing
+    the plan."""
     match part:
         case plan.Project():
             return [item.expression for item in part.items]

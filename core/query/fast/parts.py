@@ -56,7 +56,7 @@ class Preparer:
         return layout
 
     def access(self, scan: plan.Scan, conditions: Sequence[plan.Expression]) -> Access:
-        """The range that the conditions describe completely."""
+        """Returns the range that the conditions describe completely. Raises NotFast if there is none."""
         for condition in conditions:
             if (
                 isinstance(condition, plan.Call)
@@ -66,21 +66,13 @@ class Preparer:
                 raise NotFast
         access = choose(self.catalog.table(scan.table), scan, conditions)
         index = access.index
-        if (
-            access.is_everything
-            or access.rest
-            or access.choices
-            or access.is_null
-            or access.is_not_null
-            or (
-                index is not None
-                and (
-                    index.is_multi_key
-                    or index.predicate is not None
-                    or any(part.column is None or part.path for part in index.columns)
-                )
-            )
-        ):
+        is_one_range = not (access.is_everything or access.choices or access.is_null or access.is_not_null)
+        is_plain_index = index is None or (
+            not index.is_multi_key
+            and index.predicate is None
+            and all(part.column is not None and not part.path for part in index.columns)
+        )
+        if access.rest or not (is_one_range and is_plain_index):
             raise NotFast
         return access
 
@@ -96,7 +88,7 @@ class Preparer:
 
 
 def simple_scan_of(node: plan.Node) -> SimpleScan:
-    """The node as a SimpleScan. NotFast: it is more than that."""
+    """The node as a SimpleScan. Raises NotFast if the node is more than a scan."""
     match node:
         case plan.Scan():
             if node.as_of is not None or any(isinstance(item.source, plan.FieldSource) for item in node.columns):
@@ -143,13 +135,13 @@ def operand_of(expression: plan.Expression) -> Operand:
         case plan.Parameter():
             return Operand(expression.index)
         case plan.Cast(argument=plan.Parameter(type=Type(kind=Kind.TEXT)) as inner) if (
-            expression.type.kind in PLAIN_MOMENTS
+            expression.type.kind in ISO_PARSERS
         ):
-            return Operand(inner.index, None, PLAIN_MOMENTS[expression.type.kind])
+            return Operand(inner.index, None, ISO_PARSERS[expression.type.kind])
         case plan.Cast(argument=plan.Literal() | plan.Parameter() as inner):
             # one plan serves all integers up to 64 bits, whatever the size of the first one
             source = BIGINT if inner.type.kind is Kind.INT else inner.type
-            # the class of a moment does not tell whether it has a time zone
+            # the class of a timestamp does not tell whether it has a time zone
             if not is_immutable_cast(source, expression.type) or (
                 isinstance(inner, plan.Parameter) and source.kind in (Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
             ):
@@ -169,13 +161,13 @@ _SAME = caster(BIGINT, BIGINT)
 
 
 def _of_checked(convert: Callable[[Any], Any], number: object) -> Any:
-    """Not each Decimal is a numeric."""
+    """Converts a Decimal after checking that it is a valid numeric, which not every Decimal is."""
     type_of_value(number)
     return convert(number)
 
 
-def _plain_date(text: str | None) -> datetime.date | None:
-    """A date in ISO form. GiveUp: any other text, which may be "today" or depend on a setting."""
+def _iso_date(text: str | None) -> datetime.date | None:
+    """Parses a date in ISO format. Raises GiveUp for any other text, which may be "today" or depend on a setting."""
     if text is None:
         return None
     if not _DATE.fullmatch(text):
@@ -186,24 +178,24 @@ def _plain_date(text: str | None) -> datetime.date | None:
         raise GiveUp from None
 
 
-def _plain_moment(text: str | None, *, has_zone: bool) -> datetime.datetime | None:
-    """A date and a time in ISO form, with or without an offset. GiveUp as for _plain_date()."""
+def _iso_timestamp(text: str | None, *, has_zone: bool) -> datetime.datetime | None:
+    """Parses a timestamp in ISO format, with or without an offset. Raises GiveUp as _iso_date() does."""
     if text is None:
         return None
-    match = _MOMENT.fullmatch(text)
+    match = _TIMESTAMP.fullmatch(text)
     if match is None or (match[1] is not None) is not has_zone:
         raise GiveUp
     try:
-        moment = datetime.datetime.fromisoformat(text)
+        timestamp = datetime.datetime.fromisoformat(text)
     except ValueError:
         raise GiveUp from None
-    return moment.astimezone(datetime.UTC) if has_zone else moment
+    return timestamp.astimezone(datetime.UTC) if has_zone else timestamp
 
 
 _DATE = re.compile(r"\d{4}-\d\d-\d\d", re.ASCII)
-_MOMENT = re.compile(_DATE.pattern + r"[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-]\d\d(?::\d\d)?)?", re.ASCII)
-PLAIN_MOMENTS: dict[Kind, Callable[[Any], Any]] = {
-    Kind.DATE: _plain_date,
-    Kind.TIMESTAMP: partial(_plain_moment, has_zone=False),
-    Kind.TIMESTAMPTZ: partial(_plain_moment, has_zone=True),
+_TIMESTAMP = re.compile(_DATE.pattern + r"[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-]\d\d(?::\d\d)?)?", re.ASCII)
+ISO_PARSERS: dict[Kind, Callable[[Any], Any]] = {
+    Kind.DATE: _iso_date,
+    Kind.TIMESTAMP: partial(_iso_timestamp, has_zone=False),
+    Kind.TIMESTAMPTZ: partial(_iso_timestamp, has_zone=True),
 }

@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.query.planning.variants import Deciding
 
-Row = tuple[Any, ...]
 Values = tuple[tuple[int, Any], ...]  # of some parameters, by their indexes
 T = TypeVar("T")
 U = TypeVar("U")
@@ -64,7 +63,7 @@ class PreparedQuery(PreparedRun):
         self.writes_beside_calls = bool(traits & ROUTINE and traits & (WRITES | MODIFIES))
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self._forced: RowPlan | None = None
-        self._dividing: tuple[RowPlan | None, list[Any]] = None, []  # dividing_plan(), and its last parameters
+        self._dividing: tuple[RowPlan | None, list[object]] = None, []  # dividing_plan(), and its last parameters
         self._needs_rows: dict[bool, bool] = {}  # by whether its rows are stored
         self._is_planned = False
         self._limits = self._deciding = ()
@@ -90,31 +89,33 @@ class PreparedQuery(PreparedRun):
                 self._forced = executor.prepare(self.query, self.catalog, self._engine, core, is_forced=True)
             return self._forced
         if not self._is_planned or (self._is_stale() and not self._is_extended()):
-            known: dict[int, PlannerStatistics] = {}
+            table_statistics: dict[int, PlannerStatistics] = {}
             deciding: set[Deciding] = set()
-            self._plan = executor.prepare(self.query, self.catalog, self._engine, core, known=known, deciding=deciding)
+            self._plan = executor.prepare(
+                self.query, self.catalog, self._engine, core, table_statistics=table_statistics, deciding=deciding
+            )
             self._deciding = tuple(sorted(deciding))
             # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
             # table could have changed.
-            self._changed = self._engine.statistics.changed if known else {}
+            self._changed = self._engine.statistics.changed if table_statistics else {}
             self._limits = tuple(
                 [
                     (table, statistics.changed_limit, statistics.changed_limit + statistics.row_count)
-                    for table, statistics in known.items()
+                    for table, statistics in table_statistics.items()
                 ]
             )
-            self._steps = {table: statistics.row_count + LEAST_STEP for table, statistics in known.items()}
+            self._steps = {table: statistics.row_count + LEAST_STEP for table, statistics in table_statistics.items()}
             self._is_planned, self._forced, self._dividing = True, None, (None, [])
             self._passed = self._to_pass = 0
         return self._plan
 
-    def variant(self, parameters: Sequence[Any], core: TransactionCore | None = None) -> PreparedQuery:
+    def variant(self, parameters: Sequence[object], core: TransactionCore | None = None) -> PreparedQuery:
         """The prepared query that runs for these parameters, which may be this one."""
         self.row_plan(core)
         variant = self._variant(parameters) if self._deciding else self
         return self if variant is self or variant is None else variant.variant(parameters, core)
 
-    def _variant(self, parameters: Sequence[Any], may_prepare: bool = True) -> PreparedQuery | None:
+    def _variant(self, parameters: Sequence[object], may_prepare: bool = True) -> PreparedQuery | None:
         own = [
             (index, parameters[index] if by_value or parameters[index] is None else ...)
             for index, by_value in self._deciding
@@ -146,7 +147,7 @@ class PreparedQuery(PreparedRun):
             self._needs_rows[is_stored] = needs_digits or needs_order_of_function(self.query)
         return self.row_plan(is_forced=True, is_own=is_own) if self._needs_rows[is_stored] else None
 
-    def dividing_plan(self, parameters: Sequence[Any], *, is_own: bool = False) -> RowPlan | None:
+    def dividing_plan(self, parameters: Sequence[object], *, is_own: bool = False) -> RowPlan | None:
         """The plan in which the vector executor only adds the values of averages up. None: there is none."""
         from phantomdb.core.query.planning.averages import with_divisions
 
@@ -157,14 +158,15 @@ class PreparedQuery(PreparedRun):
             self._dividing = row_plan, list(parameters)
         return row_plan
 
-    def needed_division(self, parameters: Sequence[Any]) -> RowPlan | None:
+    def needed_division(self, parameters: Sequence[object]) -> RowPlan | None:
         """dividing_plan(), if a run with these parameters was the last to need it."""
         row_plan, last = self._dividing
         return row_plan if row_plan is not None and last == list(parameters) else None
 
     def _is_extended(self) -> bool:
-        """Keeps a stale plan longer if it reads as few rows as expected, and runs often enough to notice when that
-        ends. Else a small, busy table would cost more in planning than in changes."""
+        """Extends the life of a stale plan if it reads as few rows as expected and runs often enough to notice when
+        that ends, and returns whether it did. Otherwise a small, busy table would cost more in planning than in
+        changes."""
         if self._plan is None or self._plan.has_overrun:
             return False
         limits = []
@@ -177,11 +179,12 @@ class PreparedQuery(PreparedRun):
         return True
 
     def has_many_rows(self) -> bool:
-        """Whether the estimates leave a change with this query to the general path, where it can be cancelled."""
+        """Whether the query is expected to read so many rows that a change with it needs the general path, where it can
+        be cancelled."""
         return (row_plan := self.row_plan()) is None or row_plan.cost > executor.MOST_COST
 
     def _give_up(self) -> None:
-        """Called when a run has read too many rows."""
+        """Makes the next runs skip the row executor, after one has read too many rows."""
         self._engine.shortcuts.missed("row_executor_gave_up")
         self._to_pass = self._passed = min(2 * self._passed + 1, MOST_PASSED)
 
@@ -192,7 +195,7 @@ class PreparedQueries:
     def __init__(self, engine: QueryEngine) -> None:
         self.engine = engine
         # (id of the source object, kind of entry) -> (source object, entry)
-        self._cache: Bounded[tuple[int, Hashable], tuple[Any, Any]] = Bounded(PREPARED_QUERIES)
+        self._cache: Bounded[tuple[int, Hashable], tuple[object, Any]] = Bounded(PREPARED_QUERIES)
 
     def of(self, query: plan.Query, catalog: Catalog) -> PreparedQuery:
         """The prepared query, from the cache if the same `query` object came before."""
@@ -250,9 +253,9 @@ class PreparedQueries:
         entry = self._cache.pop((id(statement), "first"), None)
         return entry[1] if entry is not None and entry[0] is statement else None
 
-    def _cached(self, source: Any, kind: Hashable) -> Any:
+    def _cached(self, source: object, kind: Hashable) -> Any:
         entry = self._cache.get((id(source), kind))
         return entry[1] if entry is not None and entry[0] is source else None
 
-    def _store(self, source: Any, kind: Hashable, value: Any) -> None:
+    def _store(self, source: object, kind: Hashable, value: object) -> None:
         self._cache.put((id(source), kind), (source, value))

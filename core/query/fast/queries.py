@@ -39,7 +39,8 @@ def prepare(prepared: PreparedQuery, tag: str, *, is_search: bool = False) -> Fa
 
 
 class FastQuery(QueryRun, FastStatement):
-    """`fits` tests whether parameters have the types with which the query was bound; run() refuses others."""
+    """A prepared query of the row executor. `fits` tests whether parameters have the types with which the query was
+    bound; run() refuses others."""
 
     __slots__ = ()
 

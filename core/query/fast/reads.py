@@ -161,8 +161,8 @@ class ReadPreparer(Preparer):
 
 
 def _is_reverse(table: Table, access: Access, simple: SimpleScan) -> bool:
-    """Whether to read the range backward. NotFast: it does not give the order. Columns that may be NULL do not count as
-    ordered, since the position of NULLs may differ."""
+    """Whether to read the range backward. Raises NotFast if the range does not give the order. Columns that may be NULL
+    do not count as ordered, since the position of NULLs may differ."""
     if not simple.order or access.is_unique:
         return False
     parts: list[tuple[int, bool]] = []

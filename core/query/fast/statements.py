@@ -43,8 +43,8 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
 
-Row = tuple[Any, ...]
-Parameters = Sequence[Any]
+Row = tuple[object, ...]
+Parameters = Sequence[object]
 
 # After these the general path runs the call, and raises the error in its final form if there is one. Python's own
 # classes among them come from values alone: a number out of range, half a surrogate pair.
@@ -92,7 +92,7 @@ class Operand(Struct, frozen=True):
     value: Any = None
     convert: Callable[[Any], Any] | None = None
 
-    def of(self, parameters: Parameters) -> Any:
+    def of(self, parameters: Parameters) -> object:
         value = self.value if self.index is None else parameters[self.index]
         return value if self.convert is None else self.convert(value)
 
@@ -120,7 +120,8 @@ def values_of(operands: Sequence[Operand]) -> Callable[[Parameters], Row]:
 
 
 class FastRead(ReadRun, FastStatement):
-    """`read`: (transaction or None, parameters, version row or None) -> rows; STALE; or None to give up."""
+    """A query that is one call of the row reader. `read` takes a transaction or None, the parameters, and a version row
+    or None. It returns rows, STALE, or None to give up."""
 
     __slots__ = ()
 
@@ -130,7 +131,7 @@ class FastRead(ReadRun, FastStatement):
         tag: str,
         is_exact: bool,
         query: plan.Query,
-        read: Callable[[TransactionCore | None, Parameters, bytes | None], Any],
+        read: Callable[[TransactionCore | None, Parameters, bytes | None], object],
     ) -> None:
         FastStatement.__init__(self, catalog, tag, is_exact)
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
@@ -146,8 +147,8 @@ class FastRead(ReadRun, FastStatement):
         return None if rows is None else Result(self.names, self.types, rows, None, self.tag, len(rows))
 
 
-def read_by_key(read: Callable[..., Any], key: Sequence[Operand]) -> Callable[..., Any]:
-    """A function like `read`, which takes a key, that takes the parameters instead."""
+def read_by_key(read: Callable[..., object], key: Sequence[Operand]) -> Callable[..., object]:
+    """Wraps `read`, which takes a key, in a function that takes the statement's parameters."""
     if is_straight(key):
         return read
     return KeyRead(read, values_of(key)).read
@@ -157,12 +158,12 @@ def read_by_key(read: Callable[..., Any], key: Sequence[Operand]) -> Callable[..
 
 # (transaction, parameters[, its rows if it is an explicit one[, an Attempt]]) -> the number of changed rows, or the
 # rows of RETURNING; None to give up.
-Change = Callable[..., Any]
+Change = Callable[..., object]
 
 
 class FastChange(ChangeRun, FastStatement):
-    """`apply_many` takes rows of parameters, and gives a number. `names` and `types` are those of RETURNING; `names`
-    is None without it. `has_many_rows`: see PreparedQuery."""
+    """A change that needs no session. `apply_many` takes rows of parameters, and gives a number. `names` and `types`
+    are those of RETURNING; `names` is None without that clause. `has_many_rows`: see PreparedQuery."""
 
     __slots__ = ("has_many_rows",)
 

@@ -41,7 +41,7 @@ def _table(number: int) -> Table | None:
 
 
 def _expression(text: str, relation: int, is_pretty: bool = False) -> str:
-    """The system tables hold expressions as text already, so only the pretty form is left to make."""
+    """pg_get_expr(). The system tables hold expressions as text already, so only the pretty text is left to make."""
     table = _table(relation) if is_pretty else None
     for stored in () if table is None else definitions.expressions_of(table):
         if table is not None and expression_text(_catalog(), table, stored) == text:
@@ -78,7 +78,7 @@ def _trigger_definition(number: int, is_pretty: bool = False) -> str | None:
     )
 
 
-def _view_definition(view: int | str, _form: bool | int = False) -> str | None:
+def _view_definition(view: int | str, _is_pretty_or_width: bool | int = False) -> str | None:
     relation = _relation(_regclass(view) if isinstance(view, str) else view)
     query = relation.materialized if isinstance(relation, Table) else relation
     return definitions.view_definition(query) if isinstance(query, View) and query.partition is None else None
@@ -231,9 +231,9 @@ _define(
 def _comment(number: int, system_table: str = "", column: int = 0) -> str | None:
     from phantomdb.core.catalog.system.pg.dependencies import comments
 
-    known = comments(lookup.directory(), number)
+    by_object = comments(lookup.directory(), number)
     tables = [oids.SYSTEM_TABLES.get(system_table, 0)] if system_table else oids.SYSTEM_TABLES.values()
-    return next(filter(None, (known.get((table, number, column)) for table in tables)), None)
+    return next(filter(None, (by_object.get((table, number, column)) for table in tables)), None)
 
 
 def _shared_comment(number: int, system_table: str) -> str | None:
@@ -256,7 +256,9 @@ _define("shobj_description", (_OID, TEXT), TEXT, _shared_comment, "the comment o
 # -------------------------------------------------------------------- what else drivers and dumps call
 
 
-def _rows(name: str, arguments: tuple[Type | Like, ...], python: Callable[..., Any], summary: str, **more: Any) -> None:
+def _rows(
+    name: str, arguments: tuple[Type | Like, ...], python: Callable[..., object], summary: str, **more: Any
+) -> None:
     register(Overload(name, FunctionKind.TABLE, arguments, TEXT, python, summary=summary, **more))
 
 
@@ -380,7 +382,7 @@ scalar(
 )
 
 
-def _by_name(function: str, sequence: int | str, *more: Any) -> int:
+def _by_name(function: str, sequence: int | str, *more: object) -> int:
     name = sequence if isinstance(sequence, str) else _sequence_name(sequence)
     number: int = getattr(context.current().sequences, function)(name, *more)
     return number

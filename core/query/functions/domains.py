@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
@@ -13,8 +12,8 @@ from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.values import INT, Type
 
 
-def _tester(types: Sequence[Type]) -> Callable[[int, Any], Any]:
-    def tested(domain: int, value: Any) -> Any:
+def _tester(types: Sequence[Type]) -> Callable[[int, object], object]:
+    def tested(domain: int, value: object) -> object:
         caller = context.caller()  # ALTER tests rows against its new definitions
         catalog = context.current().catalog if caller is None else caller[1].catalog
         assert isinstance(catalog, Catalog)

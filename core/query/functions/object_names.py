@@ -24,7 +24,7 @@ from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type, array
 
 
 def define(
-    name: str, arguments: tuple[Pattern, ...], result: Type, python: Callable[..., Any], summary: str, **more: Any
+    name: str, arguments: tuple[Pattern, ...], result: Type, python: Callable[..., object], summary: str, **more: Any
 ) -> None:
     """A function that reads the catalog."""
     scalar(name, arguments, result, python, None, summary, volatility=Volatility.STABLE, **more)
@@ -127,8 +127,8 @@ def _operator_oid(text: str) -> int:
 
 
 def _operator_name(number: int, *, has_types: bool) -> str:
-    catalog, known = lookup.catalog(), _all_operators()
-    if (item := known.get(number)) is None:
+    catalog, by_oid = lookup.catalog(), _all_operators()
+    if (item := by_oid.get(number)) is None:
         return str(number)
     name = lookup.schema_prefix(catalog, item.extension) + item.name
     if not has_types:
@@ -192,7 +192,7 @@ def _format_type(number: int | None, modifier: int | None = None) -> str | None:
     return None if number is None else lookup.type_name(lookup.catalog(), number, modifier)
 
 
-for _form, _what, _to_oid, _to_name, _find in (
+for _type_name, _what, _to_oid, _to_name, _find in (
     ("regclass", "relation", lookup.relation_oid, lookup.relation_name, lookup.find_relation),
     ("regtype", "type", lookup.oid_of_type, _format_type, lookup.find_type),
     ("regnamespace", "schema", lookup.schema_oid, lookup.schema_name, lookup.find_schema),
@@ -203,10 +203,10 @@ for _form, _what, _to_oid, _to_name, _find in (
     ("regoperator", "typed operator", _operator_oid, partial(_operator_name, has_types=True), _find_operator),
     ("regcollation", "collation", _collation_oid, _collation_name, _find_collation),
 ):
-    _look_up = partial(define, _form, depends_on=Source.CATALOG)
-    _look_up((TEXT,), OID, _to_oid, f"the oid of a {_what}", names_relation=_form == "regclass")
-    _look_up((OID,), Type(Kind.TEXT, name=_form), _to_name, f"the name of a {_what}")
-    define(f"to_{_form}", (TEXT,), OID, _find, f"a {_what} by its name, NULL if it does not exist")
+    _look_up = partial(define, _type_name, depends_on=Source.CATALOG)
+    _look_up((TEXT,), OID, _to_oid, f"the oid of a {_what}", names_relation=_type_name == "regclass")
+    _look_up((OID,), Type(Kind.TEXT, name=_type_name), _to_name, f"the name of a {_what}")
+    define(f"to_{_type_name}", (TEXT,), OID, _find, f"a {_what} by its name, NULL if it does not exist")
 define("format_type", (OID, INT), TEXT, _format_type, "the name of a type as SQL writes it", is_strict=False)
 define(
     "oidvectortypes",

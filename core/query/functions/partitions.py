@@ -34,7 +34,7 @@ _BYTES: dict[Kind, Callable[[Any], bytes]] = {
     Kind.DATE: lambda day: _folded(day.toordinal() - _EPOCH.toordinal()),
     **dict.fromkeys(
         (Kind.TIMESTAMP, Kind.TIMESTAMPTZ),
-        lambda moment: _folded((moment.replace(tzinfo=None) - _EPOCH) // _MICROSECOND),
+        lambda timestamp: _folded((timestamp.replace(tzinfo=None) - _EPOCH) // _MICROSECOND),
     ),
 }
 
@@ -64,29 +64,29 @@ def _tables_above(number: int) -> list[int]:
 
 def _above(relation: int | str) -> list[int]:
     """The oids of a table or index and of those that it is a part of, as _tables_above()."""
-    number, known = lookup.relation_oid(str(relation)), lookup.directory()
-    if (entry := known.index(number)) is None:
+    number, directory = lookup.relation_oid(str(relation)), lookup.directory()
+    if (entry := directory.index(number)) is None:
         return list(map(oid, _tables_above(id_of(number))))
     if not entry.parent:
-        return [number] if tree.partitioning_of(known.catalog, entry.table.id) else []
+        return [number] if tree.partitioning_of(directory.catalog, entry.table.id) else []
     return [number, *_above(entry.parent)]
 
 
 def _tree(relation: int | str) -> Iterator[tuple[str, str | None, bool, int]]:
-    known, top = lookup.directory(), _above(relation)
+    directory, top = lookup.directory(), _above(relation)
     if not top:
         return
-    index = known.index(top[0])
+    index = directory.index(top[0])
     table = id_of(top[0]) if index is None else index.table.id
-    tables = [table, *tree.descendants(known.catalog, table)]
+    tables = [table, *tree.descendants(directory.catalog, table)]
     members = {oid(number): number for number in tables}
     if index is not None:
-        members = {entry.oid: entry.table.id for entry in known.select(tables).indexes}
+        members = {entry.oid: entry.table.id for entry in directory.select(tables).indexes}
     for path in sorted(filter(lambda path: top[0] in path, map(_above, members)), key=len):
         yield (
             lookup.relation_name(path[0]),
             lookup.relation_name(path[1]) if path[1:] else None,
-            tree.partitioning_of(known.catalog, members[path[0]]) is None,
+            tree.partitioning_of(directory.catalog, members[path[0]]) is None,
             len(path) - len(top),
         )
 

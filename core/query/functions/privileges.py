@@ -6,7 +6,7 @@ NULL; for such a name they raise an error.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from typing import Any
 
@@ -49,7 +49,8 @@ def _role_name(number: int) -> str:
 
 
 def _rights(user: int | str | None) -> Rights:
-    """Raises UndefinedObject if there is no such role."""
+    """Returns the rights of a role given by oid or name; None is the current role. Raises UndefinedObject if there is
+    no such role."""
     catalog = lookup.catalog()
     name = _role_name(user) if isinstance(user, int) else user
     if name is None or (name == context.current().user and name not in role_oids(catalog)):
@@ -61,14 +62,14 @@ def _rights(user: int | str | None) -> Rights:
     return rights_of(catalog, Role.ADMIN if name == oids.OWNER_NAME else role_named(name))
 
 
-def _asked(rights: Rights, text: str, known: Any) -> list[str]:
+def _asked(rights: Rights, text: str, recognized: Collection[str]) -> list[str]:
     """The privileges in the text that the role can have: only the admin has an option. May raise
     InvalidParameterValue."""
     found = []
     for written in map(str.strip, text.split(",")):
         name = " ".join(written.lower().split())
         plain = name.removesuffix(_WITH_OPTION[0]).removesuffix(_WITH_OPTION[1])
-        if (privilege := "temporary" if plain == "temp" else plain) not in known:
+        if (privilege := "temporary" if plain == "temp" else plain) not in recognized:
             raise InvalidParameterValue(f'unrecognized privilege type: "{written}"')
         found += [privilege] * (plain == name or rights.role is Role.ADMIN)
     return found
@@ -98,7 +99,7 @@ def _database_oid(name: str) -> int:
 def _has(
     kind: str,
     find: Callable[[str], int],
-    may: Callable[[Rights, str, Any], bool],
+    may: Callable[[Rights, str, Securable], bool],
     rights: Rights,
     named: int | str,
     text: str,
@@ -138,7 +139,8 @@ def _has_column(rights: Rights, relation: int | str, column: int | str, text: st
 
 
 def _has_parameter(rights: Rights, _name: str, text: str) -> bool:
-    """As in PostgreSQL, this is about more than every role may set. Nobody can grant that here."""
+    """has_parameter_privilege(). As in PostgreSQL, it asks about more than every role may set, which nobody can grant
+    here."""
     return bool(_asked(rights, text, ("set", "alter system"))) and rights.role is Role.ADMIN
 
 

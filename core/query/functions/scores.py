@@ -37,12 +37,12 @@ if TYPE_CHECKING:
 class _Scorer:
     """Scores texts by one column of an index, as one statement sees it."""
 
-    def __init__(self, table_id: int, index_id: int, number: int, moment: object = None) -> None:
+    def __init__(self, table_id: int, index_id: int, number: int, as_of: object = None) -> None:
         session, rows = _caller()
         core, catalog = rows.transaction.core, rows.catalog
-        if moment is not None:
+        if as_of is not None:
             engine = session.engine
-            timestamp = past_timestamp(moment, rows.now, engine.store)
+            timestamp = past_timestamp(as_of, rows.now, engine.store)
             core, catalog = begin_at(engine.store, timestamp), engine.tables.catalogs.as_of(timestamp)
         table = catalog.get(table_id)
         index = next((one for one in table.indexes if one.id == index_id), None) if isinstance(table, Table) else None
@@ -61,8 +61,8 @@ class _Scorer:
         self._last: tuple[str | None, dict[bytes, ScoredTerm]] = None, {}  # a query, and its terms
 
     def __call__(self, text: str, query: str) -> float:
-        known, terms = self._last
-        if query != known:
+        cached, terms = self._last
+        if query != cached:
             _, terms = self._last = query, self._terms(query)
         counts = self._parts.counts(text)
         length, score = sum(counts.values()), 0.0
@@ -83,14 +83,18 @@ class _Scorer:
         return {lexeme: self._counted[lexeme] for lexeme in lexemes}
 
 
+_Scorers = dict[object, _Scorer]  # by the table, index and column
+
+
 def _caller() -> tuple[SessionState, RowTransaction]:
     if (caller := context.caller()) is None:
         raise UndefinedObject(NO_INDEX)
     return caller
 
 
-def _kept_score(kept: dict[Any, Any], text: str, query: str, *place: Any) -> float:
-    """`kept` lasts for one run of a statement, so all its rows are scored by the same statistics."""
+def _kept_score(kept: _Scorers, text: str, query: str, *place: Any) -> float:
+    """Scores a text with the scorer in `kept`. That lasts for one run of a statement, so all its rows are scored by the
+    same statistics."""
     if (scorer := kept.get((SCORE, *place))) is None:
         scorer = kept[SCORE, *place] = _Scorer(*place)
     return scorer(text, query)
@@ -98,20 +102,21 @@ def _kept_score(kept: dict[Any, Any], text: str, query: str, *place: Any) -> flo
 
 class _Score:
     def __init__(self) -> None:
-        self._kept: WeakKeyDictionary[RowTransaction, tuple[tuple[int, int], dict[Any, Any]]] = WeakKeyDictionary()
+        self._kept: WeakKeyDictionary[RowTransaction, tuple[tuple[int, int], _Scorers]] = WeakKeyDictionary()
 
-    def for_runs(self, arguments: Sequence[RowExpression], kept: dict[Any, Any]) -> RowExpression:
-        """For the row executor."""
+    def for_runs(self, arguments: Sequence[RowExpression], kept: _Scorers) -> RowExpression:
+        """Returns the expression by which the row executor scores, with one scorer for each run."""
         return FunctionValue(partial(_kept_score, kept), arguments, True)
 
-    def __call__(self, text: str, query: str, *place: Any) -> float:
-        """Outside its runs, the statistics are kept for as long as the transaction sees the same rows."""
+    def __call__(self, text: str, query: str, *place: object) -> float:
+        """Scores a text outside the row executor. The statistics are kept for as long as the transaction sees the same
+        rows."""
         _, rows = _caller()
         core = rows.transaction.core
-        state, known = (core.snapshot_timestamp, core.mark()), self._kept.get(rows)
-        if known is None or known[0] != state:
-            known = self._kept[rows] = state, {}
-        return _kept_score(known[1], text, query, *place)
+        state, cached = (core.snapshot_timestamp, core.mark()), self._kept.get(rows)
+        if cached is None or cached[0] != state:
+            cached = self._kept[rows] = state, {}
+        return _kept_score(cached[1], text, query, *place)
 
 
 def _without_index(text: str, query: str) -> NoReturn:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from decimal import Decimal
-from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.access.rights import denied
@@ -73,7 +72,8 @@ def _of_fork(relation: int | str, fork: str) -> int | None:
 
 
 def _database(named: int | str) -> int | None:
-    """None for another database whose size is hidden from the role, so that a list of all databases does not fail."""
+    """pg_database_size(). Returns None for another database whose size is hidden from the role, so that a list of all
+    databases does not fail."""
     catalog = lookup.catalog()
     database = catalog.database_meant(named) if isinstance(named, str) else catalog.get(oids.id_of(named))
     if not isinstance(database, Database):
@@ -176,7 +176,7 @@ for _type in (BIGINT, NUMERIC):
 scalar("pg_size_bytes", (TEXT,), BIGINT, _bytes_of_text, None, "the number of bytes that '10 MB' is")
 
 
-def _column_size(types: tuple[Type, ...], value: Any) -> int:
+def _column_size(types: tuple[Type, ...], value: object) -> int:
     if isinstance(value, (str, bytes)):
         return len(value.encode() if isinstance(value, str) else value) + 1
     return max(1, types[0].bits // 8) if types[0].bits else 16

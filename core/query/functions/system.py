@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core import context
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
@@ -24,11 +24,14 @@ from phantomdb.core.support.clock import STARTED
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, VOID, Kind, Type, array
 from phantomdb.core.version import __version__
 
+if TYPE_CHECKING:
+    from uuid import UUID
+
 _BUILT_IN = ("pg_catalog", "information_schema")  # schemas that the catalog does not store
 
 
 def _session(
-    name: str, result: Type, python: Callable[..., Any], summary: str, arguments: tuple[Any, ...] = (), **more: Any
+    name: str, result: Type, python: Callable[..., object], summary: str, arguments: tuple[Type, ...] = (), **more: Any
 ) -> None:
     scalar(name, arguments, result, python, None, summary, volatility=more.pop("volatility", Volatility.STABLE), **more)
 
@@ -134,7 +137,7 @@ def _type_name(type_: Type) -> str:
     return str(type_) if row.oid == ANY_OID else row.shown
 
 
-def _typeof(types: Sequence[Type], _value: Any) -> str:
+def _typeof(types: Sequence[Type], _value: object) -> str:
     return _type_name(types[0])
 
 
@@ -266,7 +269,7 @@ def _set_sequence(name: str, value: int, is_called: bool = True) -> int:
     return context.current().sequences.set_value(name, value, is_called)
 
 
-def _random_uuid() -> Any:
+def _random_uuid() -> UUID:
     from uuid import uuid4  # the module is slow to import
 
     return uuid4()

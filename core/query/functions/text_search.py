@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from threading import get_ident
-from typing import Any
+from typing import TYPE_CHECKING
 from weakref import ref
 
 from phantomdb.core import context
@@ -22,6 +22,9 @@ from phantomdb.core.text_search.vectors import WEIGHT_SHIFT, WEIGHTS
 from phantomdb.core.types.text_search.types import TSQUERY, TSVECTOR
 from phantomdb.core.values import INT, TEXT, Type, record
 
+if TYPE_CHECKING:
+    from phantomdb.core.query.result import Row
+
 
 def _block(name: str, row: Type) -> Function:
     body = "BEGIN RETURN QUERY EXECUTE query; END"
@@ -34,8 +37,8 @@ _VECTORS = _block("ts_stat", record(("vector",), (TSVECTOR,)))
 _RULES = _block("ts_rewrite", record(("target", "substitute"), (TSQUERY, TSQUERY)))
 
 
-def _rows(block: Function, query: str) -> list[Any]:
-    """Those of the query that have no NULL."""
+def _rows(block: Function, query: str) -> list[Row]:
+    """Runs a query, and returns those of its rows that have no NULL."""
     if (caller := context.caller()) is None or context.current().thread != get_ident():
         raise FeatureNotSupported(f"{block.name}() cannot run its query here; put its result into a table first")
     session, rows = caller
@@ -45,7 +48,7 @@ def _rows(block: Function, query: str) -> list[Any]:
 
 
 def _statistics(query: str, letters: str = "") -> list[tuple[str, int, int]]:
-    """A lexeme without positions counts once, and has none of the weights."""
+    """ts_stat(). A lexeme without positions counts once, and has none of the weights."""
     weights = {weight for weight, letter in enumerate(WEIGHTS) if letter in letters.upper()}
     documents, entries, check = Counter[bytes](), Counter[bytes](), context.current().check
     for (vector,) in _rows(_VECTORS, query):

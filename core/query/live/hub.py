@@ -19,7 +19,7 @@ import threading
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -46,7 +46,8 @@ class Watcher(Protocol):
     """A subscriber that needs to know when the rows it depends on have changed."""
 
     def _outdated(self, timestamp: int) -> None:
-        """They were changed by the commit of `timestamp` or an earlier one. Called in the hub's thread."""
+        """Reports that the commit of `timestamp`, or an earlier one, has changed those rows. Called in the hub's
+        thread."""
 
     def _fail(self, error: PhantomError) -> None: ...
 
@@ -244,7 +245,8 @@ class ChangeHub:
             stream._put(RowBatch(now_ts, ()))
 
     def _tell_watchers(self) -> None:
-        """Has queries run again for what changes no row: a definition, a grant or a policy, or the time."""
+        """Makes queries run again after what changes no row: a definition, a grant or a policy, or the passing of
+        time."""
         with self._mutex:
             due: Collection[QueryWatcher] = ()
             if self._watchers and self._watched_version != (version := self._catalog_keys.get(VERSION_KEY)):
@@ -265,7 +267,7 @@ class ChangeHub:
             watcher._fail(error)
 
     def _fail_sharded(self, error: GroupUnavailable, since: int) -> None:
-        """Ends the subscriptions that need the groups. Those to tables of the root go on."""
+        """Ends the subscriptions that need the unavailable groups. Those to tables of the root group go on."""
         routing = self.tables.store.engine.routing
         assert routing is not None
         with self._mutex:
@@ -300,7 +302,7 @@ class _Reader:
         return self._cursor.position_ts
 
     def next(self) -> Batch | None:
-        """None: there is none yet."""
+        """Returns the next batch, or None if there is none yet."""
         batch = self._cursor.next_batch()
         return None if batch is None else Batch(batch[0], tuple([Change(*change) for change in batch[1]]))
 
@@ -324,9 +326,9 @@ class WatchedTable:
     def __init__(self) -> None:
         self.by_dependency: dict[Dependency, set[Watcher]] = defaultdict(set)
         # column ids -> their values in a row -> dependencies; rebuilt when the table's definition changes
-        self._by_values: dict[tuple[int, ...], dict[tuple[Any, ...], list[Dependency]]] = {}
+        self._by_values: dict[tuple[int, ...], dict[tuple[object, ...], list[Dependency]]] = {}
         self._tests: dict[Dependency, Evaluator] = {}
-        self._pickers: list[tuple[Callable[[Row], tuple[Any, ...]], dict[tuple[Any, ...], list[Dependency]]]] = []
+        self._pickers: list[tuple[Callable[[Row], tuple[object, ...]], dict[tuple[object, ...], list[Dependency]]]] = []
         self._table: Table | None = None
 
     def all(self) -> set[Watcher]:
@@ -455,7 +457,7 @@ class ChangeStream(Subscription[RowBatch]):
         self._wake()
 
     def _want(self, tables: Collection[int]) -> None:
-        """From the token on, batches have the changes of these tables, too."""
+        """Adds tables to the stream. The batches from the token on have their changes, too."""
         if self._wanted is None or self._wanted.issuperset(tables):
             return
         self._wanted = self._wanted.union(tables)
@@ -502,7 +504,8 @@ class ChangeStream(Subscription[RowBatch]):
         return None if batch is None else for_programs(batch)
 
     def _take_stored(self) -> RowBatch | None:
-        """FeedLost: the subscriber was too slow for the retention window."""
+        """Returns the next batch with its values as they are stored, or None. Raises FeedLost if the subscriber was too
+        slow for the retention window."""
         self._check()
         if self._begins:
             self._begins = False

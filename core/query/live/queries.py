@@ -7,7 +7,7 @@ The hub (live/hub.py) reports when a commit has touched a row that the query dep
 is ready, the query runs again and the two results are compared. So any plan can be live, every pushed result is a true
 result of the query, and many commits cost a slow subscriber only one run. An unchanged result is not pushed. The query
 also runs again after each change of the catalog, such as a REVOKE, and every second if the clock alone can change its
-result, as in `WHERE moment > now()` or by rows that expire.
+result, as in `WHERE due_at > now()` or by rows that expire.
 
     hub --> LiveResult --+-- LiveQuery     each holds the rows that it was given last, and gets
                          +-- LiveQuery     what has changed from there to the newest result
@@ -46,10 +46,11 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.links import Read
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.values import Value
 
 T = TypeVar("T")
 Row = tuple[Any, ...]
-Rows = dict[Any, Row]  # in result order, by identity
+Rows = dict[Hashable, Row]  # in result order, by identity
 _OF_ANY_KIND = frozenset({Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.ROW})
 QUICK_PARTS, QUICK_CHARACTERS = 100, 1000  # of a condition that the hub tests for a user, and of one constant in it
 _mutex = threading.RLock()  # guards the subscriptions; reentrant, like the hub's lock
@@ -84,7 +85,7 @@ class BoundQuery(NamedTuple):
     parameters: Sequence[Any]
     version: int
     key: int | None = None
-    write: Callable[[LiveUpdate], Any] | None = None
+    write: Callable[[LiveUpdate], object] | None = None
 
 
 class LiveQuery(Subscription[LiveUpdate]):
@@ -116,7 +117,7 @@ class LiveQuery(Subscription[LiveUpdate]):
         return tuple(map(in_documents, self._result.types))
 
     def _take(self) -> Any:
-        """Errors of the query end the subscription."""
+        """Returns the next update, or None. An error of the query ends the subscription."""
         self._check()
         if self.is_closed:
             return None
@@ -156,18 +157,18 @@ class LiveResult:
         self._watched_inside: frozenset[int] = frozenset()  # relations that its functions have read
         self._is_registered = False  # the hub has `_watched`; it must before a run
         self._rows: Rows | None = None
-        self._updates: dict[int, tuple[Rows | None, Any]] = {}  # by id of the previous rows
+        self._updates: dict[int, tuple[Rows | None, object]] = {}  # by id of the previous rows
         self._outdated_ts = self._seen_ts = 0
         self._is_due = False  # by the clock or the catalog, whatever the timestamps say
         self._follows_clock = False
         self._guarded: Guarded[plan.Query] | None = None  # None: no rule concerns the session
-        self._parameters: Sequence[Any] = ()  # with those of the policies
+        self._parameters: Sequence[Value] = ()  # with those of the policies
         self._bound: BoundQuery | None = None
         bound = bind()
         self._plan(bound)
         self._source = bound.query  # kept, so that its id is not reused
         try:
-            parameters: Any = document.encode(list(bound.parameters))
+            parameters: Hashable = document.encode(list(bound.parameters))
         except (TypeError, PhantomError):  # parameters that cannot be compared: not shared
             parameters = self
         self.equality: Hashable = id(bound.query), parameters, has_steps, session.visibility
@@ -202,7 +203,7 @@ class LiveResult:
         self._outdated(self._outdated_ts)
 
     def _fail(self, error: PhantomError) -> None:
-        """Ends all subscriptions to it."""
+        """Ends all subscriptions to this result."""
         with _mutex:
             self._forget()
             subscribers = list(self.subscribers)
@@ -211,16 +212,13 @@ class LiveResult:
 
     # ---------------------------------------------------------------- results
 
-    def since(self, before: Rows | None) -> tuple[Rows, Any]:
+    def since(self, before: Rows | None) -> tuple[Rows, object]:
         """(the current rows, the update for a subscriber that has `before`). The update is None if nothing changed."""
         with self._running:
-            if (
-                self._rows is None
-                or self._is_due
-                or self._outdated_ts > self._seen_ts
-                or (before is None and self._seen_ts < self.session.engine.store.now())
-            ):
-                try:  # a first result has all that is committed
+            is_outdated = self._rows is None or self._is_due or self._outdated_ts > self._seen_ts
+            is_first = before is None  # a subscriber's first result has all that is committed
+            if is_outdated or (is_first and self._seen_ts < self.session.engine.store.now()):
+                try:
                     self._renew()
                 except PhantomError as error:
                     self._fail(error)
@@ -240,7 +238,7 @@ class LiveResult:
             self._rows = rows
             self._updates.clear()
 
-    def _update(self, before: Rows | None) -> Any:
+    def _update(self, before: Rows | None) -> object:
         """The update from `before` to the newest rows; computed once for all subscribers that have `before`."""
         cached = self._updates.get(id(before))
         if cached is None:
@@ -249,7 +247,7 @@ class LiveResult:
                 self._updates[id(before)] = cached
         return cached[1]
 
-    def _new_update(self, before: Rows | None) -> Any:
+    def _new_update(self, before: Rows | None) -> object:
         assert self._rows is not None and self._bound is not None
         if before is None:
             update = LiveUpdate(self._seen_ts, list(self._rows.values()), (), len(self._rows))
@@ -269,8 +267,9 @@ class LiveResult:
                 self._watch(bound)  # the values before its parameters may be of the time
             if not self._is_registered:
                 self._register()
-            self._seen_ts = session.engine.store.now()  # a commit after it may be in the result
-            try:  # already: then a run finds nothing new
+            # A later commit may be in the result already; the run that it causes then finds nothing new.
+            self._seen_ts = session.engine.store.now()
+            try:
                 if self._dependencies.has_links:
                     self._follow_links(bound)
                 rows = self._execute(bound)
@@ -305,7 +304,8 @@ class LiveResult:
         return self.session.run(work, writes=False)
 
     def _follow_links(self, bound: BoundQuery) -> None:
-        """Watches the rows that the links lead to now. A commit may have changed one of these before the hub knew."""
+        """Watches the rows to which the links lead now. A commit may have changed one of these rows before the hub knew
+        of it, and then the query runs again."""
         watched, self._watched = (
             self._watched,
             frozenset((*self._read(bound, self._dependencies.current), *self._inside)),
@@ -338,11 +338,12 @@ class LiveResult:
         )
 
     def _plan(self, bound: BoundQuery) -> BoundQuery:
-        """The query as it runs: with the policies, whose tables are dependencies, too, and then the keys of its
-        rows."""
-        while (catalog := self.session.catalog).version != bound.version and self.session.identity.limited_rights(
-            catalog
-        ) is not None:
+        """Returns the query as it runs: with the role's policies, whose tables are dependencies, too, and with the keys
+        of its rows."""
+        identity = self.session.identity
+        while (catalog := self.session.catalog).version != bound.version:
+            if identity.limited_rights(catalog) is None:
+                break
             bound = self._bind()
         self._guarded = self.session.guarded(bound.query, catalog)
         query = bound.query if self._guarded is None else self._guarded.statement
@@ -393,8 +394,9 @@ def _for_programs(update: LiveUpdate, types: Sequence[Type]) -> LiveUpdate:
 
 
 def _quick(dependency: Dependency) -> Dependency:
-    """The dependency without a condition that may be slow. The hub tests conditions in the one thread that all
-    subscribers wait for, so for a user a needless run, which is charged to that user, is the smaller evil."""
+    """Returns the dependency without a condition that may be slow. The hub tests conditions in the one thread for which
+    all subscribers wait. So for an application's user a needless run of the query, which is charged to that user, does
+    less harm."""
     if dependency.condition is None:
         return dependency
     parts = list(islice(walk(dependency.condition), QUICK_PARTS + 1))
@@ -488,20 +490,20 @@ def difference(before: Rows, after: Rows, is_same: Callable[[Row, Row], bool]) -
     return tuple(steps)
 
 
-def _staying(order: list[Any], after: dict[Any, Row]) -> set[Any]:
+def _staying(order: list[Hashable], after: dict[Hashable, Row]) -> set[Hashable]:
     """The largest set of keys that have the same order in `order` and `after`: the longest increasing subsequence."""
-    ranks = {key: rank for rank, key in enumerate(after)}
-    ends: list[int] = []  # smallest last rank of a sequence of each length
-    keys: list[Any] = []  # ... and its key
-    previous: dict[Any, Any] = {}
+    positions = {key: position for position, key in enumerate(after)}
+    ends: list[int] = []  # smallest last position of a sequence of each length
+    keys: list[Hashable] = []  # ... and its key
+    previous: dict[Hashable, Hashable] = {}
     for key in order:
-        length = bisect_left(ends, ranks[key])
+        length = bisect_left(ends, positions[key])
         previous[key] = keys[length - 1] if length else None
         if length == len(ends):
-            ends.append(ranks[key])
+            ends.append(positions[key])
             keys.append(key)
         else:
-            ends[length], keys[length] = ranks[key], key
+            ends[length], keys[length] = positions[key], key
     staying = set()
     key = keys[-1] if keys else None
     while key is not None:

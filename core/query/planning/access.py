@@ -55,8 +55,8 @@ def search_candidates(
     statistics: Statistics,
     orders: Sequence[tuple[Index, Condition]] = (),
 ) -> list[Access]:
-    """The accesses of the methods that search. `orders`: only those that rank the rows, of these indexes, each by its
-    call.
+    """Returns the accesses of the index methods that search. With `orders`, only the accesses of those indexes that
+    give their rows in the order of the condition beside each.
 
     `hints` are conditions above a barrier. They may not be tested here, since an error could quote a hidden row. But
     they may choose what an index reads: that needs only their other arguments, and no value of a row."""

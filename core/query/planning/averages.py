@@ -8,8 +8,6 @@ nanoseconds have more. The sums still fit, and the row executor divides them wit
 
 from __future__ import annotations
 
-from typing import Any
-
 from msgspec.structs import replace
 
 from phantomdb.core.functions import registry
@@ -20,7 +18,7 @@ from phantomdb.core.values import BIGINT, NUMERIC
 
 
 def with_divisions(query: plan.Query) -> plan.Query | None:
-    """None: the query has no such average."""
+    """Returns the query with each exact average as a sum divided by a count, or None if it has no such average."""
     if not any(
         isinstance(part, plan.Aggregate) and any(map(_is_average, part.aggregates)) for part in walk(query.plan)
     ):
@@ -33,7 +31,7 @@ def _is_average(item: plan.Item) -> bool:
     return isinstance(call, plan.AggregateCall) and call.operation is Operation.AVERAGE and call.type == NUMERIC
 
 
-def _divided(node: Any) -> Any:
+def _divided(node: object) -> object:
     if not isinstance(node, plan.Aggregate) or not any(map(_is_average, node.aggregates)):
         return node
     aggregates: list[plan.Item] = []

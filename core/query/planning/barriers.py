@@ -24,7 +24,7 @@ def barrier(node: plan.Node) -> plan.Limit:
 
 
 def is_leakproof(condition: plan.Expression) -> bool:
-    """Whether it can neither fail nor have an effect, whatever the row."""
+    """Whether the condition can neither fail nor have an effect, whatever the row."""
     return compares_only(condition, is_safe_operand)
 
 
@@ -47,7 +47,7 @@ def compares_only(condition: plan.Expression, is_allowed: Callable[[plan.Express
 
 
 def is_safe_operand(operand: plan.Expression) -> bool:
-    """Whether it is a value as it stands, or one converted to a type that has all such values."""
+    """Whether the operand is a plain value, or one that is converted to a type which holds all values of its own."""
     while isinstance(operand, plan.Cast):
         source, target = operand.argument.type, operand.type
         if source.kind is not target.kind or not (

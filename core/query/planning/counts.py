@@ -34,9 +34,9 @@ class _Counts(dict[int, RowCount]):
 
 
 def counted(engine: QueryEngine, table: Table, *, is_fresh: bool = False) -> RowCount:
-    """`is_fresh`: counts now, however few rows have changed."""
-    known = engine.shared(_Counts)
-    changed, latest = engine.statistics.changed.get(table.id, 0), known.get(table.id)
+    """Returns the table's last count, or counts anew if that is too old. With `is_fresh` it always counts."""
+    counts = engine.shared(_Counts)
+    changed, latest = engine.statistics.changed.get(table.id, 0), counts.get(table.id)
     if (
         latest is None
         or is_fresh
@@ -46,7 +46,7 @@ def counted(engine: QueryEngine, table: Table, *, is_fresh: bool = False) -> Row
     ):
         layout = engine.tables.layouts.of(table)
         count, keys, distance = spaced_keys(layout.reader(engine.store.engine, []), *layout.range(), _MOST_KEYS)
-        latest = known[table.id] = RowCount(table, count, changed, keys, distance)
+        latest = counts[table.id] = RowCount(table, count, changed, keys, distance)
     return latest
 
 

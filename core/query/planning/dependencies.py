@@ -15,7 +15,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import astuple
@@ -62,8 +62,8 @@ class _Restricted(NamedTuple):
 
 
 class Dependencies:
-    """Of a query with its parameters. FeatureNotSupported: it reads the catalog's own tables, whose changes cannot be
-    watched. Without a `catalog` no links are followed."""
+    """The rows on which a query with its parameters depends. Raises FeatureNotSupported if the query reads system
+    tables, whose changes cannot be watched. Without a `catalog` no links are followed."""
 
     def __init__(self, query: plan.Query, parameters: Sequence[Value] = (), catalog: Catalog | None = None) -> None:
         self._catalog = catalog
@@ -95,26 +95,29 @@ class Dependencies:
         return bool(self._wanted)
 
     def current(self, read: Read | None = None) -> tuple[Dependency, ...]:
-        """`read` runs the queries for the values of links (links.py); without it no link counts."""
-        known: dict[Stored, set[Value]] = {}
+        """Returns the dependencies as of now. `read` runs the queries for the values of links (links.py); without it no
+        link counts."""
+        link_values: dict[Stored, set[Value]] = {}
         for number, terms in self._terms.items() if read is not None else ():
             if read is not None and (wanted := self._wanted.get(number)):
-                values = linked_values(self._plain[number].table, terms, wanted, known, read)
+                values = linked_values(self._plain[number].table, terms, wanted, link_values, read)
                 if values is None:
                     self._crowded.add(number)
                     self._narrow()
                     return self.current(read)
-                known |= values
-        return tuple(dict.fromkeys([one for number in range(len(self._scans)) for one in self._of(number, known)]))
+                link_values |= values
+        return tuple(
+            dict.fromkeys([one for number in range(len(self._scans)) for one in self._of(number, link_values)])
+        )
 
-    def _of(self, number: int, known: dict[Stored, set[Value]]) -> list[Dependency]:
+    def _of(self, number: int, link_values: dict[Stored, set[Value]]) -> list[Dependency]:
         plain, terms = self._plain[number], self._terms.get(number)
-        if plain.columns or terms is None or any(term.source and term.source not in known for term in terms):
+        if plain.columns or terms is None or any(term.source and term.source not in link_values for term in terms):
             return [plain]
         return [
             Dependency(plain.table, ((term.linked or term.columns[0]).column,), (value,), plain.condition)
             for term in terms
-            for value in (term.values if term.source is None else known[term.source])
+            for value in (term.values if term.source is None else link_values[term.source])
         ]
 
     def _narrow(self) -> None:
@@ -127,17 +130,19 @@ class Dependencies:
         while count < len(self._terms):
             count = len(self._terms)
             for number, plain in enumerate(self._plain):
-                if number not in self._terms and (
-                    terms := [Term(tuple([by_place[number, column] for column in plain.columns]), plain.values)]
-                    if plain.columns
-                    else finder.of_all(number, self._scans[number].conditions)
-                ):
-                    self._terms[number] = terms
-                    if (
-                        number not in self._crowded
-                        and self._catalog is not None
-                        and all(is_indexed(self._catalog.get(plain.table), term) for term in terms)
-                    ):
+                if number in self._terms:
+                    continue
+                terms: list[Term] | None
+                if plain.columns:
+                    terms = [Term(tuple([by_place[number, column] for column in plain.columns]), plain.values)]
+                else:
+                    terms = finder.of_all(number, self._scans[number].conditions)
+                if not terms:
+                    continue
+                self._terms[number] = terms
+                if self._catalog is not None and number not in self._crowded:
+                    table = self._catalog.get(plain.table)
+                    if all(is_indexed(table, term) for term in terms):
                         sources[number] = terms
         wanted = dict.fromkeys([term.source for terms in self._terms.values() for term in terms if term.source])
         self._wanted = {
@@ -153,7 +158,7 @@ class Dependencies:
 
 
 def dependencies_of(query: plan.Query, parameters: Sequence[Value] = ()) -> tuple[Dependency, ...]:
-    """Those that hold whatever rows there are."""
+    """Returns the dependencies of a query that hold whatever rows the tables have."""
     return Dependencies(query, parameters).current()
 
 
@@ -168,9 +173,9 @@ def _scored_tables(query: plan.Query) -> set[int]:
 def _constants(scans: Sequence[_Restricted]) -> dict[int, plan.Expression]:
     """The columns that have one value in all rows that matter: a = 5 and b = a imply b = 5."""
     constants: dict[int, plan.Expression] = {}
-    known = -1
-    while known < len(constants):
-        known = len(constants)
+    count = -1
+    while count < len(constants):
+        count = len(constants)
         for scan, conditions in scans:
             own = {item.column.id for item in scan.columns}
             for condition in conditions:
@@ -202,19 +207,17 @@ def follows_clock(tree: object, catalog: Catalog, tables: Iterable[int]) -> bool
             for item in catalog.objects.values()
         )
 
-    return any(
-        index.ttl_s is not None
-        for number in tables
-        if isinstance(table := catalog.get(number), Table)
-        for index in table.indexes
-    ) or any(
-        (isinstance(part, plan.Call) and part.overload.depends_on is Source.CLOCK)
-        or ((function := plan.called_routine(part)) is not None and names_time(function, set()))
-        for part in walk(tree)
-    )
+    def depends_on_time(part: plan.Part) -> bool:
+        if isinstance(part, plan.Call) and part.overload.depends_on is Source.CLOCK:
+            return True
+        return (function := plan.called_routine(part)) is not None and names_time(function, set())
+
+    indexes = [index for table in map(catalog.get, tables) if isinstance(table, Table) for index in table.indexes]
+    rows_expire = any(index.ttl_s is not None for index in indexes)
+    return rows_expire or any(map(depends_on_time, walk(tree)))
 
 
-def _scans(tree: Any, conditions: list[plan.Expression]) -> Iterator[_Restricted]:
+def _scans(tree: object, conditions: list[plan.Expression]) -> Iterator[_Restricted]:
     """Every scan in `tree`, with the conditions that its rows must meet to matter: `conditions`, which the outputs of
     `tree` must meet, and those between `tree` and the scan."""
     match tree:
@@ -248,7 +251,7 @@ def _scans(tree: Any, conditions: list[plan.Expression]) -> Iterator[_Restricted
             yield from _inside(tree)
 
 
-def _inside(tree: Any) -> Iterator[_Restricted]:
+def _inside(tree: object) -> Iterator[_Restricted]:
     """The scans in the parts of `tree`, whose outputs are not rows of its inputs."""
     if isinstance(tree, tuple):
         for part in tree:
@@ -274,7 +277,7 @@ def _aliases(query: plan.Query) -> dict[int, plan.Column]:
 
 
 def _renamed(condition: plan.Expression, names: dict[int, plan.Column]) -> plan.Expression:
-    def origin(part: Any, _: bool) -> plan.Column | None:
+    def origin(part: object, _: bool) -> plan.Column | None:
         column = names.get(part.id) if isinstance(part, plan.Column) else None
         while column is not None and column.id in names:
             column = names[column.id]
@@ -346,7 +349,7 @@ def _dependency(
         and _equality(condition, set(stored), constants) is None
     ]
 
-    def as_stored(part: Any, _: bool) -> plan.Expression | None:
+    def as_stored(part: object, _: bool) -> plan.Expression | None:
         if isinstance(part, plan.Column):
             return plan.Column(part.type, stored[part.id], part.name)
         return plan.Literal(part.type, parameters[part.index]) if isinstance(part, plan.Parameter) else None

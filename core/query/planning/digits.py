@@ -47,7 +47,8 @@ def is_free(type_: Type) -> bool:
 
 
 def needs_own_digits(query: plan.Query, *, is_stored: bool) -> bool:
-    """`is_stored`: its rows are written to a table."""
+    """Whether the query shows or stores digits that the vector executor would change. `is_stored`: its rows are written
+    to a table."""
     try:
         definitions = column_definitions(query.plan)
         if is_stored and not all(_is_exact(column, definitions) for column in query.columns):
@@ -59,7 +60,7 @@ def needs_own_digits(query: plan.Query, *, is_stored: bool) -> bool:
 
 
 def _is_exact(value: plan.Expression, definitions: dict[int, plan.Expression]) -> bool:
-    """Whether both executors give it the same digits."""
+    """Whether both executors give the value the same digits."""
     while isinstance(value, plan.Column) and value.id in definitions:
         value = definitions[value.id]
     return (
@@ -92,7 +93,7 @@ class _Origins:
 
     def __init__(self, definitions: dict[int, plan.Expression]) -> None:
         self._definitions = definitions
-        self._known: dict[int, int] = {}  # by the id of the expression
+        self._cached: dict[int, int] = {}  # by the id of the expression
 
     def shows_digits(self, part: plan.Call | plan.Cast) -> bool:
         arguments = part.arguments if isinstance(part, plan.Call) else (part.argument,)
@@ -104,9 +105,9 @@ class _Origins:
         ) and any(one & (STORED | ROUNDED) for one in flags)
 
     def _of(self, value: plan.Expression) -> int:
-        if id(value) not in self._known:
-            self._known[id(value)] = self._find(value)
-        return self._known[id(value)]
+        if id(value) not in self._cached:
+            self._cached[id(value)] = self._find(value)
+        return self._cached[id(value)]
 
     def _find(self, value: plan.Expression) -> int:
         match value:

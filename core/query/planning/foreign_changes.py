@@ -27,7 +27,7 @@ class Counter(Protocol):
 
 
 class ForeignChanges:
-    """Any thread may use it. `least_rows`: what any change counts at least."""
+    """Counts the changes of other nodes. Any thread may use it. Each change counts as at least `least_rows` rows."""
 
     def __init__(self, store: LocalStore, counter: Counter, least_rows: int) -> None:
         self._store, self._counter, self._least_rows = store, weakref.proxy(counter), least_rows
@@ -37,11 +37,12 @@ class ForeignChanges:
         ).start()
 
     def follow(self, table: int, row_count: float, stale_after: float) -> None:
-        """The table has new statistics, which are stale after so many changes."""
+        """Follows a table that has new statistics, which are stale after `stale_after` changes."""
         self._tables[table] = self._store.now(), row_count, stale_after
 
     def look(self) -> bool:
-        """False: the database is closed."""
+        """Counts changes for each table that has changed since the last look. Returns False if the database is
+        closed."""
         now, rows = self._store.now(), KeySpace(self._store.engine, ROWS_PREFIX)
         for table, entry in list(self._tables.items()):
             since, row_count, left = entry

@@ -21,10 +21,10 @@ KEEPS_LEFT = (plan.JoinKind.INNER, plan.JoinKind.CROSS, plan.JoinKind.LEFT)
 KEEPS_RIGHT = (plan.JoinKind.INNER, plan.JoinKind.CROSS, plan.JoinKind.RIGHT)
 
 
-def with_hints(known: Hints, barrier: plan.Limit, conditions: Sequence[plan.Expression], catalog: Catalog) -> Hints:
-    """`known`, and the hints that these conditions give. None reads another table below the barrier, since its
-    arguments would then be computed from hidden rows."""
-    hints, below = dict(known), facts(barrier)
+def with_hints(outer: Hints, barrier: plan.Limit, conditions: Sequence[plan.Expression], catalog: Catalog) -> Hints:
+    """Returns the `outer` hints and those that these conditions give. No hint reads another table below the barrier,
+    since its arguments would then be computed from hidden rows."""
+    hints, below = dict(outer), facts(barrier)
     for scan, projections in () if below.traits & (EFFECTS | LOCKS | MODIFIES) else _scans(barrier, ()):
         table = catalog.get(scan.table)
         if not scan.columns or not isinstance(table, Table) or all(index.is_ordered for index in table.indexes):
@@ -43,7 +43,8 @@ def with_hints(known: Hints, barrier: plan.Limit, conditions: Sequence[plan.Expr
 
 
 def _scans(node: plan.Node, above: tuple[plan.Project, ...]) -> Iterator[tuple[plan.Scan, tuple[plan.Project, ...]]]:
-    """The scans of which a missing row takes only its own rows from the node, each with the projections above it."""
+    """Yields the scans in which leaving out a row removes only that row's results from the node, each with the
+    projections above it."""
     match node:
         case plan.Scan():
             yield node, above

@@ -146,7 +146,7 @@ def columns_of_table(table: Table) -> tuple[Field, ...]:
     )
 
 
-def fields_of_collection(validator: str, documents: Iterable[tuple[Any, Mapping[str, Any]]]) -> tuple[Field, ...]:
+def fields_of_collection(validator: str, documents: Iterable[tuple[object, Mapping[str, object]]]) -> tuple[Field, ...]:
     """The fields of a collection with this validator, from a sample of its documents: (_id, other fields) of each. The
     result is deterministic: the same documents in the same order give the same fields."""
     root = _PathSummary()
@@ -217,7 +217,7 @@ class _PathSummary:
 
     # ---- declared by the validator
 
-    def declare(self, schema: Any, depth: int = 0) -> None:
+    def declare(self, schema: object, depth: int = 0) -> None:
         if not isinstance(schema, dict) or depth > MAX_DEPTH:
             return
         for name in _type_names(schema):
@@ -234,7 +234,7 @@ class _PathSummary:
 
     # ---- sampled from documents
 
-    def add(self, value: Any, depth: int = 0) -> None:
+    def add(self, value: object, depth: int = 0) -> None:
         if value is None or value is JSON_NULL:
             return
         self.present += 1
@@ -300,7 +300,7 @@ def _type_names(schema: Mapping[str, Any]) -> list[str]:
     return names if isinstance(names, list) else [names]
 
 
-def _takes_null(schema: Any) -> bool:
+def _takes_null(schema: object) -> bool:
     return not isinstance(schema, dict) or "null" in (_type_names(schema) or ["null"])
 
 
@@ -309,7 +309,7 @@ def _takes_null(schema: Any) -> bool:
 
 class _Entry(Struct):
     table: Table
-    known: KnownFields
+    inferred: KnownFields
     as_of: int  # no row has changed up to this timestamp
     changed_limit: float | None  # a large collection is sampled again when it has more changes than this
 
@@ -329,16 +329,16 @@ class FieldsCache:
             if not rows.sees_all(table):
                 return self.declared(table)
             rows = rows.unguarded
-        known = self._committed(table)
+        inferred = self._committed(table)
         if not table.is_flexible or rows is None or not rows.transaction.core.write_count:
-            return known
+            return inferred
         layout = self._tables.layouts.of(table)
         own: list[Any] = [layout.decode(*row) for row in rows.space.own_writes(*layout.range(), OWN_ROWS)]
         if not own:
-            return known
+            return inferred
         if self._statistics().of(table).row_count == 0:  # without documents the type of _id would be "any"
             return known_fields(fields_of_collection(table.enforced_validator, own))
-        return known_fields(_joined(known.fields, fields_of_collection("", own)))
+        return known_fields(_joined(inferred.fields, fields_of_collection("", own)))
 
     def declared(self, table: Table) -> KnownFields:
         """The fields of a collection without those that only its documents tell."""
@@ -348,12 +348,12 @@ class FieldsCache:
         """The columns that SQL shows for a table; for a collection, those that `SELECT *` returns."""
         if not table.is_flexible:
             return table.columns
-        known, role = self.of(table, rows), context.current().role
+        inferred, role = self.of(table, rows), context.current().role
         if role is not Role.ADMIN and rows is not None:  # the executors ask with all rows
             from phantomdb.core.access.rights import rights_of
 
-            known = known if rights_of(rows.catalog, role).sees_all(table) else self.declared(table)
-        fields = [field for field in known if field.name not in (FLEXIBLE_FIELDS, DOCUMENT_COLUMN)]
+            inferred = inferred if rights_of(rows.catalog, role).sees_all(table) else self.declared(table)
+        fields = [field for field in inferred if field.name not in (FLEXIBLE_FIELDS, DOCUMENT_COLUMN)]
         return (
             *(
                 Column(number, field.name, column_type(field.type), not field.is_required)
@@ -378,24 +378,24 @@ class FieldsCache:
             return self._current(table)
         except GroupUnavailable:  # a schema covers all collections, and others must go on
             entry = self._entries.get(table.id)
-            return self.declared(table) if entry is None else entry.known
+            return self.declared(table) if entry is None else entry.inferred
 
     def _current(self, table: Table) -> KnownFields:
         entry = self._entries.get(table.id)
         if entry is not None and entry.table is table and self._is_fresh(entry):
-            return entry.known
+            return entry.inferred
         if table.is_flexible:
             from phantomdb.core.query.planning.statistics import CHANGED_FRACTION, sample_of
 
             as_of, changed = self._tables.store.now(), self._statistics().changed.get(table.id, 0)
             count, sample = sample_of(self._tables, table, [column.id for column in table.columns])
-            known = known_fields(fields_of_collection(table.enforced_validator, sample))
+            inferred = known_fields(fields_of_collection(table.enforced_validator, sample))
             limit = changed + count * CHANGED_FRACTION if count > SMALL_ROWS else None
-            self._entries[table.id] = _Entry(table, known, as_of, limit)
+            self._entries[table.id] = _Entry(table, inferred, as_of, limit)
         else:
-            known = known_fields(columns_of_table(table))
-            self._entries[table.id] = _Entry(table, known, 0, float("inf"))
-        return known
+            inferred = known_fields(columns_of_table(table))
+            self._entries[table.id] = _Entry(table, inferred, 0, float("inf"))
+        return inferred
 
     def _is_fresh(self, entry: _Entry) -> bool:
         if entry.changed_limit is not None:

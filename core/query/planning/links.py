@@ -64,8 +64,9 @@ def bare(expression: plan.Expression) -> plan.Expression:
 
 
 class TermFinder:
-    """`stored`: what the columns of the plan are, by their ids. `constant` gives (column, value) if a condition sets a
-    column of a scan equal to a constant. `terms`: those of the scans that are narrowed so far."""
+    """Finds the terms that narrow a scan. `stored`: what the columns of the plan are, by their ids. `constant` gives
+    (column, value) if a condition sets a column of a scan equal to a constant. `terms`: those of the scans that are
+    narrowed so far."""
 
     def __init__(
         self,
@@ -143,13 +144,17 @@ def is_indexed(table: object, term: Term) -> bool:
 
 
 def linked_values(
-    table: int, terms: Sequence[Term], wanted: tuple[Stored, ...], known: Mapping[Stored, Collection[Value]], read: Read
+    table: int,
+    terms: Sequence[Term],
+    wanted: tuple[Stored, ...],
+    earlier: Mapping[Stored, Collection[Value]],
+    read: Read,
 ) -> dict[Stored, set[Value]] | None:
-    """The values of the `wanted` columns in the rows of a scan's terms. `known`: those of earlier scans. None: there
+    """The values of the `wanted` columns in the rows of a scan's terms. `earlier`: those of earlier scans. None: there
     are too many rows."""
     rows: list[Row] = []
     for term in terms:
-        among = [] if term.source is None else [list(known[term.source])]
+        among = [] if term.source is None else [list(earlier[term.source])]
         if among != [[]]:
             rows += read(_query(table, term.columns, term.linked, wanted), [*term.values, *among])
         if len(rows) > MOST_ROWS:
@@ -159,7 +164,8 @@ def linked_values(
 
 @lru_cache(maxsize=256)
 def _query(table: int, fixed: tuple[Stored, ...], linked: Stored | None, wanted: tuple[Stored, ...]) -> plan.Query:
-    """The same object for all subscribers, so that they share its prepared plan."""
+    """Returns the query for the `wanted` columns of a term's rows. It is the same object for all subscribers, so that
+    they share its prepared plan."""
     named = (*wanted, *fixed, *([linked] if linked else ()))
     columns = {item: plan.Column(item.type, item.column) for item in named}
     tests: list[plan.Expression] = [

@@ -34,7 +34,9 @@ def as_array(condition: plan.Expression, own: Set[int]) -> plan.Call | None:
 
 
 def membership(condition: plan.Expression, own: Set[int]) -> tuple[plan.Expression, plan.Node, plan.Column] | None:
-    """(one of the columns `own`, rows that depend on none of these, their column in which the condition looks it up)"""
+    """Takes apart a condition that looks a column up in a subquery. Returns one of the columns `own`, the subquery's
+    rows, which depend on none of those columns, and the column of these rows in which the value is looked up. Returns
+    None for any other condition."""
     parts: _Parts | None = None
     match condition:
         case plan.Subquery(kind=plan.SubqueryKind.ANY, operator="=", left=(left,), outputs=(output,)):

@@ -17,7 +17,7 @@ Route = list[tuple[int, int]]  # for each column of PARTITION BY HASH: the index
 
 
 def route_of(statement: plan.Statement, catalog: Catalog) -> Route | None:
-    """None: no spread table has all its hashed columns given by parameters."""
+    """Returns the route of a statement, or None if no sharded table has all its hashed columns given by parameters."""
     if isinstance(statement, plan.Update | plan.Delete) and statement.old:  # triggers on a view: see is_routed()
         return None
     for number, given in _given(statement):
@@ -28,13 +28,14 @@ def route_of(statement: plan.Statement, catalog: Catalog) -> Route | None:
 
 
 def is_routed(table: Table) -> bool:
-    """A table without a primary key is spread by numbers that no client knows. A trigger may leave something in its
-    session, such as the value for currval()."""
+    """Whether a client may send statements on the table to a row's node. A table without a primary key is sharded by
+    numbers that no client knows. A trigger may leave something in its session, such as the value for currval()."""
     return bool(table.spread_by) and not table.has_hidden_key and not table.triggers
 
 
 def _given(statement: plan.Statement) -> Iterator[tuple[int, dict[int, int]]]:
-    """For each table that it writes or scans: the parameters that stored columns equal."""
+    """Yields each table that the statement writes or scans, with the parameters to which its stored columns are
+    equal."""
     if isinstance(statement, plan.Insert):
         source = statement.source
         values: dict[plan.Expression, plan.Expression] = (

@@ -8,7 +8,7 @@ text may come from its table through subqueries, WITH and GROUP BY.
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
@@ -68,7 +68,7 @@ class _Origins:
             value = substitute(value, self._meaning)
         return value
 
-    def _meaning(self, part: Any, _: bool) -> plan.Expression | None:
+    def _meaning(self, part: object, _: bool) -> plan.Expression | None:
         return self._meanings.get(part.id) if isinstance(part, plan.Column) and part.id not in self._scans else None
 
 
@@ -76,7 +76,7 @@ def with_indexes(statement: T, catalog: Catalog) -> T:
     """The statement with a call of SCORE for each `<@>`. Raises UndefinedObject if its text has no index."""
     origins = _Origins(statement)
 
-    def resolved(part: Any) -> Any:
+    def resolved(part: object) -> object:
         if not isinstance(part, plan.Call) or part.operation is not Operation.SCORE or part.overload.is_internal:
             return part
         scan, text = origins.of(part.arguments[0]) or (None, None)

@@ -81,7 +81,7 @@ class PlannerStatistics:
         row_count: float,
         changed_limit: float,
         columns: Mapping[int, ColumnStatistics],
-        documents: Callable[[int], Sequence[Any]],
+        documents: Callable[[int], Sequence[object]],
         table: Table | None = None,
         numbers: Sequence[int] = (),
         sample: Sample | Callable[[], Sample] = (),
@@ -90,7 +90,7 @@ class PlannerStatistics:
         self.row_count, self.changed_limit, self.fraction = row_count, changed_limit, fraction
         self._columns: dict[int, ColumnStatistics | None] = dict(columns)
         self._fields: dict[tuple[int, tuple[str | int, ...]], ColumnStatistics | None] = {}
-        self._documents, self._read = dict[int, Sequence[Any]](), documents
+        self._documents, self._read = dict[int, Sequence[object]](), documents
         self._table, self._numbers, self._sample = table, numbers, sample
 
     def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None:
@@ -104,7 +104,7 @@ class PlannerStatistics:
         return self._columns[number]
 
     def _of_field(self, number: int, path: tuple[str | int, ...]) -> ColumnStatistics | None:
-        """None if the values are lists or of several kinds."""
+        """Returns the statistics of a field of documents, or None if its values are lists or of several kinds."""
         if number not in self._documents:
             self._documents[number] = self._read(number)
         read = field_reader([str(step) for step in path], ANY)
@@ -153,8 +153,8 @@ def column_statistics(values: Sequence[Any], is_compared: bool, is_unique: bool,
         for value, times in counts.most_common(MOST_COMMON)
         if (times > 1 and times > average) or len(counts) <= MOST_COMMON
     ]
-    known = {value for value, _ in common}
-    rest = sorted(filterfalse(known.__contains__, ordered))
+    most_common = {value for value, _ in common}
+    rest = sorted(filterfalse(most_common.__contains__, ordered))
     slices = min(SLICES, len(rest) - 1)
     bounds = [rest[len(rest) * at // slices if at < slices else -1] for at in range(slices + 1)] if slices > 0 else []
     return ColumnStatistics(
@@ -179,7 +179,7 @@ def _total_bytes(values: Sequence[Any]) -> int:
     )
 
 
-def _is_short(value: Any) -> bool:
+def _is_short(value: object) -> bool:
     return not isinstance(value, (str, bytes)) or len(value) <= LONGEST_CHARACTERS
 
 
@@ -216,7 +216,7 @@ class StatisticsCache:
         self._updated: defaultdict[int, int] = defaultdict(int)  # ... of which these are known to be updates
         self._analyzed: dict[int, int] = {}  # ... at the time of the last ANALYZE
         self._seen: dict[int, int] = {}
-        self._known: dict[int, tuple[Table, PlannerStatistics]] = {}
+        self._cached: dict[int, tuple[Table, PlannerStatistics]] = {}
         self.foreign: ForeignChanges | None = None  # on a node of a cluster
 
     def note(self, table: int, count: int, *, is_update: bool = False) -> None:
@@ -227,19 +227,17 @@ class StatisticsCache:
 
     def seen(self, table: int, row_count: int) -> None:
         """Notes the number of rows that a scan has found. On a follower no statement reports what changes."""
-        cached = self._known.get(table)
-        if (
-            cached is not None
-            and row_count > 2 * cached[1].row_count + CHANGED_ROWS
-            and (self._seen.get(table, 0) * 2 < row_count)
-        ):  # a sample that guesses too few would do so again
+        cached = self._cached.get(table)
+        is_underestimated = cached is not None and row_count > 2 * cached[1].row_count + CHANGED_ROWS
+        has_doubled = self._seen.get(table, 0) * 2 < row_count  # a sample that guesses too few would do so again
+        if is_underestimated and has_doubled:
             self._seen[table] = row_count
             self.note(table, row_count)
 
     def analyzed(self, table: int) -> None:
         """Notes that ANALYZE has stored new statistics."""
         self._analyzed[table] = self.changed.get(table, 0)
-        self._known.pop(table, None)
+        self._cached.pop(table, None)
 
     def is_stale(self, table: int, statistics: PlannerStatistics) -> bool:
         return self.changed.get(table, 0) > statistics.changed_limit
@@ -247,7 +245,7 @@ class StatisticsCache:
     def of(self, table: Table, core: TransactionCore | None = None) -> PlannerStatistics:
         """The table's statistics, cached until they are stale. New ones count what the transaction `core` has written:
         it may have filled the table."""
-        cached = self._known.get(table.id)
+        cached = self._cached.get(table.id)
         if cached is not None and cached[0] is table and not self.is_stale(table.id, cached[1]):
             return cached[1]
         before = None if cached is None or cached[0] is not table else cached[1]
@@ -260,7 +258,7 @@ class StatisticsCache:
         finally:
             if core is not None:
                 core.track_reads(tracks)
-        self._known[table.id] = table, statistics
+        self._cached[table.id] = table, statistics
         if self._tables.store.engine.routing is not None:
             from phantomdb.core.query.planning.foreign_changes import ForeignChanges
 
@@ -284,7 +282,7 @@ class StatisticsCache:
             except GroupUnavailable:
                 return ()
 
-        def documents(number: int) -> Sequence[Any]:
+        def documents(number: int) -> Sequence[object]:
             return [row[0] for row in sampled([number])]
 
         changed = self.changed.get(table.id, 0)

@@ -1,4 +1,4 @@
-"""Which groups an access to a spread table asks, and what that costs beside its rows."""
+"""Which groups an access to a sharded table asks, and what that costs beside its rows."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ RANGE_COST = 25.0  # in each group that is asked
 
 
 class Trips:
-    """Of one spread table."""
+    """The round trips to groups that reading one sharded table takes."""
 
     def __init__(self, routing: Routing, layout: TableLayout) -> None:
         self._routing, self._layout = routing, layout
@@ -41,7 +41,7 @@ class Trips:
         return rows + starts * RANGE_COST * (1 if self._is_in_one(access) else self.group_count)
 
     def describe(self, access: Access | None = None) -> str:
-        """For EXPLAIN. None: the whole table is read."""
+        """Returns the text for EXPLAIN. Without an `access` the whole table is read."""
         if access is None or not self._is_in_one(access):
             return f"all {self.group_count}"
         values = [value.value for value in access.equal if isinstance(value, plan.Literal)]
@@ -58,7 +58,7 @@ class Trips:
 
 
 def trips_of(routing: Routing | None, layout: TableLayout) -> Trips | None:
-    """None: the table lies in the root."""
+    """Returns the trips of a table, or None if the table is not sharded."""
     if routing is None or not routing.rules.is_sharded(layout.table.id):
         return None
     return Trips(routing, layout)

@@ -103,9 +103,9 @@ def _in_indexed_expressions(table: Table, scan: plan.Scan, conditions: Sequence[
     if not sides:
         return set()
     sources = {item.column.id: item.source for item in scan.columns}
-    forms = [stored_expression(side, sources) for side in sides if is_stored(side, sources)]
+    stored_sides = [stored_expression(side, sources) for side in sides if is_stored(side, sources)]
     parts = [part for index in table.indexes for part in method_of(index, table).parts(index, table)]
-    return {index for form in forms for part in parts for index in _for_constants(form, part.expression) or ()}
+    return {index for side in stored_sides for part in parts for index in _for_constants(side, part.expression) or ()}
 
 
 def _for_constants(written: plan.Expression, indexed: plan.Expression) -> list[int] | None:
@@ -135,13 +135,15 @@ def _is_indexed(table: Table, column: int) -> bool:
 
 
 def _is_uneven(statistics: Statistics, column: int) -> bool:
-    """Whether the column has few values, of which some are much rarer than others. With a single one, these are all
-    that the statistics have not seen."""
-    known = statistics.column(column)
-    if known is None or known.distinct_count > FEW_VALUES or not known.most_common:
+    """Whether the column has few values, of which some are much rarer than others. If the statistics have seen a single
+    value, every other value is rare."""
+    of_column = statistics.column(column)
+    if of_column is None or of_column.distinct_count > FEW_VALUES or not of_column.most_common:
         return False
-    shares = [share for _, share in known.most_common]
-    return known.distinct_count <= 1 or max(shares) * known.distinct_count > EVEN_FACTOR * (1 - known.null_fraction)
+    shares = [share for _, share in of_column.most_common]
+    return of_column.distinct_count <= 1 or max(shares) * of_column.distinct_count > EVEN_FACTOR * (
+        1 - of_column.null_fraction
+    )
 
 
 def with_values(query: plan.Query, values: Mapping[int, Any]) -> plan.Query:
@@ -166,11 +168,13 @@ def with_values(query: plan.Query, values: Mapping[int, Any]) -> plan.Query:
     return transform(query, fixed)
 
 
-def _decided(call: plan.Call, values: Mapping[int, Any]) -> plan.Expression:
+def _decided(call: plan.Call, values: Mapping[int, object]) -> plan.Expression:
     """The call without the tests for NULL whose results are known."""
-    if call.operation is Operation.OR and (known := [one for one in call.arguments if one in (plan.TRUE, plan.FALSE)]):
+    if call.operation is Operation.OR and (
+        constants := [one for one in call.arguments if one in (plan.TRUE, plan.FALSE)]
+    ):
         left = tuple([argument for argument in call.arguments if argument != plan.FALSE])
-        if not left or (plan.TRUE in known and not facts(call).traits & VOLATILE):
+        if not left or (plan.TRUE in constants and not facts(call).traits & VOLATILE):
             return plan.TRUE if left else plan.FALSE
         return left[0] if len(left) == 1 else plan.Call(call.type, call.name, left)
     if call.operation is Operation.IS_NULL and isinstance(tested := call.arguments[0], plan.Literal):

@@ -79,7 +79,7 @@ class Result(ResultFields):
 
     def streams(self, least: int, size: int) -> tuple[int, Iterator[bytes]] | None:
         """(row count, Arrow streams of about `size` bytes each), for ReceivedRows in another process. None: there are
-        fewer than `least` rows, or they are not in Arrow form."""
+        fewer than `least` rows, or they are not Arrow batches."""
         source: Any = self._source
         if self._rows is not None or not hasattr(source, "streams") or source.row_count < least:
             return None
@@ -185,7 +185,7 @@ class Result(ResultFields):
         return to_pandas(self.names, self.types, self.arrow, self._all, is_native=native)
 
     def polars(self) -> polars.DataFrame:
-        """All rows as a polars data frame. Intervals become durations; DatatypeMismatch: one has months."""
+        """All rows as a polars data frame. Intervals become durations. Raises DatatypeMismatch if one has months."""
         from phantomdb.core.query.result.frames import to_polars
 
         return to_polars(self.arrow())

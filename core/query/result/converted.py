@@ -1,4 +1,4 @@
-"""Results as programs get them, where a data type has a Python class or an Arrow form of its own.
+"""Results as programs get them, where a data type has a Python class or an Arrow type of its own.
 
 Inside the database and on the wire, rows hold stored values. The calls that hand a result to a program pass it through
 Result.for_programs(), which comes here only if a column has such a type.
@@ -21,10 +21,10 @@ _latest: tuple[tuple[Type, ...], Readers | None] = (), None  # the results of a 
 
 
 def _readers_of(types: tuple[Type, ...]) -> Readers | None:
-    """None: no type has a Python class or an Arrow form."""
+    """Returns the conversions of the columns, or None if no type has a Python class or an Arrow type of its own."""
     global _latest  # noqa: PLW0603
-    known, readers = _latest
-    if known is not types:
+    cached_types, readers = _latest
+    if cached_types is not types:
         own = [(position, type_.data_type) for position, type_ in enumerate(types) if not type_.innermost.is_primitive]
         readers = [(position, data_type.to_python) for position, data_type in own if data_type.has_python_class]
         if not readers and not any(data_type.has_arrow_type for _, data_type in own):

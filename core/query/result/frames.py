@@ -18,8 +18,10 @@ from phantomdb.core.query.vector.arrow.rows import table_of
 from phantomdb.core.values import Type
 
 if TYPE_CHECKING:
+    import numpy
     import pandas
     import polars
+    from numpy.typing import NDArray
 
 EXACT_IN_FLOAT = 1 << 53  # a float of 64 bits holds every integer up to this one
 DAYS_PER_MONTH = 30  # as PostgreSQL compares intervals
@@ -30,11 +32,12 @@ def to_pandas(
     names: Sequence[str],
     types: Sequence[Type],
     table: Callable[[], pa.Table],
-    rows: Callable[[], Sequence[Sequence[Any]]],
+    rows: Callable[[], Sequence[Sequence[object]]],
     *,
     is_native: bool,
 ) -> pandas.DataFrame:
-    """`rows` gives the Python values; they are needed only for numerics that Arrow cannot hold."""
+    """Returns the result as a data frame. `rows` gives the Python values, which are needed only for numerics that Arrow
+    cannot hold."""
     import pandas
 
     try:
@@ -48,7 +51,7 @@ def to_pandas(
 
 
 def to_polars(table: pa.Table) -> polars.DataFrame:
-    """DatatypeMismatch: an interval has months."""
+    """Returns the table as a data frame. Raises DatatypeMismatch if an interval has months."""
     import polars
 
     for position, name in enumerate(table.column_names):
@@ -90,11 +93,12 @@ def _series(column: pa.ChunkedArray, is_native: bool) -> pandas.Series:
 
 
 def _writable(column: pa.ChunkedArray, **options: Any) -> pandas.Series:
-    """By way of a table: a column alone may become a view of Arrow's memory, which refuses assignments."""
+    """Converts a column by way of a table. Converted alone it may become a view of Arrow's memory, which refuses
+    assignments."""
     return pa.table({"values": column}).to_pandas(**options)["values"]
 
 
-def _of_values(values: Sequence[Any], type_: Type, is_native: bool) -> pandas.Series:
+def _of_values(values: Sequence[object], type_: Type, is_native: bool) -> pandas.Series:
     import pandas
 
     try:
@@ -132,7 +136,7 @@ def _computable(column: pa.ChunkedArray) -> pa.ChunkedArray:
 # -------------------------------------------------------------------- intervals
 
 
-def _interval_fields(intervals: pa.Array | pa.ChunkedArray) -> Any:
+def _interval_fields(intervals: pa.Array | pa.ChunkedArray) -> NDArray[numpy.void]:
     """A NumPy array of records. Arrow has no function that takes intervals apart."""
     import numpy
 

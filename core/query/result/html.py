@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from html import escape
-from typing import Any
 
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import to_text
@@ -14,7 +13,7 @@ SHOWN_CHARACTERS = 200  # of a value
 _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 
 
-def table(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[Any]], row_count: int) -> str:
+def table(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[object]], row_count: int) -> str:
     """The HTML table. `rows` are the first SHOWN_ROWS of `row_count`, which is -1 while rows are still computed."""
     heads = "".join(f"<th>{escape(name)}</th>" for name in names)
     lines = "".join(f"<tr>{''.join(map(_cell, row, types))}</tr>" for row in rows)

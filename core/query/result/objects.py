@@ -6,7 +6,7 @@ import inspect
 import warnings
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar, cast
+from typing import TypeVar, cast
 
 import msgspec
 
@@ -15,7 +15,7 @@ from phantomdb.core.errors.statements import DatatypeMismatch, DuplicateColumn, 
 from phantomdb.core.values import JSON_NULL, Interval, Kind, Type
 
 T = TypeVar("T")
-Row = tuple[Any, ...]
+Row = tuple[object, ...]
 
 
 def _repeated(names: Sequence[str]) -> str:
@@ -23,7 +23,7 @@ def _repeated(names: Sequence[str]) -> str:
 
 
 def warn_of_lost_columns(names: Sequence[str]) -> None:
-    """For dicts(), at the line that has called it. Programs rely on the last of equal names, so this is no error."""
+    """Warns the caller of dicts() that columns share a name. Programs rely on the last of them, so this is no error."""
     warnings.warn(
         f"several columns are called {_repeated(names)}, and dicts() keeps only the last; name them with AS",
         stacklevel=3,
@@ -39,7 +39,7 @@ def objects_of(cls: type[T], names: Sequence[str], types: Sequence[Type], rows: 
         raise DuplicateColumn(f"several columns are called {repeated}; name them with AS")
     if issubclass(cls, msgspec.Struct):
         return cast("list[T]", _structs(cls, names, _plain(types, rows)))
-    validate: Callable[[dict[str, Any]], T] | None = getattr(cls, "model_validate", None)
+    validate: Callable[[dict[str, object]], T] | None = getattr(cls, "model_validate", None)
     if validate is not None:
         try:
             return [validate(dict(zip(names, row, strict=True))) for row in _plain(types, rows)]
@@ -51,7 +51,8 @@ def objects_of(cls: type[T], names: Sequence[str], types: Sequence[Type], rows: 
 
 
 def _takes_in_order(cls: type, names: Sequence[str]) -> bool:
-    """Whether the columns are the first parameters of the class. UndefinedColumn: they do not fit its parameters."""
+    """Whether the columns are the first parameters of the class. Raises UndefinedColumn if they do not fit the
+    class."""
     try:
         signature = inspect.signature(cls)
     except ValueError:
@@ -82,7 +83,7 @@ def _plain(types: Sequence[Type], rows: Sequence[Row]) -> Sequence[Row]:
         return rows
     import datetime
 
-    def plain(value: Any) -> Any:
+    def plain(value: object) -> object:
         if isinstance(value, Interval) and not value.months:
             return datetime.timedelta(days=value.days, microseconds=value.microseconds)
         if isinstance(value, list):

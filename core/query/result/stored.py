@@ -36,7 +36,7 @@ class StoredRows:
             self._read = (
                 portion,
                 [
-                    tuple(decode(cast(list[Any], document.decode(data))))
+                    tuple(decode(cast(list[object], document.decode(data))))
                     for data in self._file.read(self._portions[portion])
                 ],
             )

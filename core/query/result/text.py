@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import Any
 
 from phantomdb.core.query.result.html import is_number, rest
 from phantomdb.core.values import Type
@@ -14,8 +13,8 @@ SHOWN_CHARACTERS = 60  # of a value
 _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")  # a terminal would interpret these
 
 
-def table(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[Any]], row_count: int) -> str:
-    """The table as text; the arguments are those of result_html.table()."""
+def table(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[object]], row_count: int) -> str:
+    """Returns the table as text. The arguments are those of html.table()."""
     lines = [
         [_printable(name) for name in names],
         *([_cell(value, type_) for value, type_ in zip(row, types, strict=True)] for row in rows),

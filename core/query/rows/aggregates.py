@@ -51,7 +51,7 @@ _TOTALS = (Operation.SUM, Operation.AVERAGE)
 
 
 def aggregate(preparer: Preparer, node: plan.Aggregate, wanted: Preference | None) -> PhysicalNode:
-    """NotForRows: an aggregate cannot be computed row by row."""
+    """Plans GROUP BY and aggregates. Raises NotForRows if an aggregate cannot be computed row by row."""
     if node.sets is not None or node.grouping:
         from phantomdb.core.query.rows.sets import grouping_sets
 
@@ -68,7 +68,8 @@ def aggregate(preparer: Preparer, node: plan.Aggregate, wanted: Preference | Non
 def _first_groups(
     preparer: Preparer, node: plan.Aggregate, whole: PhysicalNode, wanted: Preference
 ) -> PhysicalNode | None:
-    """Reads the rows in the order of a key, which is the wanted one if there is any."""
+    """Plans an aggregation that reads the rows in the order of one key, the wanted one if there is any, and so gives
+    its first groups early. Returns None if that is not possible or not worth trying."""
     if wanted.row_count is None or not node.keys or len(wanted.order) > 1:
         return None
     number, *direction = wanted.order[0] if wanted.order else (node.keys[0].column.id, False, False)
@@ -150,8 +151,8 @@ def _is_distinct_by_first_argument(call: plan.AggregateCall) -> bool:
     return not call.overload.keeps_nulls and all(isinstance(argument, plan.Literal) for argument in call.arguments[1:])
 
 
-def _finish_sum(make: Callable[[], Any]) -> Callable[[int, int], Any]:
-    def finish(count: int, total: int) -> Any:
+def _finish_sum(make: Callable[[], Any]) -> Callable[[int, int], object]:
+    def finish(count: int, total: int) -> object:
         state = make()
         state.count, state.total = count, Decimal(total)
         return state.result()
@@ -159,8 +160,8 @@ def _finish_sum(make: Callable[[], Any]) -> Callable[[int, int], Any]:
     return finish
 
 
-def _finish_floats(make: Callable[[], Any]) -> Callable[[list[float]], Any]:
-    def finish(values: list[float]) -> Any:
+def _finish_floats(make: Callable[[], Any]) -> Callable[[list[float]], object]:
+    def finish(values: list[float]) -> object:
         state = make()
         state.values = values
         return state.result()

@@ -1,4 +1,4 @@
-"""Loops whose inner side reads a spread table take their outer rows in batches: core/_ext/rows/reads_ahead.pyx."""
+"""Loops whose inner side reads a sharded table take their outer rows in batches: core/_ext/rows/reads_ahead.pyx."""
 
 from __future__ import annotations
 
@@ -17,21 +17,22 @@ _PLAIN = frozenset({"Project", "Filter", "Limit", "Aggregate", "Sort"})
 
 
 def asks_groups(inner: PhysicalNode) -> bool:
-    """Whether each start of the node asks groups for rows of its own, and may be rehearsed."""
+    """Whether each start of the node asks groups for rows of its own, and may be run ahead to find out which."""
     while len(inner.inputs) == 1 and inner.name.rpartition(": ")[2] in _PLAIN:  # after "SubPlan 1: "
         inner = inner.inputs[0]
     return inner.asks_groups
 
 
 def first_rows(wanted: Preference | None) -> int:
-    """Of a loop whose rows are wanted so."""
+    """Returns the size of the first batch of a loop, given how many of its rows are wanted."""
     return MOST_ROWS if wanted is None or wanted.row_count is None else max(LEAST_ROWS, round(wanted.row_count))
 
 
 def ahead(
     assembly: Assembly, outer: PhysicalNode, operator: Operator, inner: Sequence[PhysicalNode], rows: int = MOST_ROWS
 ) -> Operator:
-    """What stands for `operator`, that of `outer`, in a loop over the `inner` nodes, whose operators exist."""
+    """Returns `operator`, that of the node `outer`, wrapped so that it fetches ahead for a loop over the `inner` nodes.
+    Their operators must exist. Returns it unchanged if fetching ahead is of no use or not allowed."""
     if outer.has_locks:  # a row that is fetched ahead would be locked, though nobody may ask for it
         return operator
     if not (asking := [assembly.made[node] for node in inner if node in assembly.made and asks_groups(node)]):

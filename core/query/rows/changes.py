@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -25,6 +25,7 @@ from phantomdb.core.query.changes.together import Changes, Frame, Row
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, PhysicalNode, Preparer
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.row_expressions import EvaluationContext
     from phantomdb.core._ext.rows.row_operators import SubqueryRows
     from phantomdb.core.query.changes.programs import ChangeProgram, ReadSubquery, RowSubquery
 
@@ -92,7 +93,7 @@ class _Subquery:
             self._rows(frame)
         return partial(self._read, frame)
 
-    def _read(self, frame: Frame, values: Sequence[Any]) -> list[Row]:
+    def _read(self, frame: Frame, values: Sequence[object]) -> list[Row]:
         for slot, value in zip(self._slots, values, strict=True):
             frame[slot] = value
         return self._rows(frame)
@@ -102,7 +103,7 @@ def _run(
     change: plan.Change,
     program: ChangeProgram,
     changes: Changes,
-    evaluation: Any,
+    evaluation: EvaluationContext,
     read_source: SubqueryRows | None,
     subqueries: Sequence[_Subquery],
     frame: Frame,

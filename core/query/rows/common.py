@@ -30,24 +30,24 @@ GENERATIONS = 10.0  # assumed for a recursive query
 def with_dependencies(tree: plan.Node) -> plan.Node:
     """The plan in which each CommonScan tells what its table depends on. The facts of all nodes above the scan then say
     so too, and no operator keeps rows that belong to an earlier outer row or an earlier round of a recursion."""
-    known: dict[int, tuple[frozenset[int], bool]] = {}
+    dependencies: dict[int, tuple[frozenset[int], bool]] = {}
 
     def of_table(table: plan.CommonTable) -> plan.CommonTable:
         first = visit(table.plan)
         outer, traits, step = facts(first).columns, facts(first).traits, None
         if table.recursive is not None:
             of_round = frozenset(column.id for column in table.outputs)
-            known[table.id] = of_round, False
+            dependencies[table.id] = of_round, False
             step = visit(table.recursive)
             outer, traits = outer | (facts(step).columns - of_round), traits | facts(step).traits
-        known[table.id] = outer, bool(traits & LOCKS)
+        dependencies[table.id] = outer, bool(traits & LOCKS)
         return replace(table, plan=first, recursive=step)
 
     def visit(part: Any) -> Any:
         if isinstance(part, plan.Part) and not facts(part).traits & COMMON:
             return part
-        if isinstance(part, plan.CommonScan) and part.table in known:
-            outer, is_locking = known[part.table]
+        if isinstance(part, plan.CommonScan) and part.table in dependencies:
+            outer, is_locking = dependencies[part.table]
             return replace(part, outer=tuple(outer), is_locking=is_locking)
         if isinstance(part, plan.With):
             return plan.With(tuple([of_table(table) for table in part.tables]), visit(part.input))
@@ -125,7 +125,7 @@ class CommonTables:
         return plan.Project(table.plan, tuple(map(plan.Item, node.columns, table.outputs)))
 
     def scan(self, node: plan.CommonScan) -> PhysicalNode:
-        """NotForRows: there is no such table."""
+        """Plans a scan of the kept rows of a common table. Raises NotForRows if there is no such table."""
         if node.table not in self._kept:
             raise NotForRows
         kept = self._kept[node.table]

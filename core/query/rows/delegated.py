@@ -23,7 +23,7 @@ def is_independent(node: plan.Node) -> bool:
 
 
 def delegated(node: plan.Node, estimate: PhysicalNode | None) -> PhysicalNode:
-    """`estimate`: how the row executor would run the node, if it can."""
+    """Plans the node as a query of its own. `estimate` is how the row executor would run the node, if it can."""
     columns = tuple(dict.fromkeys(outputs(node)))
     query = plan.Query(node, ("",) * len(columns), columns)
     if not columns:  # a query needs a column

@@ -18,7 +18,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -69,7 +69,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.query.planning.variants import Deciding
 
-Row = tuple[Any, ...]
+Row = tuple[object, ...]
 # A statement with a higher estimated cost runs in the vector executor. The limit grows by a share of its tables' rows,
 # since the vector executor reads all of them.
 MOST_COST = 4000.0
@@ -126,14 +126,14 @@ def prepare(
     *,
     is_forced: bool = False,
     delegates_groups: bool = False,
-    known: dict[int, PlannerStatistics] | None = None,
+    table_statistics: dict[int, PlannerStatistics] | None = None,
     deciding: set[Deciding] | None = None,
 ) -> RowPlan | None:
     """A plan for the optimized query, or None. `is_forced`: even if the vector executor is cheaper. Queries for stored
     records or with effects are always forced, since the vector executor cannot run them. `core`: a transaction whose
-    own rows count in new estimates. `known` gets the statistics on which the choice rests, by table; `deciding` the
-    parameters for whose values there may be better plans. `delegates_groups`: large aggregations run as queries of
-    their own (delegated.py)."""
+    own rows count in new estimates. `table_statistics` gets the statistics on which the choice rests, by table;
+    `deciding` the parameters for whose values there may be better plans. `delegates_groups`: large aggregations run as
+    queries of their own (delegated.py)."""
     if core is not None and core.write_count:
         for part in walk(query.plan):
             if isinstance(part, plan.Scan) and isinstance(table := catalog.get(part.table), Table):
@@ -149,8 +149,10 @@ def prepare(
             return RowPlan(preparer, root, None)
         if asks & BATCHES and not is_forced and root.cost > UNBATCHED_COST:
             return None
-        most = MOST_COST + TABLE_SHARE * sum(statistics.row_count for statistics in preparer.known.values())
-        if preparer.cost_without_lookup <= most and len(preparer.known) > 1:  # a join may spare it the column copy
+        most = MOST_COST + TABLE_SHARE * sum(statistics.row_count for statistics in preparer.table_statistics.values())
+        if (
+            preparer.cost_without_lookup <= most and len(preparer.table_statistics) > 1
+        ):  # a join may spare it the column copy
             other = _Preparer(catalog, engine, query, is_forced=False)
             other.may_look_up = False
             if (by_indexes := other.root()).cost + by_indexes.once <= most:
@@ -167,8 +169,8 @@ def prepare(
             raise
         return None
     finally:
-        if known is not None:
-            known.update(preparer.known)
+        if table_statistics is not None:
+            table_statistics.update(preparer.table_statistics)
         if deciding is not None:
             deciding.update(preparer.deciding)
 
@@ -189,7 +191,7 @@ class _Preparer:
         self.catalog, self.engine, self.query, self.is_forced = catalog, engine, query, is_forced
         self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
         self.may_look_up, self.cost_without_lookup = self.may_give_up, math.inf
-        self.known: dict[int, PlannerStatistics] = {}
+        self.table_statistics: dict[int, PlannerStatistics] = {}
         self.deciding: set[Deciding] = set()
         self.hints: dict[int, list[plan.Expression]] = {}
         self.rankings: dict[int, RankedBy] = {}
@@ -203,7 +205,7 @@ class _Preparer:
         self._uses: Counter[int] = Counter()
         self._users: set[int] = set()  # ids of the expressions counted in _uses
         # values include the node and the conditions, so that their ids are not reused
-        self._under: dict[Any, tuple[PhysicalNode | None, Any]] = {}
+        self._under: dict[tuple[object, ...], tuple[PhysicalNode | None, object]] = {}
         self._subplans: dict[int, tuple[PhysicalNode, bool]] = {}  # by id of the subquery
         self._subqueries: list[plan.Subquery] = []  # kept, so that their ids are not reused
         self._nested: list[plan.Query] = []  # likewise
@@ -213,11 +215,11 @@ class _Preparer:
     # ---------------------------------------------------------------- shared by all modules
 
     def statistics(self, table: int) -> PlannerStatistics:
-        if table not in self.known:
+        if table not in self.table_statistics:
             definition = self.catalog.table(table)
-            self.known[table] = self.engine.statistics.of(definition)
+            self.table_statistics[table] = self.engine.statistics.of(definition)
             self.needs_rows = self.needs_rows or self.engine.tables.layouts.of(definition).expiry is not None
-        return self.known[table]
+        return self.table_statistics[table]
 
     def tries_another(self, node: plan.Node, physical: PhysicalNode, row_count: float = 0.0) -> bool:
         """Whether to plan the node in a second way, which may read fewer rows than `physical`. `row_count`: how many of
@@ -311,7 +313,7 @@ class _Preparer:
         return physical
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode:
-        """The cheapest physical node for `node`. NotForRows: this executor cannot run it."""
+        """The cheapest physical node for `node`. Raises NotForRows if this executor cannot run it."""
         if self._may_delegate or (self.delegates_groups and isinstance(node, plan.Aggregate)):
             return self._own_or_delegated(node, wanted)
         is_passive = self._is_beside_writes and not facts(node).traits & (WRITES | LOCKS | MODIFIES)
@@ -415,7 +417,8 @@ class _Preparer:
         raise NotForRows
 
     def collected(self, node: plan.Node, wanted: Preference | None) -> PhysicalNode:
-        """Reads all rows before it gives the first, so that it does not meet what functions write for them."""
+        """Plans a node that reads all its rows before it gives the first, so that it does not meet what functions write
+        for those rows."""
         self._is_beside_writes = False
         try:
             below = self.node(node, wanted)
@@ -481,15 +484,15 @@ class _Preparer:
             return functions.virtual_table(self, node, conditions)
         if isinstance(node, plan.CommonScan) and not self._is_beside_writes:
             return self.common_scan(node, conditions, wanted)
-        known = self.hints
+        outer_hints = self.hints
         if isinstance(node, plan.Limit) and node.is_barrier:
             from phantomdb.core.query.planning.hints import with_hints
 
-            self.hints = with_hints(known, node, conditions, self.catalog)
+            self.hints = with_hints(outer_hints, node, conditions, self.catalog)
         try:
             below = self.node(node, wanted)
         finally:
-            self.hints = known
+            self.hints = outer_hints
         return self.filtered(below, conditions)
 
     def _by_keys(self, condition: plan.Expression, scan: plan.Scan) -> plan.Expression:
@@ -588,9 +591,8 @@ class _Preparer:
             return self.filtered(self._common.scan(node), conditions)
         self._nested.append(plan.Query(narrowed := push_into(query, conditions), (), ()))
         physical = self._own(narrowed, wanted)
-        (
-            physical if isinstance(narrowed, plan.Project) else physical.inputs[0]
-        ).name = f"Common Table Scan on w{node.table}"
+        scan = physical if isinstance(narrowed, plan.Project) else physical.inputs[0]
+        scan.name = f"Common Table Scan on w{node.table}"
         return physical
 
 
@@ -605,7 +607,7 @@ def _rehearsed(subplans: Sequence[PhysicalNode], expressions: Sequence[plan.Expr
 
 def _expressions(node: plan.Node) -> Iterator[plan.Expression]:
     """The expressions of a plan and its subqueries; conditions are split into their parts."""
-    waiting: list[Any] = [node]
+    waiting: list[object] = [node]
     while waiting:
         part = waiting.pop()
         if isinstance(part, plan.Expression):
@@ -622,7 +624,7 @@ def _expressions(node: plan.Node) -> Iterator[plan.Expression]:
 
 def _subqueries(expression: plan.Expression) -> Iterator[plan.Subquery]:
     """The outermost subqueries in an expression."""
-    waiting: list[Any] = [expression]
+    waiting: list[object] = [expression]
     while waiting:
         part = waiting.pop()
         if part.__class__ is tuple:

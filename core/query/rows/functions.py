@@ -20,12 +20,13 @@ from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, Phys
 UNKNOWN_ROWS = 10.0  # assumed for a function
 
 
-Row = tuple[Any, ...]
-Call = Callable[[Sequence[Any]], Iterable[Row]]  # from the frame to a function's rows
+Row = tuple[object, ...]
+Call = Callable[[Sequence[object]], Iterable[Row]]  # from the frame to a function's rows
 
 
 def _caller(node: plan.TableFunction, *, is_in_from: bool) -> Callable[[Assembly], Call]:
-    """What compiles the call of a function. NotForRows: it is volatile, or not a table function."""
+    """Returns the function that compiles a call of a table function. Raises NotForRows if the function is volatile, or
+    not a table function."""
     try:
         resolved = resolve(node.name, [argument.type for argument in node.arguments])
     except QueryError:
@@ -39,7 +40,7 @@ def _caller(node: plan.TableFunction, *, is_in_from: bool) -> Callable[[Assembly
         raise NotForRows
     python, is_strict, has_columns = overload.python, overload.is_strict, bool(overload.columns)
 
-    def rows(values: Sequence[Any]) -> Iterable[tuple[Any, ...]]:
+    def rows(values: Sequence[object]) -> Iterable[tuple[object, ...]]:
         if is_strict and None in values:
             return ()
         produced: Iterable[Any] = python(*values)
@@ -53,7 +54,7 @@ def _caller(node: plan.TableFunction, *, is_in_from: bool) -> Callable[[Assembly
     def compiled(assembly: Assembly) -> Call:
         arguments = assembly.expressions(node.arguments)
 
-        def call(frame: Sequence[Any]) -> Iterable[Row]:
+        def call(frame: Sequence[object]) -> Iterable[Row]:
             return rows([argument(frame) for argument in arguments])
 
         return _once(assembly, call) if is_once else call
@@ -109,7 +110,7 @@ def project_set(preparer: Preparer, node: plan.ProjectSet, wanted: Preference | 
 
 
 def _side_by_side(
-    calls: Sequence[Call], functions: Sequence[plan.TableFunction], frame: Sequence[Any]
+    calls: Sequence[Call], functions: Sequence[plan.TableFunction], frame: Sequence[object]
 ) -> Iterator[Row]:
     nulls = [(None,) * len(function.columns) for function in functions]
     for rows in zip_longest(*[call(frame) for call in calls]):
@@ -161,4 +162,4 @@ def _row_count(node: plan.TableFunction) -> float:
         start, stop, *steps = values
         return float(max(0.0, (stop - start) / (steps[0] if steps else 1)) + 1.0)  # type: ignore[operator]
     except (TypeError, ArithmeticError, DatetimeOutOfRange):
-        return 400.0  # assumed for moments by an interval, such as the days of a year
+        return 400.0  # assumed for timestamps by an interval, such as the days of a year

@@ -34,7 +34,7 @@ Conditions = list[plan.Expression]
 
 
 def join(preparer: Preparer, node: plan.Join, wanted: Preference | None = None) -> PhysicalNode:
-    """NotForRows: too many tables."""
+    """Plans a join. Raises NotForRows if it has too many tables."""
     if node.kind is plan.JoinKind.FULL:
         return _full(preparer, node)
     if node.kind in (plan.JoinKind.INNER, plan.JoinKind.CROSS) and not node.is_lateral:
@@ -113,8 +113,8 @@ def _inner(
 
 
 def cheaper(one: PhysicalNode, other: PhysicalNode, wanted: Preference | None) -> PhysicalNode:
-    """Of two ways to the same rows. The lower estimate of their number counts for both: a loop seldom knows how few of
-    its rows find a partner, and would promise the first ones too early."""
+    """Returns the cheaper of two ways to the same rows. The lower estimate of their number counts for both: a loop
+    seldom knows how few of its rows find a partner, and would promise the first ones too early."""
     one.rows = other.rows = min(one.rows, other.rows)
     return min(one, other, key=lambda physical: physical.cost_for(wanted) + physical.once)
 
@@ -143,7 +143,7 @@ class _Chain:
             raise NotForRows
 
     def _about(self, relations: set[int], among: Iterable[int]) -> Conditions:
-        """Those of some conditions that read only these relations."""
+        """Returns the conditions, among those of the given indexes, that read only these relations."""
         return [self._conditions[index] for index in among if self._named[index] <= relations]
 
     def after(self, first: int, current: PhysicalNode) -> PhysicalNode:
@@ -307,7 +307,7 @@ def _physical(
     name: str,
     conditions: Sequence[plan.Expression],
 ) -> PhysicalNode:
-    """`costs`: of all rows, and before the first."""
+    """Returns the node of a join. `costs` are that of all rows, and the part before the first row."""
 
     def details() -> dict[str, Detail]:
         return {"Condition": conditions} if conditions else {}

@@ -16,7 +16,7 @@ def lock(preparer: Preparer, node: plan.Lock, wanted: Preference | None) -> Phys
 
 
 def locked(preparer: Preparer, node: plan.Lock, below: PhysicalNode) -> PhysicalNode:
-    """`below`: for the node's input."""
+    """Puts the locks of `node` above `below`, the plan of its input."""
     tables = [preparer.catalog.table(row.table) for row in node.rows]
 
     def make(assembly: Assembly) -> Operator:

@@ -7,7 +7,6 @@ the table has no copy, so the vector executor makes one.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import RowFunction
 from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
@@ -68,7 +67,7 @@ def lookup(
         assembly.needs_rows = True
         values, context = assembly.expressions([term.value for term in chosen]), assembly.context
 
-        def keys(frame: list[Any]) -> list[bytes]:
+        def keys(frame: list[object]) -> list[bytes]:
             found = row_keys(
                 engine.copies,
                 context.rows,
@@ -104,16 +103,8 @@ def _has_keys(table: Table, node: plan.Scan) -> bool:
 def _is_plain(term: KeyTerm) -> bool:
     """Whether it compares a column with a value of the same kind that is known before the run."""
     own, other = term.side.type, term.value.type
-    return (
-        isinstance(term.condition, plan.Call)
-        and term.condition.operation in RANGE_COMPARISONS
-        and not term.path
-        and (
-            own.kind in _KINDS
-            and other.kind is own.kind
-            and not own.is_padded
-            and not (own.for_equality if term.condition.operation is Operation.EQUAL else own).has_key
-            and not other.is_padded
-            and not facts(term.value).columns
-        )
-    )
+    if not isinstance(term.condition, plan.Call) or term.condition.operation not in RANGE_COMPARISONS or term.path:
+        return False
+    is_same_kind = own.kind in _KINDS and other.kind is own.kind and not (own.is_padded or other.is_padded)
+    compared = own.for_equality if term.condition.operation is Operation.EQUAL else own
+    return is_same_kind and not compared.has_key and not facts(term.value).columns

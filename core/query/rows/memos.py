@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from operator import itemgetter
-from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.indexes.implication import is_told_by_equality
@@ -12,12 +11,13 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, LOCKS, ROUTINE, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
 
-Rows = Callable[[Sequence[Any]], list[tuple[Any, ...]]]  # from the frame to the rows of a subquery
+Rows = Callable[[Sequence[object]], list[tuple[object, ...]]]  # from the frame to the rows of a subquery
 MOST_RESULTS = 4096  # that a run keeps of one subquery
 
 
 def may_remember(subquery: plan.Subquery) -> bool:
-    """Whether its result is small, and depends on nothing but the values of outer columns that can be keys."""
+    """Whether the subquery's result is small, and depends on nothing but the values of outer columns that can be
+    keys."""
     outer, traits = facts(subquery.plan).columns, facts(subquery.plan).traits
     return (
         subquery.kind in (plan.SubqueryKind.SCALAR, plan.SubqueryKind.EXISTS)
@@ -31,17 +31,17 @@ def may_remember(subquery: plan.Subquery) -> bool:
 
 
 def remembered(rows: Rows, slots: Sequence[int], context: EvaluationContext) -> Rows:
-    """`slots`: of the outer columns."""
+    """Wraps `rows` in a cache by the values of the outer columns, which are in `slots`."""
     key_of, kept, name = itemgetter(*slots), context.kept, object()
 
-    def read(frame: Sequence[Any]) -> list[tuple[Any, ...]]:
+    def read(frame: Sequence[object]) -> list[tuple[object, ...]]:
         if (results := kept.get(name)) is None:
             results = kept[name] = {}
         if (result := results.get(key := key_of(frame))) is None:
             if len(results) == MOST_RESULTS:
                 results.clear()
             result = results[key] = rows(frame)
-        found: list[tuple[Any, ...]] = result
+        found: list[tuple[object, ...]] = result
         return found
 
     return read

@@ -6,7 +6,7 @@
     sorts.py      asks these for the order and the number of rows that ORDER BY and LIMIT need
     rankings.py   lets an index find the best rows by a distance or a score
 
-A node of a plan becomes a PhysicalNode, with its estimates, its form in EXPLAIN and a function that creates its
+A node of a plan becomes a PhysicalNode, with its estimates, its text in EXPLAIN and a function that creates its
 operator (core/_ext/rows/row_operators). A node may have several candidates, so an Assembly creates the operators of the
 chosen ones alone, for each program.
 """
@@ -76,12 +76,12 @@ class Preference(Struct, frozen=True):
 
 class Best(plan.Node, frozen=True):
     """Those rows of `input` that may be among the first `count` after `offset` in the order of `value`: see
-    rankings.py. `rank` is a column of the ranked scan, and has that value above this node. `row_count` estimates their
-    number."""
+    rankings.py. `sort_key` is a column of the ranked scan, and has `value` above this node. `row_count` estimates the
+    number of rows."""
 
     input: plan.Node
     value: plan.Expression
-    rank: plan.Column
+    sort_key: plan.Column
     worst: plan.Column
     count: plan.Expression | None
     offset: plan.Expression | None
@@ -192,7 +192,7 @@ class Preparer(Protocol):
     offered to could cost otherwise, in another order of joins.
     `deciding`: the parameters for whose values there may be better plans (planning/variants.py).
     `hints`: from the conditions above the node being prepared (planning/hints.py).
-    `rankings`: by the id of a ranked scan's column for the rank; `has_ranking`: an index can rank sorted rows."""
+    `rankings`: by the id of a ranked scan's column for the sort key; `has_ranking`: an index can rank sorted rows."""
 
     catalog: Catalog
     engine: QueryEngine
@@ -264,7 +264,7 @@ class Assembly:
         return list(dict.fromkeys([self.slots[column.id] for column in columns]))
 
     def expression(self, expression: plan.Expression) -> RowExpression:
-        """The compiled expression. NotForRows: it reads a missing column, or cannot be computed for a row."""
+        """The compiled expression. Raises NotForRows if it reads a missing column, or cannot be computed for a row."""
         try:
             return compile_expression(expression, self.slots, self.context, has_runs=True, only_reads=self._only_reads)
         except (KeyError, FeatureNotSupported):

@@ -1,8 +1,8 @@
 """Scans AS OF SYSTEM TIME in the row executor, so that a join finds past rows by key or index.
 
-A scan is planned with today's definition of its table. If a run finds that the table had another one at its moment, the
-vector executor takes over; so it does for rows that expire, which it judges by that moment's time. That executor
-cannot rank, so a ranked scan stays here as long as what it reads is the same.
+A scan is planned with today's definition of its table. If a run finds that the table had another one at the timestamp,
+the vector executor takes over; so it does for rows that expire, which it judges by the time of that timestamp. That
+executor cannot rank, so a ranked scan stays here as long as what it reads is the same.
 """
 
 from __future__ import annotations
@@ -30,19 +30,13 @@ def scan(
     conditions: Sequence[plan.Expression],
     present: Callable[[plan.Scan, Sequence[plan.Expression]], PhysicalNode],
 ) -> PhysicalNode:
-    """`present` plans the same scan without a moment. May raise NotForRows."""
-    table, moment, engine = preparer.catalog.get(node.table), node.as_of, preparer.engine
-    assert moment is not None
-    if (
-        not preparer.may_give_up
-        or not isinstance(table, Table)
-        or not _has_columns(table, node)
-        or (
-            engine.tables.layouts.of(table).expiry is not None
-            or facts(moment).columns
-            or facts(moment).traits & SUBQUERY
-        )
-    ):
+    """Plans a scan with AS OF. `present` plans the same scan without that clause. May raise NotForRows."""
+    table, as_of, engine = preparer.catalog.get(node.table), node.as_of, preparer.engine
+    assert as_of is not None
+    if not preparer.may_give_up or not isinstance(table, Table) or not _has_columns(table, node):
+        raise NotForRows
+    is_computed_from_rows = facts(as_of).columns or facts(as_of).traits & SUBQUERY
+    if is_computed_from_rows or engine.tables.layouts.of(table).expiry is not None:
         raise NotForRows
     # subqueries and functions read the present, so they must run above the past
     above = [condition for condition in conditions if facts(condition).traits & (SUBQUERY | ROUTINE)]
@@ -51,7 +45,7 @@ def scan(
 
     def make(assembly: Assembly) -> Operator:
         assembly.needs_rows = True
-        value, context = assembly.expression(moment), assembly.context
+        value, context = assembly.expression(as_of), assembly.context
 
         def begin() -> TransactionCore:
             timestamp = past_timestamp(value(()), context.rows.now, engine.store)
@@ -71,7 +65,7 @@ def scan(
             below.rows,
             below.cost,
             [below],
-            lambda: {"Moment": [moment]},
+            lambda: {"Moment": [as_of]},
             below.order,
             below.fixed,
             start_cost=below.start_cost,

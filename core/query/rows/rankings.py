@@ -2,7 +2,7 @@
 
     Limit 10                                Limit 10
       Sort by d                               Sort by d
-        Project d = embedding <=> ?             Project d = rank
+        Project d = embedding <=> ?             Project d = sort key
           Filter, Join, ...                       Best Rows: 10 by embedding <=> ?  -----.
             Scan                                    Filter, Join, ...                    | the tenth best value
                                                       Scan, ranked by the index  <-------'
@@ -15,7 +15,7 @@ unfilled. The true value is computed above them, and so never for a row that a p
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -43,6 +43,7 @@ from phantomdb.core.query.rows.parts import (
 )
 from phantomdb.core.values import BIGINT, DOUBLE, Kind
 
+Parts = TypeVar("Parts", tuple[plan.Item, ...], tuple[plan.SortKey, ...])
 _ONE_ROW = plan.Values((), ((),))
 _MOST_FIRST_ROWS = 1 << 30  # of a first round; a LIMIT may be too large for the integers of an operator
 _NOT_INLINED = VOLATILE | ROUTINE | SUBQUERY  # these must be computed once
@@ -113,9 +114,9 @@ def _if_cheaper(
     return other if other.cost < plain.cost + plain.rows * rewriter.value_cost else None
 
 
-def best(preparer: Preparer, node: Best, number: Callable[[Any, bool], int | None]) -> PhysicalNode:
-    """`number` checks the value of a LIMIT or an OFFSET."""
-    wanted = Preference(((node.rank.id, False, False),), node.row_count, may_sort=False)
+def best(preparer: Preparer, node: Best, number: Callable[[int | None, bool], int | None]) -> PhysicalNode:
+    """Plans a node Best. `number` checks the value of a LIMIT or an OFFSET."""
+    wanted = Preference(((node.sort_key.id, False, False),), node.row_count, may_sort=False)
     below = preparer.node(node.input, wanted)
     if not below.has_order(wanted.order):
         raise NotForRows
@@ -123,9 +124,9 @@ def best(preparer: Preparer, node: Best, number: Callable[[Any, bool], int | Non
 
     def make(assembly: Assembly) -> Operator:
         worst = assembly.block([node.worst])
-        source, rank = assembly.operator(below), assembly.slots[node.rank.id]
+        source, key_slot = assembly.operator(below), assembly.slots[node.sort_key.id]
         value = assembly.expression(node.value)
-        return BestRows(source, value, rank, worst, assembly.expressions(bounds), number, node.keeps_ties)
+        return BestRows(source, value, key_slot, worst, assembly.expressions(bounds), number, node.keeps_ties)
 
     rows = min(below.rows, node.row_count)
     cost = below.cost_of(node.row_count) + rows * ROW_COST
@@ -140,7 +141,7 @@ class _Rewriter:
 
     def __init__(self, preparer: Preparer, limit: plan.Limit, row_count: float, *, needs_key: bool = False) -> None:
         self._preparer, self._limit, self._row_count, self._needs_key = preparer, limit, row_count, needs_key
-        self._rank, self._worst = plan.extra_column(DOUBLE, "rank"), plan.extra_column(DOUBLE, "worst")
+        self._sort_key, self._worst = plan.extra_column(DOUBLE, "rank"), plan.extra_column(DOUBLE, "worst")
         self._own = facts(limit.input).created
         self._keeps_ties = limit.with_ties
         self.value_cost = 0.0  # of computing the key for a row
@@ -152,14 +153,15 @@ class _Rewriter:
         self._keeps_ties |= len(node.keys) > 1
         value = _ascending(node.keys[0])
         source = self._above_best(node.input, value)
-        return None if source is None else plan.Sort(source, self._with_rank(node.keys, value))
+        return None if source is None else plan.Sort(source, self._with_sort_key(node.keys, value))
 
     def _above_best(self, node: plan.Node, value: plan.Expression) -> plan.Node | None:
-        """For the nodes that pass on each of their rows. They run for the best rows only."""
+        """Follows the key through the nodes that pass on each of their rows, and which therefore run for the best rows
+        only."""
         if isinstance(node, plan.Project):
             value = in_input(node, value)
             source = self._above_best(node.input, value)
-            return None if source is None else self._project(source, self._with_rank(node.items, value))
+            return None if source is None else self._project(source, self._with_sort_key(node.items, value))
         if isinstance(node, plan.Window):
             if not all(self._is_rank_by(item.expression, node.input, value) for item in node.items):
                 return None
@@ -168,7 +170,7 @@ class _Rewriter:
         if (source := self._below_best(node, value)) is None:
             return None
         count, offset = self._limit.count, self._limit.offset
-        return Best(source, value, self._rank, self._worst, count, offset, self._keeps_ties, self._row_count)
+        return Best(source, value, self._sort_key, self._worst, count, offset, self._keeps_ties, self._row_count)
 
     def _below_best(self, node: plan.Node, value: plan.Expression) -> plan.Node | None:
         match node:
@@ -204,8 +206,8 @@ class _Rewriter:
                     self.value_cost = method.value_cost
         if not orders:
             return None
-        self._preparer.rankings[self._rank.id] = RankedBy(orders, self._worst)
-        return replace(node, columns=(*node.columns, plan.ScanColumn(self._rank, plan.ROW_RANK)))
+        self._preparer.rankings[self._sort_key.id] = RankedBy(orders, self._worst)
+        return replace(node, columns=(*node.columns, plan.ScanColumn(self._sort_key, plan.ROW_RANK)))
 
     def _is_rank_by(self, call: plan.Expression, source: plan.Node, value: plan.Expression) -> bool:
         """Whether the window function numbers all rows in the order of the value, as hybrid searches do."""
@@ -222,13 +224,13 @@ class _Rewriter:
         return key == value
 
     def _project(self, source: plan.Node, items: tuple[plan.Item, ...]) -> plan.Project:
-        return plan.Project(source, (*items, plan.Item(self._rank, self._rank)))
+        return plan.Project(source, (*items, plan.Item(self._sort_key, self._sort_key)))
 
-    def _with_rank(self, parts: Any, value: plan.Expression) -> Any:
+    def _with_sort_key(self, parts: Parts, value: plan.Expression) -> Parts:
         """Items or sort keys that take the value from the node Best, and do not compute it again."""
         if isinstance(value, plan.Column):
             return parts
-        return substitute(parts, lambda part, is_inside: self._rank if not is_inside and part == value else None)
+        return substitute(parts, lambda part, is_inside: self._sort_key if not is_inside and part == value else None)
 
 
 def _without_constants(node: plan.Join) -> plan.Project | None:

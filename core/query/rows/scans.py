@@ -57,6 +57,7 @@ from phantomdb.core.values import BYTES, Kind
 from phantomdb.core.values.ordering import any_key, compared_by, equated_by
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.core.query.planning.trips import Trips
 
 MOST_KEYS = 1000  # that a subquery is expected to give, for a branch of an OR to read by
@@ -73,7 +74,7 @@ _Pairs = dict[plan.Expression, tuple[plan.Expression, plan.Expression]]
 def scan(
     preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression], wanted: Preference | None
 ) -> PhysicalNode:
-    """The cheapest scan. NotForRows: see past.py."""
+    """Plans the cheapest scan. Raises NotForRows for a scan of the past that past.py refuses."""
 
     def present(node: plan.Scan, own: Sequence[plan.Expression]) -> PhysicalNode:
         if is_ranked:
@@ -274,9 +275,9 @@ class _Scan:
         return order_match(access.order, self.wanted, access.fixed)
 
     def _without_gambles(self, accesses: list[Access]) -> list[Access]:
-        """Leaves out each range that tests a condition which another answers by its key, in the same order. The
-        first rows of that other cost little more at worst, and far less if the value is rare or its rows come last, as
-        the open jobs of a queue do."""
+        """Leaves out each range that filters by a condition which another range, in the same order, answers by its key.
+        The first rows of that other range cost little more at worst, and far less if the value is rare or its rows come
+        last, as the open jobs of a queue do."""
         tested = {
             id(access): set(map(id, access.rest))
             for access in accesses
@@ -510,7 +511,7 @@ class _Scan:
                 None if bound is None else _key_value(assembly, bound.expression, keys.conversions[bounded], [])
                 for bound in (access.low, access.high)
             )
-            marked: tuple[bytes | None, Any] = None, None
+            marked: tuple[bytes | None, tuple[str | int, ...] | None] = None, None
             if index is not None and access.may_have_arrays and access.order:
                 marked = index.array_mark, index.index.columns[0].path
             is_reverse = bool(self._direction(access))
@@ -627,7 +628,9 @@ def _entry_positions(
     return [positions[source] for source in sources] if all(source in positions for source in sources) else None
 
 
-def _entry_reader(engine: Any, layout: TableLayout, index: IndexLayout, positions: Sequence[int | None]) -> RowReader:
+def _entry_reader(
+    engine: Engine, layout: TableLayout, index: IndexLayout, positions: Sequence[int | None]
+) -> RowReader:
     """Reads the entries of an index as rows. An entry's key looks like that of a table whose primary key consists of
     the indexed columns and the table's own key."""
     codec = KeyCodec([*index.keys.codec.columns, *layout.keys.codec.columns])

@@ -45,10 +45,10 @@ def ranked_scan(
     hints: Sequence[plan.Expression],
     read: Read | None,
 ) -> PhysicalNode:
-    """A scan whose last column is the rank that rankings.py has added. NotForRows: its indexes lack some rows.
-    `read` is None for the past, when the table's other indexes may not have existed."""
-    *stored, rank = node.columns
-    by, engine = preparer.rankings[rank.column.id], preparer.engine.store.engine
+    """Plans a scan whose last column is the sort key that rankings.py has added. `read` is None for a scan of the past,
+    when the table's other indexes may not have existed. Raises NotForRows if the ranking indexes lack some rows."""
+    *stored, sort_key = node.columns
+    by, engine = preparer.rankings[sort_key.column.id], preparer.engine.store.engine
     layout = preparer.engine.tables.layouts.of(preparer.catalog.table(node.table))
     table, statistics = layout.table, preparer.statistics(node.table)
     accesses = search_candidates(table, node, conditions, hints, statistics, by.orders)
@@ -69,13 +69,13 @@ def ranked_scan(
 
     def make(assembly: Assembly) -> Operator:
         for_expiry = [column.id for column in table.columns] if layout.expiry is not None else []
-        base, rank_slot = assembly.block(columns, len(for_expiry)), assembly.block([rank.column])
+        base, key_slot = assembly.block(columns, len(for_expiry)), assembly.block([sort_key.column])
         rows = layout.reader(engine, [*(item.source for item in stored), *for_expiry])
         tests = [*assembly.is_alive(layout, base + len(columns)), *assembly.expressions(access.rest)]
         search = _searcher(assembly, layout, access)
         unranked = _searcher(assembly, layout, replace(access, ranked=None)) if access.searched else None
         worst = assembly.slots[by.worst.id]
-        return RankedRead(rows, search, unranked, tests, base, rank_slot, worst, method.ranks_exactly)
+        return RankedRead(rows, search, unranked, tests, base, key_slot, worst, method.ranks_exactly)
 
     subplans, rows = preparer.subplans(conditions), access.estimated_rows
     start = START_COST + access.search_cost
@@ -84,12 +84,12 @@ def ranked_scan(
     ranked = PhysicalNode(
         f"Scan on {table.name}",
         make,
-        (*columns, rank.column),
+        (*columns, sort_key.column),
         rows,
         cost,
         subplans,
         lambda: details,
-        ((rank.column.id, False, False),),
+        ((sort_key.column.id, False, False),),
         start_cost=start + (cost - start) * method.extra_rows / rows,
     )
     if read is None or not (method.extra_rows and conditions):
@@ -111,14 +111,15 @@ def ranked_scan(
 
 
 def _adaptive(counted: PhysicalNode, most: int, narrow: PhysicalNode, ranked: PhysicalNode) -> PhysicalNode:
-    """Chooses at each run. If n of N rows meet a condition, its index reads n rows and a ranking extra_rows * N / n.
-    No estimate knows n for a parameter or a small tenant, so the index's entries are counted, up to `most`."""
+    """Plans a scan that chooses between an index and a ranking at each run. If n of N rows meet a condition, its index
+    reads n rows and a ranking extra_rows * N / n. No estimate knows n for a parameter or a small tenant, so the index's
+    entries are counted, up to `most`."""
 
     def make(assembly: Assembly) -> Operator:
         counting = assembly.operator(counted)
         by_index, sources = assembly.operator(narrow), assembly.slots_of(narrow.columns)
-        by_rank, (*targets, rank) = assembly.operator(ranked), assembly.slots_of(ranked.columns)
-        return AdaptiveScan(counting, most, by_index, sources, by_rank, targets, rank)
+        by_ranking, (*targets, sort_key) = assembly.operator(ranked), assembly.slots_of(ranked.columns)
+        return AdaptiveScan(counting, most, by_index, sources, by_ranking, targets, sort_key)
 
     return PhysicalNode(
         "Adaptive Scan",

@@ -26,7 +26,7 @@ def semi_joins(
     conditions: Sequence[plan.Expression],
     wanted: Preference | None,
 ) -> PhysicalNode:
-    """The rows of a filter that has such `conditions`. `below`: its input under all its other ones."""
+    """Plans a filter that has such `conditions`. `below` is the plan of its input under all its other conditions."""
     physical = _all_joined(preparer, below, conditions, wanted)
     others = [condition for condition in conjuncts(node.condition) if condition not in conditions]
     for condition in conditions:

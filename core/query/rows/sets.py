@@ -16,7 +16,7 @@ from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, NotFo
 from phantomdb.core.values.ordering import row_key
 
 Rows = list[tuple[Any, ...]]
-Numbered = list[tuple[int, tuple[Any, ...]]]  # (row number, additional values), as WindowRows takes them
+Numbered = list[tuple[int, tuple[object, ...]]]  # (row number, additional values), as WindowRows takes them
 
 
 def set_operation(preparer: Preparer, node: plan.SetOperation) -> PhysicalNode:
@@ -60,7 +60,7 @@ def _remaining(node: plan.SetOperation) -> Callable[[Rows], Numbered]:
 
     def select(rows: Rows) -> Numbered:
         others = Counter([key(row) for row in rows if not row[-1]])
-        seen = set[tuple[Any, ...]]()
+        seen = set[tuple[object, ...]]()
         remaining: Numbered = []
         for number, row in enumerate(rows):
             if not row[-1]:  # the end of the left side
@@ -85,8 +85,8 @@ def _remaining(node: plan.SetOperation) -> Callable[[Rows], Numbered]:
 def grouping_sets(
     preparer: Preparer, node: plan.Aggregate, aggregate: Callable[[Preparer, plan.Aggregate], PhysicalNode]
 ) -> PhysicalNode:
-    """The groups of each set, one set after another. The input is read for each. NotForRows: it is volatile, so it
-    would differ."""
+    """The groups of each set, one set after another. The input is read for each. Raises NotForRows if the input is
+    volatile."""
     if facts(node.input).traits & VOLATILE:
         raise NotForRows
     everything = tuple(range(len(node.keys)))
@@ -134,8 +134,11 @@ def _bits(positions: Sequence[int], of: Sequence[int]) -> int:
 # -------------------------------------------------------------------- FETCH FIRST n ROWS WITH TIES
 
 
-def limit_with_ties(below: PhysicalNode, node: plan.Limit, number: Callable[[Any, bool], int | None]) -> PhysicalNode:
-    """`number`: (value, is it the count) -> the checked value of LIMIT or OFFSET, None for NULL."""
+def limit_with_ties(
+    below: PhysicalNode, node: plan.Limit, number: Callable[[int | None, bool], int | None]
+) -> PhysicalNode:
+    """Plans FETCH FIRST WITH TIES. `number` checks the value of a LIMIT (True) or an OFFSET (False), and gives None for
+    NULL."""
     assert isinstance(node.input, plan.Sort) and node.count is not None
     keys = [key.expression for key in node.input.keys]
     expressions = [*keys, node.count, *([] if node.offset is None else [node.offset])]

@@ -5,13 +5,23 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import groupby
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from phantomdb.core.functions.registry import Overload
 from phantomdb.core.plans import plan
 from phantomdb.core.values.ordering import Key, sort_key
 
 Row = tuple[Any, ...]
+
+
+class AggregateState(Protocol):
+    """What an aggregate has gathered of one group."""
+
+    def add(self, *arguments: object) -> None: ...
+    def result(self) -> object: ...
+
+
+StateMaker = Callable[[], AggregateState]
 
 
 class _Order(NamedTuple):
@@ -26,18 +36,17 @@ class _Order(NamedTuple):
 
 
 class _SortedAggregate:
-    """A row has the `count` arguments, and then the values of ORDER BY. Rows are equal if they are so by `distinct`."""
+    """The state of an aggregate that sorts its rows first. A row has the `count` arguments, and then the values of
+    ORDER BY. Of the rows that are equal by `distinct`, only one is added."""
 
-    def __init__(
-        self, make: Callable[[], Any], count: int, orders: Sequence[_Order], distinct: Sequence[_Order]
-    ) -> None:
+    def __init__(self, make: StateMaker, count: int, orders: Sequence[_Order], distinct: Sequence[_Order]) -> None:
         self._make, self._count, self._orders, self._distinct = make, count, orders, distinct
         self._rows: list[Row] = []
 
-    def add(self, *values: Any) -> None:
+    def add(self, *values: object) -> None:
         self._rows.append(values)
 
-    def result(self) -> Any:
+    def result(self) -> object:
         rows = self._rows
         if self._distinct:
             runs = groupby(_sorted(rows, self._distinct), lambda row: [order.of(row) for order in self._distinct])
@@ -58,13 +67,14 @@ def _sorted(rows: list[Row], orders: Sequence[_Order]) -> list[Row]:
 
 
 def state_maker(overload: Overload, call: plan.AggregateCall, *, is_moving: bool = False) -> Callable[..., Any]:
-    """What makes the state of an aggregate. `is_moving`: rows will be removed from the state of a user's aggregate."""
+    """Returns the function that makes the state of an aggregate. `is_moving`: rows will be removed from the state of a
+    user-defined aggregate."""
     if (function := plan.called_routine(call)) is None:
         return overload.python
     return partial(overload.python, function, call.arguments[1] == plan.TRUE, is_moving)
 
 
-def sorted_aggregate(make: Callable[[], Any], call: plan.AggregateCall, *, is_distinct: bool) -> Callable[[], Any]:
+def sorted_aggregate(make: StateMaker, call: plan.AggregateCall, *, is_distinct: bool) -> StateMaker:
     """Wraps `make`, which makes the state of an aggregate. `is_distinct`: equal arguments are added once."""
     count = len(call.arguments)
     orders = [

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -39,7 +38,7 @@ SPARE_ROWS = 8  # that a ranking for SKIP LOCKED takes beyond its LIMIT at first
 
 
 def sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> PhysicalNode:
-    """`row_count`: how many of the rows are needed."""
+    """Plans a sort, of which `row_count` rows are needed; None: all."""
     order = _order(node.keys)
     is_by_columns = len(order) == len(node.keys)
     below = preparer.node(node.input, Preference(order, row_count) if is_by_columns else None)
@@ -101,9 +100,9 @@ def _sorting(preparer: Preparer, keys: Sequence[plan.SortKey], below: PhysicalNo
 
 
 def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
-    known = _known_count(node.count)
-    skipped = 0.0 if node.offset is None else _known_count(node.offset)
-    most = None if known is None or skipped is None else known + skipped
+    wanted_count = _estimated_count(node.count)
+    skipped = 0.0 if node.offset is None else _estimated_count(node.offset)
+    most = None if wanted_count is None or skipped is None else wanted_count + skipped
     if most is not None and _may_be_ranked(node.input):
         below = _ranked(preparer, node, most)
     elif node.with_ties:
@@ -172,7 +171,7 @@ def _may_be_ranked(node: plan.Node) -> bool:
     return first.expression.type.kind is Kind.FLOAT and (first.is_descending or not first.nulls_first)
 
 
-def _known_count(expression: plan.Expression | None) -> float | None:
+def _estimated_count(expression: plan.Expression | None) -> float | None:
     """The value of LIMIT or OFFSET; one that only a run knows is assumed to be small."""
     while isinstance(expression, plan.Cast):
         expression = expression.argument
@@ -181,7 +180,7 @@ def _known_count(expression: plan.Expression | None) -> float | None:
     return None if expression is None else ASSUMED_COUNT
 
 
-def checked_number(value: Any, is_count: bool) -> int | None:
+def checked_number(value: int | None, is_count: bool) -> int | None:
     if value is None:
         return None
     if value < 0:
@@ -190,7 +189,7 @@ def checked_number(value: Any, is_count: bool) -> int | None:
 
 
 def distinct(preparer: Preparer, node: plan.Distinct, wanted: Preference | None) -> PhysicalNode:
-    """Gives each row as soon as it has seen that no earlier one equals it."""
+    """Plans DISTINCT, which gives each row as soon as it has seen that no earlier one equals it."""
     if wanted is not None and wanted.row_count is None:
         wanted = None
     if node.order_by:

@@ -60,7 +60,7 @@ def _only_match(call: plan.Call) -> str | None:
 
 
 def _restrictions(condition: plan.Expression, own: frozenset[int]) -> Iterator[_Among]:
-    """`own`: the ids of the table's columns."""
+    """Yields the restrictions that a condition puts on the table's columns, whose ids are `own`."""
     if not isinstance(condition, plan.Call):
         return
     if condition.operation is Operation.OR:
@@ -167,12 +167,12 @@ def system_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequen
     return preparer.filtered(scan, conditions)
 
 
-def _elements(array: Sequence[Any]) -> Iterator[Any]:
+def _elements(array: Sequence[object]) -> Iterator[object]:
     for element in array:
         yield from _elements(element) if isinstance(element, list) else (element,)
 
 
 def _with_names(rows: list[Values], positions: Sequence[int]) -> list[Values]:
-    """For the stored plan of a view that reads a regproc as its name, where the table has the oid."""
+    """Replaces the oids at `positions` by names, for the stored plan of a view that reads a regproc as its name."""
     name_of = resolve("regproc", [OID]).overload.python
     return [tuple([name_of(value) if at in positions else value for at, value in enumerate(row)]) for row in rows]

@@ -20,7 +20,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.plan import BoundKind, FrameUnit
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, NotForRows, PhysicalNode, Preparer
-from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate, state_maker
+from phantomdb.core.query.rows.sorted_aggregates import StateMaker, sorted_aggregate, state_maker
 from phantomdb.core.values.ordering import Key, sort_key
 
 MOVED_COST = 0.05  # for each row of a frame that does not only grow, at each row
@@ -32,15 +32,15 @@ _UNBOUNDED = (BoundKind.UNBOUNDED_PRECEDING, BoundKind.UNBOUNDED_FOLLOWING)
 
 
 def window(preparer: Preparer, node: plan.Window) -> PhysicalNode:
-    """NotForRows: IGNORE NULLS."""
+    """Plans window functions. Raises NotForRows for IGNORE NULLS."""
     below = preparer.node(node.input)
     calls = [_Call(item.expression) for item in node.items]
     columns = tuple([item.column for item in node.items])
     expressions = [expression for call in calls for expression in call.expressions]
 
-    def compute(rows: Rows) -> list[tuple[int, tuple[Any, ...]]]:
+    def compute(rows: Rows) -> list[tuple[int, tuple[object, ...]]]:
         order: list[int] = []
-        values: list[list[Any]] = []
+        values: list[list[object]] = []
         first = 0
         for call in calls:
             stop = first + len(call.expressions)
@@ -128,10 +128,10 @@ class _Call:
             self.start is not BoundKind.UNBOUNDED_PRECEDING or self.exclude or not self.can_continue
         )
 
-    def of(self, rows: Rows) -> tuple[list[int], list[Any]]:
+    def of(self, rows: Rows) -> tuple[list[int], list[object]]:
         """(numbers of the rows in the order of the window, the value of each row by number)"""
         first = self.count + self.has_condition
-        keys: list[list[Any]] = [
+        keys: list[list[object]] = [
             [None if row[position] is None else key(row[position]) for row in rows]
             for position, (key, _, _) in enumerate(self.keys, first)
         ]
@@ -142,7 +142,7 @@ class _Call:
             present.sort(key=value_of, reverse=is_descending)
             nulls = [number for number in order if values[number] is None]
             order = nulls + present if nulls_first else present + nulls
-        results: list[Any] = [None] * len(rows)
+        results: list[object] = [None] * len(rows)
         begin = 0
         partition = keys[: self.partition_count]
         for position in range(1, len(order) + 1):
@@ -151,7 +151,7 @@ class _Call:
                 begin = position
         return order, results
 
-    def _partition(self, rows: Rows, order: list[int], keys: Sequence[list[Any]], results: list[Any]) -> None:
+    def _partition(self, rows: Rows, order: list[int], keys: Sequence[list[object]], results: list[object]) -> None:
         groups, group = [], 0  # the number of each row's group of peers
         for position, number in enumerate(order):
             if position and any(values[number] != values[order[position - 1]] for values in keys):
@@ -172,7 +172,7 @@ class _Call:
             results[number] = value
 
     def _frames(
-        self, rows: Rows, order: list[int], groups: list[int], keys: Sequence[list[Any]]
+        self, rows: Rows, order: list[int], groups: list[int], keys: Sequence[list[object]]
     ) -> Sequence[Sequence[int]]:
         """The positions in the frame of each row of a partition."""
         frames = (
@@ -188,7 +188,7 @@ class _Call:
             for position, frame in enumerate(_checked(frames))
         ]
 
-    def _ranges(self, shift: Shift, rows: Rows, order: list[int], groups: list[int], keys: list[Any]) -> list[range]:
+    def _ranges(self, shift: Shift, rows: Rows, order: list[int], groups: list[int], keys: list[object]) -> list[range]:
         """Frames of RANGE with an offset, whose bounds are the row's value minus or plus the offset."""
         is_descending = self.keys[-1][1]
         present = [position for position, number in enumerate(order) if keys[number] is not None]
@@ -264,10 +264,10 @@ def _checked(frames: Sequence[Positions]) -> Iterator[Positions]:
 
 
 def _each_folded(
-    make: Callable[[], Any], arguments: Rows, is_included: Sequence[bool], frames: Sequence[Sequence[int]]
-) -> list[Any]:
+    make: StateMaker, arguments: Rows, is_included: Sequence[bool], frames: Sequence[Sequence[int]]
+) -> list[object]:
     """An aggregate over the frame of each row, computed from scratch unless the row before has the same frame."""
-    results: list[Any] = []
+    results: list[object] = []
     for number, frame in enumerate(_checked(frames)):
         if number and frame == frames[number - 1]:
             results.append(results[-1])
@@ -282,10 +282,10 @@ def _each_folded(
 
 def _folded(
     make: Callable[[], Any], arguments: Rows, is_included: Sequence[bool], frames: Sequence[Any], removes: bool
-) -> list[Any]:
+) -> list[object]:
     """An aggregate over the frame of each row. It continues as long as the frame only grows. `removes`: the state may
     be able to give up the rows that leave the frame."""
-    results: list[Any] = []
+    results: list[object] = []
     state, done, value = make(), range(0), None
     for number, frame in enumerate(_checked(frames)):
         if number and frame == done:

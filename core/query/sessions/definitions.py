@@ -53,8 +53,8 @@ class DefiningSession(SessionState):
 
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
         """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
-        are validated at every isolation level. InsufficientPrivilege: the session's role is below `least`, the change
-        affects more than its temporary objects, and it is none that the role may make as an owner."""
+        are validated at every isolation level. Raises InsufficientPrivilege if the session's role is below `least`, the
+        change affects more than its temporary objects, and it is none that the role may make as an owner."""
         from phantomdb.core.indexes.formats import with_key_formats
 
         _ = self.engine.upkeep  # upkeep starts with the first definition
@@ -79,13 +79,14 @@ class DefiningSession(SessionState):
         return change
 
     def require_defining(self) -> None:
-        """Refuses the users of an application, who have come with claims, whatever their role owns."""
+        """Raises InsufficientPrivilege for the user of an application, who has come with claims, whatever the user's
+        role owns."""
         if isinstance(self.identity.role, str) and self.backend.is_user:
             self.identity.require(Role.WRITER, "change definitions")
 
     def _with_owners(self, before: Catalog, change: Change, least: Role) -> tuple[Change, Role | None]:
-        """The change with the owners of its objects, and the role that it takes to save it. None: it has passed the
-        check for a role of CREATE ROLE."""
+        """Returns the change with the owners of its objects, and the least role that may save it. That role is None if
+        the change has passed the check for a role of CREATE ROLE."""
         identity = self.identity
         numbers = list(change.catalog.objects.differences(before.objects))
         if identity.is_restricted:
@@ -175,7 +176,7 @@ class DefiningSession(SessionState):
 
     def _set_catalog(self, rows: RowTransaction, catalog: Catalog, least: Role | None = None) -> None:
         """Sets the catalog that the transaction sees, and saves it unless the store has it, as after a rollback to a
-        savepoint. InsufficientPrivilege: it must be saved, and the session's role is below `least`."""
+        savepoint. Raises InsufficientPrivilege if it must be saved, and the session's role is below `least`."""
         if catalog.version == rows.catalog.version:
             return
         if (unsaved := self.transaction_state.unsaved(rows, catalog)) is not None:
@@ -194,8 +195,8 @@ class DefiningSession(SessionState):
         rows.catalog = catalog
 
     def _note_private(self, before: Catalog, after: Catalog) -> None:
-        """Notes the objects of a definition that no other session has seen: new ones, and temporary ones; and the
-        sequences that it restarts."""
+        """Notes the objects of a definition that no other session has seen, which are the new and the temporary ones,
+        and the sequences that the definition restarts."""
         temporary = {item.id for item in self._temporary.inside(before)}
         for number in after.objects.differences(before.objects):
             old, new = before.get(number), after.get(number)
@@ -208,9 +209,9 @@ class DefiningSession(SessionState):
                 self._private.add(number)
 
     def _forget_private(self, last: Catalog) -> None:
-        """After a transaction whose last catalog was `last`: deletes the counters of the private objects that are gone
-        whether it has committed or not, and merges those of RESTART. A failure leaves a few bytes, as a rollback
-        does."""
+        """Tidies up after a transaction whose last catalog was `last`. It deletes the counters of the private objects
+        that are gone, whether the transaction has committed or not, and merges the counters of RESTART. A failure
+        leaves a few bytes, as a rollback does."""
         private, self._private = self._private, set()
         with suppress(PhantomError):
             if gone := [number for number in private if last.get(number) is None and self.catalog.get(number) is None]:

@@ -21,7 +21,7 @@ T = TypeVar("T")
 
 
 class StatementStart(NamedTuple):
-    """`mark`: in the writes of the transaction."""
+    """Where a statement began. `mark` is the position in the writes of the transaction."""
 
     mark: int
     catalog: Catalog
@@ -31,7 +31,8 @@ class StatementStart(NamedTuple):
         return cls(rows.transaction.core.mark(), rows.catalog)
 
     def has_writes_to_hide(self, rows: RowTransaction) -> bool:
-        """After a definition the earlier rows might not fit the catalog."""
+        """Whether rows were written since the start. After a definition nothing is hidden, since the earlier rows might
+        not fit the catalog."""
         return rows.transaction.core.mark() != self.mark and rows.catalog is self.catalog
 
 
@@ -78,5 +79,5 @@ class EarlierView:
         return result
 
     def with_all_writes(self, call: Callable[[], T]) -> T:
-        """For a VOLATILE function that the STABLE one calls."""
+        """Calls a VOLATILE function from inside the STABLE one, with all writes in sight again."""
         return self._writes.call_with_all(self._core, call)

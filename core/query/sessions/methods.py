@@ -25,16 +25,16 @@ class ProgramSession(Session):
 
     __iter__ = None  # else Python would iterate by __getitem__
 
-    def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
+    def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
         result: Result = self.frontend("sql").execute_stored(text, parameters)
         return result.for_programs()
 
-    def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:
+    def executemany(self, text: str, rows: Iterable[Sequence[object] | Mapping[str, object]]) -> Result:
         result: Result = self.frontend("sql").execute_each(text, list(rows))
         return result.for_programs()
 
     def graphql(
-        self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
     ) -> GraphqlResponse:
         result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
         return result
@@ -49,14 +49,14 @@ class ProgramSession(Session):
 
     __getitem__ = collection
 
-    def live(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> LiveQuery:
+    def live(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> LiveQuery:
         query: LiveQuery = self.frontend("sql").live(text, parameters)
         return query
 
     @contextmanager
     def transaction(self, *, isolation: Isolation = "serializable") -> Iterator[Self]:
-        """A block whose statements commit together, or not at all if it raises. TransactionAborted: one of them has
-        failed."""
+        """A block whose statements commit together, or not at all if it raises. Raises TransactionAborted if one of
+        them has failed."""
         self.begin(isolation, is_optimistic=True)
         self.transaction_state.current()[0].holder.is_programs = True
         try:

@@ -2,8 +2,8 @@
 
 Their statements share all that the session has: its transaction, locks, settings and notices. At "read committed" a
 statement sees what is committed when it begins. That holds for those of a routine, too, unless it is *enclosed*: the
-statement around it reads or writes rows, so that the snapshot must not move. Then both are settled as one, and they run
-again if the routine has taken a lock that another transaction may have held since the snapshot.
+statement around it reads or writes rows, so that the snapshot must not move. Then both are validated as one, and they
+run again if the routine has taken a lock that another transaction may have held since the snapshot.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ class SessionRoutines:
         return self._running()[0].settings.values.get("session_replication_role") == "replica"
 
     def as_owner(self, table: Table) -> AbstractContextManager[None]:
-        """See row_triggers.Routines. InsufficientPrivilege: the table calls what its owner may not execute."""
+        """See row_triggers.Routines. Raises InsufficientPrivilege if the table calls what its owner may not execute."""
         from phantomdb.core.access.calls import require_calls_of_writes
 
         session, rows = self._running()
@@ -106,13 +106,13 @@ class SessionRoutines:
             call_stack.transition = before
 
     def transition_rows(self, are_new: bool) -> list[Row]:
-        """Those of a transition table of the running trigger."""
+        """Returns the rows of the new or the old transition table of the running trigger."""
         rows = [new if are_new else old for new, old in self._running()[0].call_stack.transition]
         return [row for row in rows if row is not None]
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
-        """The row that the trigger's function returns; None: NULL. ObjectInUse: it has changed the table's columns or
-        indexes, by which its row is about to be written."""
+        """Runs a trigger, and returns the row that its function returns, or None for NULL. Raises ObjectInUse if the
+        function has changed the table's columns or indexes, by which the row is about to be written."""
         session, rows = self._running()
         catalog, call_stack = rows.catalog, session.call_stack
         call_stack.trigger_depth += 1
@@ -136,16 +136,19 @@ class SessionRoutines:
     def call(
         self,
         function: int,
-        arguments: Sequence[Any],
+        arguments: Sequence[object],
         may_write: bool,
         columns: Sequence[Type] | None = None,
         types: Sequence[Type] = (),
-    ) -> Any:
+    ) -> object:
         """See context.Routines."""
         return self.run(function_called(self._running()[1].catalog, function, types), arguments, may_write, columns)
 
-    def run(self, called: Function, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None) -> Any:
-        """The function need not be in the catalog. FeatureNotSupported: it changes rows, though it may not."""
+    def run(
+        self, called: Function, arguments: Sequence[object], may_write: bool, columns: Sequence[Type] | None
+    ) -> Any:
+        """Runs a function, which need not be in the catalog. Raises FeatureNotSupported if it changes rows although it
+        may not."""
         session, rows = self._running()
         state, call_stack = session.transaction_state, session.call_stack
         call = partial(session.interpreter().call, called, arguments, columns)
@@ -189,11 +192,11 @@ class DetachedRoutines:
     def call(
         self,
         function: int,
-        arguments: Sequence[Any],
+        arguments: Sequence[object],
         may_write: bool,
         columns: Sequence[Type] | None = None,
         types: Sequence[Type] = (),
-    ) -> Any:
+    ) -> object:
         """See context.Routines."""
         sessions: dict[int, CallingSession] = vars(self._threads).setdefault("sessions", {})
         if function not in sessions:
@@ -214,7 +217,8 @@ class DetachedRoutines:
 
 
 class SettingsOnDemand:
-    """The settings of a session that has not used SQL, whose frontend keeps them: a policy may ask for one."""
+    """The settings of a session that has not used SQL yet. A policy may ask for one, and then the SQL frontend, which
+    declares them, is loaded."""
 
     text = ""
     chance: Random | None = None

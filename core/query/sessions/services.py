@@ -47,7 +47,7 @@ class SessionSequences:
         return relation
 
     def _allowed(self, sequence: SequenceObject, *privileges: str) -> SequenceObject:
-        """InsufficientPrivilege: the session's role has none of the privileges."""
+        """Returns the sequence. Raises InsufficientPrivilege if the session's role has none of the privileges."""
         if (rights := self._session.identity.limited_rights(self._rows.catalog)) is not None:
             rights.require_one(privileges, sequence)
         return sequence
@@ -99,7 +99,8 @@ class SessionLocks:
 
     def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool:
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
-        committed. LockNotAvailable: lock_timeout has expired. NotLeader: there is no leader to grant it."""
+        committed. Raises LockNotAvailable if lock_timeout has expired. Raises NotLeader if there is no leader to grant
+        it."""
         session, transaction = self._session, self._rows.transaction
         is_application = (
             isinstance(session.identity.role, str)
@@ -131,7 +132,8 @@ class SessionLocks:
         return ("advisory", (self._session.name, numbers)), Mode.SHARE if is_shared else Mode.EXCLUSIVE
 
     def _wait(self, owner: Owner, target: Target, mode: Mode) -> bool:
-        """A job may hold such a lock for hours, so the default of lock_timeout does not apply."""
+        """Waits for a lock. A job may hold an advisory lock for hours, so the default of lock_timeout does not
+        apply."""
         timeout_s = self._session.settings.lock_timeout_s if "lock_timeout" in self._session.settings.values else inf
         try:
             self._rows.transaction.term.locks.acquire(owner, target, mode, timeout_s)

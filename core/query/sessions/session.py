@@ -58,7 +58,7 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.live.hub import ChangeStream
-    from phantomdb.core.query.result import Result, RowStream
+    from phantomdb.core.query.result import Result, Row, RowStream
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
@@ -90,7 +90,8 @@ class Session(DefiningSession):
         self._interpreter: Interpreter | None = None
 
     def frontend(self, name: str) -> Any:
-        """The frontend `name` in this session, the same object each time. FeatureNotSupported: it is not installed."""
+        """The frontend `name` in this session, the same object each time. Raises FeatureNotSupported if it is not
+        installed."""
         language = self._frontends.get(name)
         if language is None:
             from phantomdb.core.frontends import frontend
@@ -121,7 +122,7 @@ class Session(DefiningSession):
         self._choose_executor()
 
     def _choose_executor(self) -> None:
-        """Only the admin's plans run as they are."""
+        """Chooses the executor for the role. Only the admin's plans run without the guard."""
         if self.identity.role is Role.ADMIN:
             self.executor = self._unguarded
         else:
@@ -149,9 +150,7 @@ class Session(DefiningSession):
         guarded: Guarded[S] | None = None if self.identity.role is Role.ADMIN else prepared.guarded(statement, catalog)
         return guarded
 
-    def query_unguarded(
-        self, rows: RowTransaction, query: plan.Query, parameters: Sequence[Any]
-    ) -> list[tuple[Any, ...]]:
+    def query_unguarded(self, rows: RowTransaction, query: plan.Query, parameters: Sequence[object]) -> list[Row]:
         """The rows of a query that has passed the guard."""
         return self._unguarded.rows_of(query, rows.unguarded, parameters)
 
@@ -185,7 +184,7 @@ class Session(DefiningSession):
 
     def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T:
         """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They cannot end
-        it, and their errors do not fail it. StatementTooComplex: routines are nested too deeply."""
+        it, and their errors do not fail it. Raises StatementTooComplex if routines are nested too deeply."""
         state, call_stack = self.transaction_state, self.call_stack
         call_stack.require_depth()
         if self.cancellation is not None:  # a recursion can take for ever without a loop
@@ -224,8 +223,8 @@ class Session(DefiningSession):
         self, isolation: Isolation | None = None, *, read_only: bool | None = None, is_optimistic: bool = False
     ) -> None:
         """Begins a transaction as SQL's BEGIN does, by default at the session's level. `is_optimistic`: as
-        Database.transaction() does instead, with a snapshot of now and no locks on tables. InvalidTransactionState: one
-        is open."""
+        Database.transaction() does instead, with a snapshot of now and no locks on tables. Raises
+        InvalidTransactionState if a transaction is open."""
         state = self.transaction_state
         if state.transaction is not None:
             state.require_open()
@@ -289,7 +288,7 @@ class Session(DefiningSession):
                 transaction.holder.lock_for_commit(waits=transaction.isolation == "read committed")
 
     def leave(self) -> list[BuildIndex]:
-        """Called after the joined transaction has ended. Returns the indexes to build() after a commit."""
+        """Leaves the joined transaction, after it has ended. Returns the indexes to build() if it has committed."""
         state = self.transaction_state
         later, rows = list(state.pending_builds), state.rows
         self._end()
@@ -299,8 +298,8 @@ class Session(DefiningSession):
         return later
 
     def commit(self) -> None:
-        """Commits; a failed transaction is rolled back instead, as in PostgreSQL. InvalidTransactionState: none is
-        open."""
+        """Commits; a failed transaction is rolled back instead, as in PostgreSQL. Raises InvalidTransactionState if
+        none is open."""
         state = self.transaction_state
         transaction, rows = state.current()
         if not state.is_owned:
@@ -358,7 +357,8 @@ class Session(DefiningSession):
         self.transaction_state.savepoints.append(self.mark(name))
 
     def mark(self, name: str = "") -> Savepoint:
-        """For return_to(). Without a name it belongs to the program, and no statement can release it."""
+        """Returns a savepoint for return_to(). One without a name belongs to the program, and no statement can release
+        it."""
         state = self.transaction_state
         transaction, rows = state.current()
         if state.is_failed:
@@ -473,7 +473,7 @@ class Session(DefiningSession):
         mark, catalog = transaction.core.mark(), rows.catalog
         try:
             if transaction.is_pessimistic and uses_rows and not call_stack.is_enclosed:
-                return self._run_settled(function, transaction, rows)
+                return self._run_pessimistic(function, transaction, rows)
             if rows.awaits_snapshot and uses_rows and not call_stack.depth:
                 with Repetition(self, None):
                     return self._run_behind_locks(function, rows)
@@ -500,7 +500,8 @@ class Session(DefiningSession):
                 rows.awaits_snapshot = False
 
     def _run_behind_locks(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
-        """Runs a statement whose snapshot may move. After a wait for a table it starts again, as of that moment."""
+        """Runs a statement whose snapshot may move. After a wait for a lock on a table it starts again, with a new
+        snapshot."""
         state = self.transaction_state
         transaction = rows.transaction
         holder, mark, catalog = transaction.holder, transaction.core.mark(), rows.catalog
@@ -527,11 +528,11 @@ class Session(DefiningSession):
         finally:
             holder.can_repeat = before
 
-    def _run_settled(
+    def _run_pessimistic(
         self, function: Callable[[RowTransaction], T], transaction: KeyTransaction, rows: RowTransaction
     ) -> T:
-        """Runs a statement and settles it. At "read committed" it is repeated on a newer snapshot until nothing that it
-        read has changed."""
+        """Runs a statement, and then validates its reads and locks its writes. At "read committed" the statement is
+        repeated on a newer snapshot until nothing that it read has changed."""
         with Repetition(self, transaction if transaction.renews else None) as repetition:
             return self._repeat(function, transaction, rows, repetition)
 
@@ -587,7 +588,7 @@ class Session(DefiningSession):
             self.run(lambda _rows: rows.pending.fire_triggers(), writes=False)
         if rows.transaction.is_pessimistic:
             self.transaction_state.renew(rows)
-            self._run_settled(self._run_deferred, rows.transaction, rows)
+            self._run_pessimistic(self._run_deferred, rows.transaction, rows)
         else:
             self._run_deferred(rows)
 
@@ -668,10 +669,11 @@ class Session(DefiningSession):
         return result
 
     def _run_holding(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
-        """A definition reads whole tables, so under steady writes it succeeds only if the writers wait."""
+        """Runs a definition while it keeps writers out. A definition reads whole tables, so under steady writes it
+        succeeds only if the writers wait."""
         rows.transaction._begin_holding()
         rows.transaction.holder.age = 0  # a deadlock then ends the writer, who has less to repeat
-        return self._run_settled(function, rows.transaction, rows)
+        return self._run_pessimistic(function, rows.transaction, rows)
 
     def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
         """now(), current_user and the like, for the duration of a statement."""
@@ -712,15 +714,15 @@ class Session(DefiningSession):
     def execute(
         self,
         statement: plan.Statement | plan.Steps,
-        parameters: Sequence[Any] = (),
+        parameters: Sequence[object] = (),
         tag: str = "",
         used: Iterable[int] = (),
         version: int | None = None,
     ) -> Result:
         """Runs a bound statement. `used` are the relations it names: the commit fails if the definition of one has
-        changed, unless the statement only reads, in a transaction of its own. StalePlan: the catalog is not at
-        `version`. FieldMismatch: a plan.Field has another type; the error's `label` is its path. After either error
-        nothing was done, and the statement may be planned again."""
+        changed, unless the statement only reads, in a transaction of its own. Raises StalePlan if the catalog is not at
+        `version`. Raises FieldMismatch if a plan.Field has another type; the error's `label` is its path. After either
+        error nothing was done, and the statement may be planned again."""
         statement = self._as_one_plan(statement)
         fast = self.executor.prepared.first(statement)
         result = None if fast is None else self._run_first(fast, parameters)
@@ -739,7 +741,7 @@ class Session(DefiningSession):
     def _execute(
         self,
         statement: plan.Statement,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         tag: str,
         used: Iterable[int],
         version: int | None,
@@ -761,7 +763,8 @@ class Session(DefiningSession):
         return statement
 
     def _uses_rows(self, statement: plan.Statement) -> bool:
-        """False for SELECT f(1) at "read committed": the function's statements may then each have a new snapshot."""
+        """Whether the statement itself reads or writes rows. It is False for SELECT f(1) at "read committed", so that
+        each statement of the function may have a new snapshot."""
         transaction = self.transaction_state.transaction
         return not (
             transaction is not None
@@ -771,7 +774,7 @@ class Session(DefiningSession):
             and not any(isinstance(part, plan.Scan) for part in walk(statement.plan))
         )
 
-    def _run_first(self, fast: FastStatement, parameters: Sequence[Any]) -> Result | None:
+    def _run_first(self, fast: FastStatement, parameters: Sequence[object]) -> Result | None:
         """Runs a statement for the first time by its fast path (fast/statements.py); frontends make the later runs.
         None: use the general path."""
         if (
@@ -785,7 +788,7 @@ class Session(DefiningSession):
     def stream(
         self,
         query: plan.Query,
-        parameters: Sequence[Any],
+        parameters: Sequence[object],
         use: Callable[[RowStream], T],
         version: int | None = None,
         used: Iterable[int] = (),
@@ -801,7 +804,7 @@ class Session(DefiningSession):
         return self.run(work, writes=False, uses_rows=self._uses_rows(query))
 
     def execute_many(
-        self, statement: plan.Statement | plan.Steps, parameters: Sequence[Sequence[Any]], version: int | None = None
+        self, statement: plan.Statement | plan.Steps, parameters: Sequence[Sequence[object]], version: int | None = None
     ) -> int:
         """Runs a bound change for each row of parameters, atomically, and returns the number of changed rows. StalePlan
         as for execute()."""

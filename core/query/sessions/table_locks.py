@@ -29,9 +29,9 @@ _PRIVILEGES = {Mode.ACCESS_SHARE: ("select", *_WRITING), Mode.ROW_EXCLUSIVE: ("i
 def lock_table(
     session: SessionState, rows: RowTransaction, table: int, *, waits: bool, mode: int = Mode.ACCESS_EXCLUSIVE
 ) -> None:
-    """LOCK TABLE, of a table or of a view with all that it reads. `mode`: from 1, ACCESS SHARE, to 8. A transaction
-    that has run no query yet sees what the previous holders have committed. LockNotAvailable, RetryableConflict,
-    InsufficientPrivilege."""
+    """LOCK TABLE, of a table or of a view with all that it reads. `mode` is from 1, ACCESS SHARE, to 8. A transaction
+    that has run no query yet sees what the previous holders have committed. May raise LockNotAvailable,
+    RetryableConflict or InsufficientPrivilege."""
     mode, rows = Mode(mode), rows.unguarded
     if mode is not Mode.ACCESS_SHARE:
         session.identity.require_writing("lock tables")
@@ -95,7 +95,7 @@ def _with_users(catalog: Catalog, user: Rights | None, relation: Relation) -> It
 
 
 def _stop_writers(session: SessionState, rows: RowTransaction, table: int) -> None:
-    """Optimistic transactions take no lock on a table, so its rows are locked against their commits."""
+    """Locks the table's range of keys against the commits of optimistic transactions, which take no lock on a table."""
     start, stop = id_range(table)
     rows.transaction.holder.lock_range(bytes([ROWS_PREFIX]) + start, bytes([ROWS_PREFIX]) + stop)
     await_visible(rows.transaction.core, start, stop)
@@ -106,7 +106,8 @@ def _stop_writers(session: SessionState, rows: RowTransaction, table: int) -> No
 
 
 def lock_for_definition(session: SessionState, rows: RowTransaction, locks: Sequence[tuple[Target, Mode]]) -> None:
-    """Raises RetryableConflict after a deadlock or a wait that was too long, and as RowTransaction.after_lock()."""
+    """Takes the locks of a definition, or leaves them to the commit. Raises RetryableConflict after a deadlock or a
+    wait that was too long, and as RowTransaction.after_lock() does."""
     holder = rows.transaction.holder
     if (
         holder.locks_tables

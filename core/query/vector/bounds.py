@@ -43,15 +43,16 @@ class Outgrown(OutOfBounds):
 
 
 class Bounds(NamedTuple):
-    """`value_bytes`: of one value in a table. `total_bytes`: of the tables that are read at once, and of the growth of
-    the process after that. It is a small part of the budget, since DuckDB goes on growing until it is stopped."""
+    """The limits of one query. `value_bytes` limits one value in a table. `total_bytes` limits the tables that are read
+    at once, and the growth of the process after that. It is a small part of the budget, since DuckDB goes on growing
+    until it is stopped."""
 
     value_bytes: int
     total_bytes: int
 
 
 def bounds_of(query: plan.Query, parameters: Sequence[Value], budget_bytes: int) -> Bounds:
-    """Raises OutOfBounds if the query may compute long values."""
+    """Returns the bounds for a query within a budget. Raises OutOfBounds if the query may compute long values."""
     parts = list(walk(query.plan))
     if any(map(_may_be_long, parts)):
         raise OutOfBounds
@@ -130,7 +131,8 @@ class BoundedTables:
         self._check_length(max((_longest_bytes(part) for one in table.columns for part in one.chunks), default=0))
 
     def _check_stored(self, table: StoredTable, types: Sequence[Type]) -> None:
-        """This also brings the columns into DuckDB's cache, whose growth would else count against the statement."""
+        """Checks the length of the values in a copy. This also brings the columns into DuckDB's cache, whose growth
+        would else count against the statement."""
         assert self._connection is not None
         lengths = [
             f"max(strlen(CAST({name} AS VARCHAR)))"

@@ -70,7 +70,7 @@ class TableProvider(Protocol):
         """Called before the scans, with all of them. Without a connection they must give no StoredTable."""
 
     def scan(self, scan: Scan | VirtualTable, conditions: Sequence[Expression]) -> pa.Table | Stream | StoredTable:
-        """The columns of the scan in their order (names do not matter), typed as by vector_values.arrow_type. A scan
+        """The columns of the scan in their order (names do not matter), typed as by values.arrow_type(). A scan
         without columns gets one of any type, for its row count. Rows that fail one of `conditions` may be left out. A
         stream is read by DuckDB's threads, one at a time."""
 
@@ -118,7 +118,8 @@ class _Slot:
         return pa.RecordBatchReader.from_batches(data.schema, self._batches(data)).__arrow_c_stream__(requested_schema)
 
     def _batches(self, data: Stream) -> Iterator[pa.RecordBatch]:
-        """DuckDB passes on only an error's text, so the error itself is kept here."""
+        """Yields the batches of a stream. DuckDB passes on only an error's text, so the error itself is kept in
+        `failure`."""
         try:
             for batch in data.open():
                 if self._check is not None:
@@ -153,7 +154,7 @@ def _computed_rows(table: InputTable) -> pa.Table:
     """The rows that were computed while the text was printed."""
     import pyarrow as pa
 
-    values: Iterable[Sequence[Any]] = zip(*table.rows, strict=True) if table.rows else [()] * len(table.columns)
+    values: Iterable[Sequence[object]] = zip(*table.rows, strict=True) if table.rows else [()] * len(table.columns)
     return pa.Table.from_arrays(
         [
             vector_values.to_arrow(column_values, column.type)
@@ -244,18 +245,18 @@ class DuckConnection:
             self.execute("BEGIN")
         self.execute(f"SELECT 1 FROM {relation} LIMIT 0")  # a transaction begins in each database at its first use
 
-    def execute(self, sql: str, parameters: Sequence[Any] = ()) -> list[tuple[Any, ...]]:
+    def execute(self, sql: str, parameters: Sequence[object] = ()) -> list[tuple[Any, ...]]:
         """Runs a text of our own. Errors are DuckDB's, or those of a stream."""
         try:
             return self.cursor.execute(sql, parameters or None).fetchall()
         except Exception as error:  # noqa: BLE001 - DuckDB passes on only the text of a stream's error
             raise (self.failure() or error) from None
 
-    def count(self, sql: str, parameters: Sequence[Any] = ()) -> int:
+    def count(self, sql: str, parameters: Sequence[object] = ()) -> int:
         """Runs a change, and returns the number of its rows."""
         return int(self.execute(sql, parameters)[0][0])
 
-    def run(self, sql: str, parameters: Sequence[Any], *, is_streamed: bool) -> pa.RecordBatchReader:
+    def run(self, sql: str, parameters: Sequence[object], *, is_streamed: bool) -> pa.RecordBatchReader:
         """Runs a text over the slots, giving Arrow batches; streamed: as they are computed."""
         sql = self.whole_text(sql)
         relation = self.cursor.sql(sql, params=list(parameters)) if parameters else self._relation(sql)

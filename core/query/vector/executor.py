@@ -20,7 +20,7 @@ import threading
 import weakref
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core import context
 from phantomdb.core.errors import database_closed, note_exit
@@ -42,6 +42,8 @@ from phantomdb.core.values import Value
 if TYPE_CHECKING:
     import duckdb
 
+    from phantomdb.core.query.vector.profiles import VectorProfile
+
 IDLE_CONNECTIONS_MAX = 8
 PRINTED_QUERIES = 200  # queries whose SQL text is cached
 MIBIBYTE = 1 << 20
@@ -54,8 +56,8 @@ class _NeedsWidth(Exception):
 
 
 class VectorExecutor:
-    """Thread safe; statements run side by side. `temporary_folder`: where DuckDB spills, removed by `close`.
-    `copy_folder`: where else it may have files."""
+    """Runs queries in one instance of DuckDB. Any thread may use it, and statements run side by side.
+    `temporary_folder`: where DuckDB spills. `copy_folder`: where else it may have files."""
 
     def __init__(
         self,
@@ -122,11 +124,8 @@ class VectorExecutor:
     ) -> VectorResult:
         with self._calls.one():
             result, lowered = self._begin(query, parameters, provider, cancel, may_be_stored=may_be_stored)
-            narrow = (
-                None
-                if is_streamed or not result.is_worth_attempts or id(query) in self._wide
-                else (narrowed(lowered.sql))
-            )
+            may_narrow = not is_streamed and result.is_worth_attempts and id(query) not in self._wide
+            narrow = narrowed(lowered.sql) if may_narrow else None
             sql = narrow or lowered.sql
             try:
                 if bounds is not None:
@@ -149,7 +148,7 @@ class VectorExecutor:
 
     def profile(
         self, query: Query, parameters: Sequence[Value], provider: TableProvider, *, cancel: Cancellation | None = None
-    ) -> dict[str, Any]:
+    ) -> VectorProfile:
         """Runs a statement and returns, instead of its rows, DuckDB's EXPLAIN (ANALYZE, FORMAT JSON). Errors as for
         run()."""
         try:
@@ -166,7 +165,7 @@ class VectorExecutor:
         cancel: Cancellation | None,
         *,
         may_be_stored: bool,
-    ) -> dict[str, Any]:
+    ) -> VectorProfile:
         with self._calls.one():
             result, lowered = self._begin(query, parameters, provider, cancel, may_be_stored=may_be_stored)
             try:
@@ -223,7 +222,7 @@ class VectorExecutor:
         return result, lowered
 
     def close(self) -> None:
-        """Statements still running end with DatabaseClosed."""
+        """Closes DuckDB. Statements that are still running end with DatabaseClosed."""
         if self._calls.is_forked:
             return
         self._is_closed = True
@@ -238,8 +237,8 @@ class VectorExecutor:
             database.close()
 
     def leave_to_parent(self) -> None:
-        """For a forked child, which lacks DuckDB's threads. Destructors would wait for them or crash, so DuckDB's
-        objects are never freed."""
+        """Gives up the executor in a forked child, which lacks DuckDB's threads. Destructors would wait for them or
+        crash, so DuckDB's objects are never freed."""
         self._calls.is_forked = True
         ctypes.pythonapi.Py_IncRef(ctypes.py_object(self))
 
@@ -277,7 +276,7 @@ class VectorExecutor:
             return DuckConnection(self._database.cursor(), self._functions)
 
     def _release(self, connection: DuckConnection, watch: Watch) -> None:
-        """The statement of `connection` has ended."""
+        """Takes back a connection whose statement has ended."""
         if self._calls.is_forked:
             return
         watch.end()
@@ -318,7 +317,7 @@ class VectorExecutor:
         _close_at_exit(self)
         if self._is_closed:
             raise database_closed()
-        config: dict[str, Any] = {
+        config: dict[str, str | bool | int | float | list[str]] = {
             "memory_limit": f"{max(self._memory_limit_bytes // MIBIBYTE, 1)}MiB",
             "autoinstall_known_extensions": False,
             "autoload_known_extensions": False,
@@ -355,7 +354,7 @@ _open: weakref.WeakSet[VectorExecutor] = weakref.WeakSet()
 
 
 def _close_at_exit(executor: VectorExecutor) -> None:
-    """Closes it when Python exits, before all exit handlers registered so far, including DuckDB's own."""
+    """Closes the executor when Python exits, before all exit handlers registered so far, including DuckDB's own."""
     _open.add(executor)
     atexit.unregister(_close_all)
     atexit.register(_close_all)

@@ -60,7 +60,7 @@ from phantomdb.core.functions.registry import FunctionKind, Resolved, Volatility
 from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.plans.facts import writes_in_zone
 from phantomdb.core.query.vector import zones as vector_zones
-from phantomdb.core.query.vector.arrow.values import arrow_type, decoder, encoder, exact_decimal, have_infinite
+from phantomdb.core.query.vector.arrow.values import Convert, arrow_type, decoder, encoder, exact_decimal, have_infinite
 from phantomdb.core.query.vector.kernels import Kernel, average_kernel, cast_kernel, json_kernel, number_texts
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import (
@@ -82,6 +82,7 @@ from phantomdb.core.values.order_bytes import order_bytes
 
 if TYPE_CHECKING:
     import duckdb
+    import pyarrow as pa
 
 _VARIANCE = "variance of sums"
 _NUMBER_TEXT = "text of a number of jsonb"
@@ -89,7 +90,7 @@ _RAISED_MAX = 1000  # the most errors kept, in case translate() never collects t
 # Errors raised by our functions, by the number in the text DuckDB makes of them. Taken out by translate().
 _raised: Bounded[int, BaseException] = Bounded(_RAISED_MAX)
 _numbers = itertools.count(1)
-_lists: dict[int, list[Any]] = {}  # long array arguments, by the number that stands for them in the SQL text
+_lists: dict[int, list[object]] = {}  # long array arguments, by the number that stands for them in the SQL text
 _CHECKED_ROWS = 64  # rows computed between two checks for cancellation
 
 
@@ -110,7 +111,7 @@ class VectorFunctions:
     def ensure(
         self,
         name: str,
-        python: Callable[..., Any],
+        python: Callable[..., object],
         arguments: Sequence[Type],
         result: Type,
         *,
@@ -143,13 +144,13 @@ class VectorFunctions:
             if name in self._registered:
                 return
 
-            def run(zones: Any, moments: Any) -> Any:
+            def run(zones: pa.ChunkedArray, timestamps: pa.ChunkedArray) -> pa.Array:
                 try:
-                    return vector_zones.run(name, zones, moments)
+                    return vector_zones.run(name, zones, timestamps)
                 except Exception as error:
                     raise _stash(error) from error
 
-            takes_local_time = name in (vector_zones.MOMENT, vector_zones.MOMENT_IN)
+            takes_local_time = name in (vector_zones.TO_TIMESTAMPTZ, vector_zones.TO_TIMESTAMPTZ_IN)
             parameter_types = ["VARCHAR", "TIMESTAMP" if takes_local_time else "TIMESTAMPTZ"]
             create: Any = self._connection.create_function
             create(name, run, parameter_types, "BIGINT", type="arrow", null_handling="special")
@@ -158,7 +159,7 @@ class VectorFunctions:
     def ensure_aggregate(
         self,
         name: str,
-        python: Callable[..., Any],
+        python: Callable[..., object],
         arguments: Sequence[Type],
         result: Type,
         scale: int | None = None,
@@ -202,7 +203,7 @@ class StatementFunctions:
     # ---- printing
 
     def cast(self, sql: str, source: Type, target: Type, is_explicit: bool = False) -> str:
-        """SQL text that converts `sql`. FeatureNotSupported: DuckDB has no such type."""
+        """SQL text that converts `sql`. Raises FeatureNotSupported if DuckDB has no such type."""
         native = duckdb_casts.native_cast(sql, source, target, is_explicit)
         if native is None and source == JSON:
             native = self._scalar_cast(sql, target)
@@ -252,18 +253,18 @@ class StatementFunctions:
         return self._invoke(name, [sql], (type_,), False)
 
     def call(
-        self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]] = MappingProxyType({})
+        self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[object]] = MappingProxyType({})
     ) -> str:
         """SQL text of a scalar function; the arguments have the types of `resolved`. `lists`: long constant arrays, by
         argument position. A definition gets them directly instead of once for each row."""
-        text = self._form(resolved, arguments)
+        text = self._duckdb_sql(resolved, arguments)
         if text is None and lists and json_kernel(resolved) is None:
             return self._call_with_lists(resolved, arguments, lists)
         if text is None:
             return f"{self._definition(resolved)}{self._list(arguments, resolved.arguments, _asks(resolved))}"
         return self._filled(text, resolved)
 
-    def _call_with_lists(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]]) -> str:
+    def _call_with_lists(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[object]]) -> str:
         python, positions = resolved.overload.python, set(lists)
         texts, types = list(arguments), list(resolved.arguments)
         for position, items in lists.items():
@@ -272,7 +273,7 @@ class StatementFunctions:
             self._lists.append(number)
             texts[position], types[position] = str(number), INT
 
-        def run(*values: Any) -> Any:
+        def run(*values: Any) -> object:
             return python(*(_lists[value] if position in positions else value for position, value in enumerate(values)))
 
         name = f"{_name_of(resolved)} lists {', '.join(map(str, lists))}"
@@ -313,7 +314,7 @@ class StatementFunctions:
     ) -> str:
         """SQL text of an aggregate or window function. `order_by`: its own, as "ORDER BY ..." or empty; `tail`: FILTER
         and OVER."""
-        text = self._form(resolved, arguments)
+        text = self._duckdb_sql(resolved, arguments)
         if text is not None and is_distinct and duckdb_sql.EACH in text:
             text = None
         ordered = f" {order_by}" if order_by else ""
@@ -352,17 +353,17 @@ class StatementFunctions:
             text = text.replace(mark, filled)
         return self._filled(text, resolved)
 
-    def _form(self, resolved: Resolved, arguments: Sequence[str]) -> str | None:
-        form = resolved.overload.duckdb
-        if form is None or _joins_numerics(resolved):
+    def _duckdb_sql(self, resolved: Resolved, arguments: Sequence[str]) -> str | None:
+        sql = resolved.overload.duckdb
+        if sql is None or _joins_numerics(resolved):
             return None
-        if isinstance(form, str):
-            return duckdb_sql.template(form, arguments)
-        return form(arguments, resolved.arguments, resolved.result)
+        if isinstance(sql, str):
+            return duckdb_sql.template(sql, arguments)
+        return sql(arguments, resolved.arguments, resolved.result)
 
     def _filled(self, text: str, resolved: Resolved) -> str:
         if duckdb_sql.PYTHON in text:
-            # the form passes its arguments on unconverted; they include no numerics without a precision
+            # DuckDB's SQL passes its arguments on unconverted; they include no numerics without a precision
             asks = _asks(resolved)
             self.asks_context = self.asks_context or asks
             text = text.replace(f"{duckdb_sql.PYTHON}(", f"{self._definition(resolved)}({f'{self._number}, ' * asks}")
@@ -406,7 +407,7 @@ class StatementFunctions:
             zone = self._functions.contexts[self._number].timezone
             for mark, name in (
                 (duckdb_sql.LOCAL, vector_zones.LOCAL),
-                (duckdb_sql.TIMESTAMPTZ_OF, vector_zones.MOMENT),
+                (duckdb_sql.TIMESTAMPTZ_OF, vector_zones.TO_TIMESTAMPTZ),
             ):
                 if mark not in text:
                     continue
@@ -418,7 +419,7 @@ class StatementFunctions:
             text = text.replace(duckdb_sql.IS_UTC, "TRUE" if zone == "UTC" else "FALSE")
         for mark, name in (
             (duckdb_sql.LOCAL_IN, vector_zones.LOCAL_IN),
-            (duckdb_sql.TIMESTAMPTZ_IN, vector_zones.MOMENT_IN),
+            (duckdb_sql.TIMESTAMPTZ_IN, vector_zones.TO_TIMESTAMPTZ_IN),
         ):
             if mark in text:
                 self._functions.ensure_clock(name)
@@ -504,7 +505,7 @@ def asks_context(source: Type, target: Type) -> bool:
 
 
 def _joins_numerics(resolved: Resolved) -> bool:
-    """Whether it makes an array of numerics whose scales may differ, of which DuckDB would round some."""
+    """Whether the function makes an array of numerics whose scales may differ, of which DuckDB would round some."""
     is_scalar = resolved.overload.kind is FunctionKind.SCALAR
     return is_scalar and resolved.result.element == NUMERIC and resolved.overload.digits is not Digits.OF_FIRST
 
@@ -518,7 +519,7 @@ def _scale_of(resolved: Resolved) -> int | None:
     return PRODUCT_SCALE if resolved.overload.operation is Operation.MULTIPLY else None
 
 
-def _returned(result: Type, scale: int | None) -> tuple[Callable[[Any], Any] | None, Any, str]:
+def _returned(result: Type, scale: int | None) -> tuple[Convert | None, pa.DataType, str]:
     """(encoder, Arrow's type, DuckDB's type) of what a definition returns. `scale`: of a numeric."""
     if scale is None:
         return encoder(result), arrow_type(result), duckdb_type(result)
@@ -527,7 +528,8 @@ def _returned(result: Type, scale: int | None) -> tuple[Callable[[Any], Any] | N
 
 
 def _with_texts(type_: Type) -> Type:
-    """A numeric without a precision is passed as text, which keeps all digits of any DECIMAL."""
+    """Returns the type in which a value is passed to Python. A numeric without a precision is passed as text, which
+    keeps all digits of any DECIMAL."""
     if type_.element is not None:
         return array(_with_texts(type_.element))
     return TEXT if type_.kind is Kind.DECIMAL and type_.precision is None else type_
@@ -555,32 +557,32 @@ def _average(least_digits: int, total: Decimal, count: int) -> Decimal:
 
 def _row_by_row(
     functions: VectorFunctions,
-    python: Callable[..., Any],
+    python: Callable[..., object],
     arguments: Sequence[Type],
-    encode: Callable[[Any], Any] | None,
-    arrow_result: Any,
+    encode: Convert | None,
+    arrow_result: pa.DataType,
     is_strict: bool,
     asks: bool,
-) -> Callable[..., Any]:
+) -> Callable[..., pa.Array]:
     decoders = [decoder(type_, numerics_are_texts=True) for type_ in arguments]
     is_padded = asks or not arguments
     # A Python function of the program takes whole columns: as Arrow if it is over batches, and else as lists. The key
     # of a collation takes Arrow too.
     of_columns, of_lists = getattr(python, "of_columns", None), getattr(python, "of_lists", None)
 
-    def compute(rows: list[tuple[Any, ...]]) -> list[Any]:
+    def compute(rows: Sequence[tuple[object, ...]]) -> list[object]:
         if is_strict:
             return [None if None in row else python(*row) for row in rows]
         return [python(*row) for row in rows]
 
-    def compute_checked(rows: list[tuple[Any, ...]], statement: context.StatementContext) -> list[Any]:
-        results: list[Any] = []
+    def compute_checked(rows: Sequence[tuple[object, ...]], statement: context.StatementContext) -> list[object]:
+        results: list[object] = []
         for start in range(0, len(rows), _CHECKED_ROWS):
             statement.check()
             results += compute(rows[start : start + _CHECKED_ROWS])
         return results
 
-    def run(*columns: Any) -> Any:
+    def run(*columns: pa.ChunkedArray) -> pa.Array:
         try:
             inputs = columns[1:] if is_padded else columns
             if of_columns is not None and len(columns[0]):
@@ -614,11 +616,11 @@ def _row_by_row(
 
 
 def _group_by_group(
-    python: Callable[..., Any], arguments: Sequence[Type], encode: Callable[[Any], Any] | None, arrow_result: Any
-) -> Callable[..., Any]:
+    python: Callable[..., Any], arguments: Sequence[Type], encode: Convert | None, arrow_result: pa.DataType
+) -> Callable[..., pa.Array]:
     decoders = [decoder(type_, numerics_are_texts=True) for type_ in arguments]
 
-    def run(column: Any) -> Any:
+    def run(column: pa.ChunkedArray) -> pa.Array:
         import pyarrow as pa
 
         try:
@@ -644,7 +646,7 @@ def _group_by_group(
     return run
 
 
-def _as_array(values: list[Any], encode: Callable[[Any], Any] | None, type_: Any) -> Any:
+def _as_array(values: list[object], encode: Convert | None, type_: pa.DataType) -> pa.Array:
     import pyarrow as pa
 
     if encode is not None:

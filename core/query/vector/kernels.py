@@ -16,12 +16,13 @@ from phantomdb.core._ext.rows.arrow.averages import averages
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, ROUNDED_SCALE
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Resolved, resolve
-from phantomdb.core.query.vector.arrow.values import arrow_type, read_document, write_document
+from phantomdb.core.query.vector.arrow.values import Convert, arrow_type, read_document, write_document
 from phantomdb.core.values import JSON, JSON_TEXT, TEXT, Kind, Type
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
+Definition = Callable[..., Any]  # a function of core/functions, for one row
 _DECIMAL_BYTES = 16
 _PARTS = (Operation.FIELD, Operation.FIELD_AS_TEXT, Operation.PATH)
 
@@ -29,10 +30,10 @@ _PARTS = (Operation.FIELD, Operation.FIELD_AS_TEXT, Operation.PATH)
 class Kernel:
     """A function of one row that also takes whole columns."""
 
-    def __init__(self, of_row: Callable[..., Any], of_columns: Callable[[Sequence[pa.ChunkedArray]], pa.Array]) -> None:
+    def __init__(self, of_row: Definition, of_columns: Callable[[Sequence[pa.ChunkedArray]], pa.Array]) -> None:
         self._of_row, self.of_columns = of_row, of_columns
 
-    def __call__(self, *values: Any) -> Any:
+    def __call__(self, *values: object) -> object:
         return self._of_row(*values)
 
 
@@ -42,7 +43,7 @@ class Kernel:
 def json_kernel(resolved: Resolved) -> Kernel | None:
     """The same function, which takes and gives jsonb as bytes; None if there is no such variant."""
     operation, arguments = resolved.overload.operation, resolved.arguments
-    compute: Callable[[Callable[..., Any], Sequence[pa.ChunkedArray]], pa.Array]
+    compute: Callable[[Definition, Sequence[pa.ChunkedArray]], pa.Array]
     if operation in _PARTS and arguments[0] in (JSON, JSON_TEXT):
         compute = partial(_parts, resolved)
     elif operation is Operation.CONTAINS and arguments == (JSON, JSON):
@@ -57,7 +58,7 @@ def json_kernel(resolved: Resolved) -> Kernel | None:
     return Kernel(of_row, partial(compute, of_row))
 
 
-def cast_kernel(source: Type, target: Type, convert: Callable[[Any], Any]) -> Kernel | None:
+def cast_kernel(source: Type, target: Type, convert: Convert) -> Kernel | None:
     """The cast `convert`, which gives jsonb as bytes; None if there is no such variant."""
     if target == JSON and source in (TEXT, JSON_TEXT):
         of_row = _of_bytes(convert, (source,), target)
@@ -72,8 +73,8 @@ def number_texts(columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     return _array(json_columns.number_texts(_offsets_and_data(columns[0]), _present(columns)), TEXT)
 
 
-def _of_bytes(function: Callable[..., Any], arguments: Sequence[Type], result: Type) -> Callable[..., Any]:
-    def call(*values: Any) -> Any:
+def _of_bytes(function: Definition, arguments: Sequence[Type], result: Type) -> Definition:
+    def call(*values: Any) -> object:
         pairs = zip(values, arguments, strict=False)  # a variadic function is also called with one step
         value = function(*[read_document(value) if type_ == JSON else value for value, type_ in pairs])
         return write_document(value) if result == JSON and value is not None else value
@@ -94,7 +95,7 @@ def _valid_texts(require: Callable[[str], object], columns: Sequence[pa.ChunkedA
     return columns[0].combine_chunks()
 
 
-def _parts(resolved: Resolved, of_row: Callable[..., Any], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+def _parts(resolved: Resolved, of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     """Goes into all documents by one step after the other."""
     import pyarrow as pa
 
@@ -129,28 +130,28 @@ def _steps_of(paths: pa.ChunkedArray) -> list[pa.ChunkedArray]:
 
 
 @cache
-def _one_step(type_: Type, result: Type) -> Callable[..., Any]:
+def _one_step(type_: Type, result: Type) -> Definition:
     """The definition of a path of one step, which it takes as a text."""
     name = f"{'jsonb' if type_ == JSON else 'json'}_extract_path{'_text' if result == TEXT else ''}"
     return _of_bytes(resolve(name, (type_, TEXT)).overload.python, (type_, TEXT), result)
 
 
 def _defined_part(
-    find: Callable[..., Any], is_jsonb: bool, read_step: Callable[[bytes], object], document: bytes, step: bytes
+    find: Definition, is_jsonb: bool, read_step: Callable[[bytes], object], document: bytes, step: bytes
 ) -> bytes | None:
     value: str | bytes | None = find(document if is_jsonb else document.decode(), read_step(step))
     return value.encode() if isinstance(value, str) else value
 
 
-def _containing(of_row: Callable[..., Any], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+def _containing(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     return _tested(json_columns.containing, of_row, columns)
 
 
-def _contained(of_row: Callable[..., Any], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+def _contained(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     return _tested(json_columns.containing, lambda document, part: of_row(part, document), columns[::-1])
 
 
-def _having_keys(of_row: Callable[..., Any], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+def _having_keys(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     return _tested(json_columns.having_keys, lambda document, key: of_row(document, key.decode()), columns)
 
 

@@ -20,7 +20,7 @@ _WIDENED = re.compile(r"""'(?:[^']|'')*'|"(?:[^"]|"")*"|(?:\d+|TRUE)/\*for (\w+)
 
 
 def narrowed(sql: str) -> str | None:
-    """None: the text has no such arithmetic."""
+    """Returns the text for the first attempt, or None if the text has no arithmetic to narrow."""
     return _narrowed(sql) if "/*for " in sql else None
 
 

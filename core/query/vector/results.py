@@ -8,13 +8,13 @@ import re
 import weakref
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core.errors import PhantomError, database_closed
 from phantomdb.core.errors.statements import OutOfQueryMemory
 from phantomdb.core.plans.plan import Query
 from phantomdb.core.query.vector import values
-from phantomdb.core.query.vector.arrow.results import ArrowRows
+from phantomdb.core.query.vector.arrow.results import ArrowRows, Row
 from phantomdb.core.query.vector.bounds import Outgrown
 from phantomdb.core.query.vector.functions import translate
 from phantomdb.core.support import interruptible
@@ -23,8 +23,10 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.query.vector.connections import DuckConnection, Holder
+    from phantomdb.core.query.vector.profiles import VectorProfile
     from phantomdb.core.query.vector.watch import Calls, Watch
 
+T = TypeVar("T")
 # A reader of Arrow passes on only the text of DuckDB's error.
 _OF_STORAGE = re.compile(
     r"(?i)\b(IO|Fatal|Internal|Serialization|Catalog|Binder|Data ?Corruption) ?(Error|Exception)"
@@ -38,7 +40,7 @@ class StorageFailed(PhantomError):
     holder: Holder | None = None  # of its copies
 
     def blame_copies(self) -> None:
-        """Call it when the statement has succeeded without them."""
+        """Discards the statement's copies. Call it when the statement has succeeded without them."""
         if self.holder is not None:
             self.holder.fail(self)
 
@@ -64,15 +66,15 @@ class VectorResult(ArrowRows):
         self._connection, self.watch, self._calls = connection, watch, calls
         self._pending: deque[pa.RecordBatch] = deque()
         self._all: list[pa.RecordBatch] | None = None  # of a result that is not streamed
-        self._rows: list[tuple[Any, ...]] = []  # converted, not yet fetched
+        self._rows: list[Row] = []  # converted, not yet fetched
         self._at = 0
         self.is_short = False  # too short to need interrupting by Ctrl-C
         self._end = weakref.finalize(self, release, connection, watch)
         self._end.atexit = False  # the executor closes them all
 
-    def start(self, sql: str, parameters: Sequence[Any], bytes_max: int) -> None:
-        """Runs the text and buffers all batches; if `bytes_max` is 0, only the first. OutOfQueryMemory: they exceed
-        `bytes_max`."""
+    def start(self, sql: str, parameters: Sequence[object], bytes_max: int) -> None:
+        """Runs the text and buffers all batches; if `bytes_max` is 0, only the first. Raises OutOfQueryMemory if they
+        exceed `bytes_max`."""
         connection = self._connection
         reader = self._call(lambda: connection.run(sql, parameters, is_streamed=not bytes_max))
         self.watch.reader = reader
@@ -116,23 +118,23 @@ class VectorResult(ArrowRows):
         return bool(self._connection.stored) and functions is not None and not functions.asks_context
 
     def cancel(self) -> None:
-        """From any thread."""
+        """Cancels the statement. Any thread may call this."""
         self.watch.cancellation.cancel()
 
-    def profile(self, sql: str, parameters: Sequence[Any]) -> dict[str, Any]:
+    def profile(self, sql: str, parameters: Sequence[object]) -> VectorProfile:
         """Runs the text and returns DuckDB's profile."""
 
         def run(before: str) -> list[Any]:
             text = before + self._connection.whole_text(sql)
             return list(self._call(lambda: self._connection.cursor.execute(text, list(parameters) or None).fetchall()))
 
-        report: dict[str, Any] = json.loads(run("EXPLAIN (ANALYZE, FORMAT JSON) ")[0][1])
+        report = json.loads(run("EXPLAIN (ANALYZE, FORMAT JSON) ")[0][1])
         if "operator" not in report:  # DuckDB has answered from the statistics of a copy
             return {"operator": [{"type": "RESULT", "extra_info": {}, "intermediate_rows": len(run("")), "timing": 0}]}
-        return report
+        return {"operator": report["operator"]}
 
-    def _call(self, function: Callable[[], Any]) -> Any:
-        def translated() -> Any:
+    def _call(self, function: Callable[[], T]) -> T:
+        def translated() -> T:
             try:
                 return function()
             except Exception as error:  # noqa: BLE001 - of DuckDB, of Arrow, of the source's stream
@@ -149,14 +151,14 @@ class VectorResult(ArrowRows):
     def _translate(self, error: Exception) -> BaseException:
         if self.watch.is_closing:
             return database_closed()
-        known = (
+        cause = (
             self._connection.failure()
             or (error if isinstance(error, PhantomError) else None)
             or self.watch.cancellation.reason()
             or (Outgrown(self.watch.grown_bytes) if self.watch.has_outgrown else None)
         )
-        if known is not None:
-            return known
+        if cause is not None:
+            return cause
         translated = translate(error)
         holder = self._connection.holder
         if type(translated) is PhantomError and (holder is not None or is_fatal(error)):
@@ -221,9 +223,9 @@ class VectorResult(ArrowRows):
         """Ends the statement and releases its connection."""
         self._end()
 
-    def fetchmany(self, size: int = 1) -> list[tuple[Any, ...]]:
+    def fetchmany(self, size: int = 1) -> list[Row]:
         """The next rows, at most `size`; none at the end."""
-        rows: list[tuple[Any, ...]] = []
+        rows: list[Row] = []
         while len(rows) < size:
             if self._at == len(self._rows):
                 batch = next(self._unfetched(), None)
@@ -235,7 +237,7 @@ class VectorResult(ArrowRows):
             rows += part
         return rows
 
-    def fetchall(self) -> list[tuple[Any, ...]]:
+    def fetchall(self) -> list[Row]:
         """All rows not yet fetched."""
         rows = self._rows[self._at :]
         self._rows, self._at = [], 0
@@ -243,13 +245,13 @@ class VectorResult(ArrowRows):
             rows += self._rows_of(batch)
         return rows
 
-    def parts(self, size: int, start: int = 0) -> Iterator[list[tuple[Any, ...]]]:
+    def parts(self, size: int, start: int = 0) -> Iterator[list[Row]]:
         """All rows from `start` on, at most `size` at a time. A result that is not streamed can be read repeatedly."""
         return self._parts(self._unfetched() if self._all is None else self._all, size, start)
 
     @property
     def row_count(self) -> int:
-        """Of a result that is not streamed."""
+        """The number of rows of a result that is not streamed."""
         return sum(batch.num_rows for batch in self._all or ())
 
     def streams(self, size: int) -> Iterator[bytes]:
@@ -266,7 +268,7 @@ class VectorResult(ArrowRows):
         return self.batches() if self._all is None else map(self._for_users, self._all)
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
-        """The same, batch by batch."""
+        """Gives the rows of arrow() batch by batch."""
         import pyarrow as pa
 
         return pa.RecordBatchReader.from_batches(self._user_schema(), self._remaining()).__arrow_c_stream__(

@@ -3,7 +3,7 @@
 few rows               selected by a key or an index: the row executor fetches them
 a column copy          if the table has one with these columns (core/query/copies)
 other rows             as table_reading.py reads them: all, or those in a range of the primary key
-AS OF SYSTEM TIME      the same, for an earlier moment
+AS OF SYSTEM TIME      the same, for an earlier timestamp
 a virtual table        made from the catalog
 a data frame or file   as a stream (core/files/queried.py)
 """
@@ -38,6 +38,7 @@ from phantomdb.core.values import BYTES
 if TYPE_CHECKING:
     import pyarrow as pa
 
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.fast.prepared import PreparedQueries
     from phantomdb.core.query.vector.lowering.plans import InputTable
 
@@ -62,7 +63,7 @@ class TransactionSource:
     """What a statement of one transaction may scan."""
 
     def __init__(
-        self, prepared: PreparedQueries, rows: RowTransaction, database: str, parameters: Sequence[Any]
+        self, prepared: PreparedQueries, rows: RowTransaction, database: str, parameters: Sequence[object]
     ) -> None:
         self.prepared, self.engine = prepared, prepared.engine
         self.rows, self.database, self._parameters = rows, database, parameters
@@ -123,16 +124,10 @@ class TransactionSource:
         )
         if key_range is not None and (table := reading.table()) is not None:
             return table  # a small part is no reason to copy the whole
-        if (
-            copies is not None
-            and is_present
-            and (row_count >= keeper.FEWEST_ROWS or self._has_large())
-            and (
-                copies.missed(rows, layout, self._all_sources(node.table))
-                and (stored := copies.scan(rows, layout, sources)) is not None
-            )
-        ):
-            return stored
+        if copies is not None and is_present and (row_count >= keeper.FEWEST_ROWS or self._has_large()):
+            may_have_copy_now = copies.missed(rows, layout, self._all_sources(node.table))
+            if may_have_copy_now and (stored := copies.scan(rows, layout, sources)) is not None:
+                return stored
         table = reading.table() if key_range is None else None
         return reading.stream() if table is None else table
 
@@ -180,15 +175,16 @@ class TransactionSource:
         )
 
     def _past(self, as_of: plan.Expression) -> RowTransaction:
-        """The rows of an earlier moment, through a read-only transaction that ends with its last reader."""
+        """Returns the rows as of an earlier timestamp, through a read-only transaction that ends with its last
+        reader."""
         from phantomdb.core.query.past import begin_at, past_timestamp
-        from phantomdb.core.storage.timestamps import moment_of as database_moment
+        from phantomdb.core.storage.timestamps import moment_of as datetime_of
 
         timestamp = past_timestamp(self._value(as_of), self.rows.now, self.engine.store)
         reader: Any = _Past(begin_at(self.engine.store, timestamp))
-        moment = min(database_moment(timestamp), self.rows.now)  # decides which rows had expired
+        then = min(datetime_of(timestamp), self.rows.now)  # decides which rows had expired
         return RowTransaction(
-            reader, self.engine.tables.catalogs.as_of(timestamp), self.rows.layouts, self.rows.sequences, lambda: moment
+            reader, self.engine.tables.catalogs.as_of(timestamp), self.rows.layouts, self.rows.sequences, lambda: then
         )
 
     def _value(self, expression: plan.Expression) -> Any:
@@ -263,6 +259,6 @@ def _of_frame(node: plan.FrameScan) -> pa.Table | Stream:
 class _Past:
     """The part of a transaction's interface that reading needs."""
 
-    def __init__(self, core: Any) -> None:
+    def __init__(self, core: TransactionCore) -> None:
         self.core = core
         self.snapshot_timestamp = core.snapshot_timestamp

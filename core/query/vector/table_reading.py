@@ -9,7 +9,7 @@ core/_ext/rows/arrow/reader decodes rows without the GIL.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.arrow.reader import FROM_KEY, FROM_RECORD, FROM_ROW_KEY, ArrowColumn, ArrowReader
 from phantomdb.core._ext.values.field_path import FieldPath
@@ -75,8 +75,8 @@ class TableReading:
         self._least_scale = FREE_SCALE
 
     def table(self) -> pa.Table | None:
-        """All of it; None: it is larger than EAGER_BYTES. Of a whole table the first batch tells that, so that
-        little is read twice."""
+        """Returns all rows as one table, or None if they take more than EAGER_BYTES. For a whole table the first batch
+        tells that, so little is read twice."""
         import pyarrow as pa
 
         expected = self._row_count if self.range == self.layout.range() else 0
@@ -134,7 +134,7 @@ class TableReading:
         )
 
     def _batches(self) -> Iterator[pa.RecordBatch]:
-        """_OtherScale: read again."""
+        """Yields the rows in batches. Raises _OtherScale if they must be read again with other scales."""
         import pyarrow as pa
 
         expired = expired_keys(self.layout, self.rows)
@@ -188,7 +188,7 @@ def _is_free(type_: Type) -> bool:
 
 
 def arrow_column(layout: TableLayout, name: str, source: plan.Source, type_: Type, scale: int) -> ArrowColumn:
-    """`scale`: for a numeric without a declared one."""
+    """Returns how the reader decodes a column. `scale` applies to a numeric without a declared one."""
     if isinstance(source, plan.FieldSource):
         return _field_column(layout, name, source, scale)
     if source == plan.ROW_KEY:
@@ -221,7 +221,7 @@ def _field_column(layout: TableLayout, name: str, source: plan.FieldSource, scal
     )
 
 
-def _typed(name: str, source: int, position: int, type_: Type, scale: int, default: Any = None) -> ArrowColumn:
+def _typed(name: str, source: int, position: int, type_: Type, scale: int, default: object = None) -> ArrowColumn:
     element = None
     if type_.kind is Kind.ARRAY and type_.element is not None:
         element = _typed("item", source, position, type_.element, scale)

@@ -32,15 +32,15 @@ def arrow_type(type_: Type) -> pa.DataType:
     return arrow_values.arrow_type(type_)
 
 
-_MOMENTS = (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
+_DATETIMES = (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
 
 
 def to_arrow(values: Sequence[Any], type_: Type, *, is_for_users: bool = False) -> pa.Array:
-    """Python values of one type as a column. NumericTooWide: decimals of more than 38 digits, or infinite timestamps;
-    `is_for_users` turns those into the most extreme finite ones instead."""
+    """Python values of one type as a column. Raises NumericTooWide for decimals of more than 38 digits, or infinite
+    timestamps; `is_for_users` turns those into the most extreme finite ones instead."""
     import pyarrow as pa
 
-    if not is_for_users and (type_.element or type_).kind in _MOMENTS and arrow_values.have_infinite(values):
+    if not is_for_users and (type_.element or type_).kind in _DATETIMES and arrow_values.have_infinite(values):
         raise NumericTooWide("infinity is not supported by this query: moments must be finite")
     if type_.kind is Kind.DECIMAL and type_.precision is None:
         return pa.array(values, _decimal_type([value for value in values if value is not None]))
@@ -50,7 +50,7 @@ def to_arrow(values: Sequence[Any], type_: Type, *, is_for_users: bool = False) 
     return pa.array(values, arrow_type(type_))
 
 
-def _decimal_type(values: Sequence[Any]) -> pa.DataType:
+def _decimal_type(values: Sequence[Decimal]) -> pa.DataType:
     """A type that holds all values without loss, with at least the usual scale where possible: DuckDB rounds to the
     smaller of two scales."""
     import pyarrow as pa
@@ -63,7 +63,7 @@ def _decimal_type(values: Sequence[Any]) -> pa.DataType:
     return pa.decimal128(DECIMAL_DIGITS_MAX, max(scale, min(FREE_SCALE, DECIMAL_DIGITS_MAX - whole)))
 
 
-def to_python(column: pa.ChunkedArray | pa.Array, type_: Type) -> list[Any]:
+def to_python(column: pa.ChunkedArray | pa.Array, type_: Type) -> list[object]:
     """The values of a column as the API gives them; NULL is None."""
     if type_.element is not None and type_.element.kind is Kind.ROW:
         return [rows for chunk in getattr(column, "chunks", (column,)) for rows in _lists_of_rows(chunk, type_.element)]
@@ -73,7 +73,7 @@ def to_python(column: pa.ChunkedArray | pa.Array, type_: Type) -> list[Any]:
     if code is None or column.null_count:
         return arrow_values.decoder(type_)(column)
     # several times as fast as to_pylist(); and to_numpy() would load pandas, where it is installed
-    values: list[Any] = []
+    values: list[object] = []
     for chunk in getattr(column, "chunks", (column,)):
         if len(chunk):
             numbers: Any = memoryview(chunk.buffers()[1])

@@ -102,7 +102,8 @@ class Calls:
 
 
 class Watchdog:
-    """Its thread is started by the first statement that has a limit or is cancelled."""
+    """Interrupts the statements that must stop. Its thread is started by the first statement that has a limit or is
+    cancelled."""
 
     def __init__(self) -> None:
         self._condition = threading.Condition()
@@ -121,7 +122,8 @@ class Watchdog:
         self._wake(watch, time.monotonic() + GROWTH_INTERVAL_S)
 
     def remove(self, watch: Watch) -> None:
-        """An ended statement stays in the queue until it is due, so the queue is purged when it gets long."""
+        """Forgets an ended statement lazily: it stays in the queue until it is due, and the queue is purged when it
+        gets long."""
         if len(self._queue) > 1000:
             with self._condition:
                 self._queue = [entry for entry in self._queue if entry[2].is_running]

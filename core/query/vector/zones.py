@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import timedelta, tzinfo
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.functions.datetimes import zones
@@ -23,9 +23,10 @@ from phantomdb.core.values.time_zones import zone_named
 if TYPE_CHECKING:
     import numpy as np
     import pyarrow as pa
+    from numpy.typing import NDArray
 
-LOCAL, MOMENT = "local clock of the session", "moment of the session"
-LOCAL_IN, MOMENT_IN = "local clock in a zone", "moment in a zone"
+LOCAL, TO_TIMESTAMPTZ = "local clock of the session", "moment of the session"
+LOCAL_IN, TO_TIMESTAMPTZ_IN = "local clock in a zone", "moment in a zone"
 _STEPS = (86_400_000_000, 900_000_000)  # a day, a quarter of an hour, in microseconds
 _Change = Callable[[int], int]  # from microseconds since 1970 to others
 
@@ -40,15 +41,16 @@ def _change(name: str, zone: tzinfo) -> _Change:
     return to_local if name in (LOCAL, LOCAL_IN) else to_timestamptz
 
 
-def run(name: str, zone_names: pa.ChunkedArray, moments: pa.ChunkedArray) -> pa.Array:
-    """One of the functions. InvalidParameterValue: no such zone. May raise DatetimeOutOfRange."""
+def run(name: str, zone_names: pa.ChunkedArray, timestamps: pa.ChunkedArray) -> pa.Array:
+    """Computes the function `name` for whole columns. Raises InvalidParameterValue if there is no such zone, or
+    DatetimeOutOfRange."""
     import numpy as np
     import pyarrow as pa
     import pyarrow.compute as pc
 
-    find = zone_named if name in (LOCAL, MOMENT) else zones.zone_of
-    is_null = pc.or_(pc.is_null(zone_names), pc.is_null(moments)).to_numpy()
-    values = pc.fill_null(moments.cast(pa.int64()), 0).to_numpy().copy()
+    find = zone_named if name in (LOCAL, TO_TIMESTAMPTZ) else zones.zone_of
+    is_null = pc.or_(pc.is_null(zone_names), pc.is_null(timestamps)).to_numpy()
+    values = pc.fill_null(timestamps.cast(pa.int64()), 0).to_numpy().copy()
     for zone_name in pc.unique(zone_names).to_pylist():
         if zone_name is None:
             continue
@@ -58,7 +60,7 @@ def run(name: str, zone_names: pa.ChunkedArray, moments: pa.ChunkedArray) -> pa.
     return pa.array(values, pa.int64(), mask=is_null)
 
 
-def _changed(values: np.ndarray[Any, Any], change: _Change, steps: tuple[int, ...]) -> np.ndarray[Any, Any]:
+def _changed(values: NDArray[np.int64], change: _Change, steps: tuple[int, ...]) -> NDArray[np.int64]:
     import numpy as np
 
     if not steps:
@@ -73,7 +75,7 @@ def _changed(values: np.ndarray[Any, Any], change: _Change, steps: tuple[int, ..
         offset = _offset(number * step, change)
         if offset is not None and offset == _offset((number + 1) * step, change):
             offsets[period], is_plain[period] = offset, True
-    changed: np.ndarray[Any, Any] = values + offsets[periods]
+    changed: NDArray[np.int64] = values + offsets[periods]
     others = np.flatnonzero(~is_plain[periods])
     if len(others):
         changed[others] = _changed(values[others], change, tuple(smaller))
@@ -81,7 +83,7 @@ def _changed(values: np.ndarray[Any, Any], change: _Change, steps: tuple[int, ..
 
 
 def _offset(microseconds: int, change: _Change) -> int | None:
-    """None: out of range."""
+    """Returns by how much `change` moves a time, or None if the result is out of range."""
     try:
         return change(microseconds) - microseconds
     except (OverflowError, DatetimeOutOfRange):

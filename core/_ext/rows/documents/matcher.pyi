@@ -1,6 +1,6 @@
 """A filter as a tree of C nodes, tested on encoded documents without the GIL and without Python objects."""
 
-from typing import Any, Self
+from typing import Self
 
 from typing_extensions import Buffer
 
@@ -8,7 +8,7 @@ class Matcher:
     """A filter, built from a tree of tuples (frontends/document/filters/compiler.py). KeyError, TypeError, ValueError:
     the tree is invalid."""
 
-    def __new__(cls, tree: tuple[Any, ...]) -> Self: ...
+    def __new__(cls, tree: tuple[object, ...]) -> Self: ...
     def matches(self, document: Buffer, identity: Buffer | None = None) -> bool:
         """Whether an encoded object matches. `identity`: its encoded _id, if that is stored separately.
         CorruptionError: it is not an object. Exceptions of functions in the filter propagate."""

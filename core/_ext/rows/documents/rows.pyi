@@ -8,7 +8,7 @@ from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 
-STALE: Final[Any]
+STALE: Final[object]
 COUNT: Final[int]
 DOCUMENTS: Final[int]
 ROWS: Final[int]

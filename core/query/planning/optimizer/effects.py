@@ -23,7 +23,7 @@ def place_effects(query: plan.Query) -> plan.Query:
     return with_plan(query, placed)
 
 
-def _read_once(part: Any) -> Any:
+def _read_once(part: Any) -> object:
     is_full = isinstance(part, plan.Join) and part.kind is plan.JoinKind.FULL
     has_sets = isinstance(part, plan.Aggregate) and (part.sets or part.grouping)
     names = ("left", "right") if is_full else ("input",) if has_sets else ()
@@ -38,7 +38,7 @@ def _read_once(part: Any) -> Any:
     return plan.With(tuple(tables), part) if tables else part
 
 
-def _postponed(part: Any) -> Any:
+def _postponed(part: object) -> object:
     if not isinstance(part, plan.Sort | plan.Limit) or not isinstance(below := part.input, plan.Project):
         return part
     if not facts(part).traits & EFFECTS:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
@@ -12,7 +10,7 @@ from phantomdb.core.query.planning.optimizer.walks import with_plan
 
 
 def read_fields(query: plan.Query) -> plan.Query:
-    """Adds one column for each path and type."""
+    """Adds a column to the scan for each path and type that the query reads."""
     parts = list(walk(query.plan))
     stored = {
         item.column.id: item.source
@@ -39,7 +37,7 @@ def read_fields(query: plan.Query) -> plan.Query:
         return query
     columns = {field: column for of_document in wanted.values() for field, column in of_document.items()}
 
-    def changed(part: Any) -> Any:
+    def changed(part: object) -> object:
         if isinstance(part, plan.Field):
             return columns.get(part, part)
         if isinstance(part, plan.Scan):

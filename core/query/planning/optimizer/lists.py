@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from operator import is_
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -24,7 +23,7 @@ def make_lists(query: plan.Query) -> plan.Query:
     return with_plan(query, transform_where(OR, query.plan, _in_condition))
 
 
-def _in_condition(node: Any) -> Any:
+def _in_condition(node: object) -> object:
     if node.__class__ is not plan.Filter and node.__class__ is not plan.Join:
         return node
     parts = conjuncts(node.condition)

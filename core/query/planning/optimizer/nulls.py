@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from phantomdb.core.functions import registry
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import NULL
@@ -14,7 +12,7 @@ def fold_nulls(query: plan.Query) -> plan.Query:
     return with_plan(query, transform_where(NULL, query.plan, _folded))
 
 
-def _folded(part: Any) -> Any:
+def _folded(part: object) -> object:
     if part.__class__ is plan.Cast:
         return plan.Literal(part.type, None) if _is_null(part.argument) else part
     if part.__class__ is plan.Call and any(map(_is_null, part.arguments)):

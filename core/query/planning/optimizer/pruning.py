@@ -73,7 +73,7 @@ def _project(node: plan.Project, read: Read) -> plan.Node:
 
 
 def _project_set(node: plan.ProjectSet, read: Read) -> plan.Node:
-    """Every function stays, since it decides the number of rows."""
+    """Prunes the input. Every function stays, since the functions decide the number of rows."""
     source = _pruned(node.input, read.union(*[facts(function).columns for function in node.functions]))
     return node if source is node.input else replace(node, input=source)
 

@@ -46,8 +46,8 @@ def _push_all(node: plan.Node, parts: Conditions) -> plan.Node:
     return filtered(node if node.__class__ is plan.Scan else with_parts(node, _in_input), parts)
 
 
-def _in_input(part: Any) -> Any:
-    """For the parts of a node that stops conditions: each of its inputs is on its own."""
+def _in_input(part: object) -> object:
+    """Pushes down within each input of a node that stops conditions."""
     if isinstance(part, plan.Node):
         return _push_all(part, [])
     has_inputs = part.__class__ is plan.CommonTable or (

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
@@ -14,11 +12,12 @@ from phantomdb.core.query.planning.optimizer.walks import transform_where, with_
 
 
 def optimize_subqueries(query: plan.Query) -> plan.Query:
-    """From the innermost one outwards: a subquery may then read fewer columns of the queries around it."""
+    """Optimizes the subqueries from the innermost outwards, so that each may read fewer columns of the queries around
+    it."""
     return with_plan(query, transform_where(SUBQUERY, query.plan, _optimized))
 
 
-def _optimized(part: Any) -> Any:
+def _optimized(part: object) -> object:
     if part.__class__ is not plan.Subquery:
         return part
     tree, used = part.plan, part.outputs

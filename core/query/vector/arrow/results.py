@@ -7,7 +7,7 @@ ReceivedRows    batches that another process has sent, as streams in Arrow's IPC
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.query.vector import values
@@ -16,12 +16,13 @@ from phantomdb.core.values import Type
 if TYPE_CHECKING:
     import pyarrow as pa
 
-Row = tuple[Any, ...]
+Row = tuple[object, ...]
 _OPEN_SCALES = b"open scales"  # in the schema that is sent
 
 
 class ArrowRows:
-    """`open_scales`: the numeric columns whose scale may be larger than their values need; see Lowered."""
+    """Converts the batches of a result. `open_scales`: the numeric columns whose scale may be larger than their values
+    need; see Lowered."""
 
     def __init__(self, names: Sequence[str], types: Sequence[Type]) -> None:
         self.names, self.types = tuple(names), tuple(types)
@@ -87,7 +88,7 @@ class ArrowRows:
 
 
 class ReceivedRows(ArrowRows):
-    """CorruptionError: a stream is damaged."""
+    """The rows in streams that another process has sent. Raises CorruptionError if a stream is damaged."""
 
     def __init__(self, names: Sequence[str], types: Sequence[Type], streams: Sequence[bytes]) -> None:
         import pyarrow as pa

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.values import Kind, Type
@@ -13,14 +13,14 @@ if TYPE_CHECKING:
 
 
 def table_of(
-    names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[Any]], *, is_for_users: bool = False
+    names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[object]], *, is_for_users: bool = False
 ) -> pa.Table:
     """One column for each name. `is_for_users`: with documents as JSON text."""
     import pyarrow as pa
 
     from phantomdb.core.query.vector.values import for_users, to_arrow
 
-    columns: Sequence[Sequence[Any]] = list(zip(*rows, strict=True)) if rows else [() for _ in names]
+    columns: Sequence[Sequence[object]] = list(zip(*rows, strict=True)) if rows else [() for _ in names]
     arrays = []
     for name, column, type_ in zip(names, columns, types, strict=True):
         try:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from phantomdb.core._ext.values import document
@@ -18,11 +18,14 @@ from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.values import JSON_NULL, Interval, JsonNull, Kind, Type
 from phantomdb.core.values.numbers import read_plain, round_half_away
 
+if TYPE_CHECKING:
+    import pyarrow as pa
+
 Convert = Callable[[Any], Any]
 _NANOSECONDS_MAX = 2**63 - 1
 
 
-def arrow_type(type_: Type) -> Any:
+def arrow_type(type_: Type) -> pa.DataType:
     """The pyarrow type of a column."""
     import pyarrow as pa
 
@@ -73,7 +76,7 @@ def _to_utc(value: datetime.datetime) -> datetime.datetime:
     return value.astimezone(datetime.UTC)
 
 
-def _to_interval(value: Any) -> Interval:
+def _to_interval(value: pa.MonthDayNano) -> Interval:
     return Interval(value.months, value.days, value.nanoseconds // 1000)
 
 
@@ -85,7 +88,7 @@ def _from_interval(value: Interval) -> tuple[int, int, int]:
 
 
 def item_decoder(type_: Type, numerics_are_texts: bool) -> Convert | None:
-    """None: pyarrow's value needs no conversion."""
+    """Returns the function from pyarrow's value to ours, or None if the value needs no conversion."""
     if type_.kind is Kind.ARRAY:
         assert type_.element is not None
         inner = item_decoder(type_.element, numerics_are_texts)
@@ -95,21 +98,21 @@ def item_decoder(type_: Type, numerics_are_texts: bool) -> Convert | None:
     return _DECODERS.get(type_.kind)
 
 
-def read_document(data: bytes) -> Any:
-    """A top-level None becomes JSON's null."""
+def read_document(data: bytes) -> object:
+    """Decodes a document. A top-level None becomes JSON's null."""
     value = document.decode(data)
     return JSON_NULL if value is None else value
 
 
-def write_document(value: Any) -> bytes:
+def write_document(value: object) -> bytes:
     return document.encode(None if isinstance(value, JsonNull) else value)
 
 
-def read_object_id(data: bytes) -> Any:
+def read_object_id(data: bytes) -> object:
     return document.decode(bytes((Kind.OBJECT_ID,)) + data)
 
 
-def write_object_id(value: Any) -> bytes:
+def write_object_id(value: object) -> bytes:
     return document.encode(value)[1:]
 
 
@@ -130,13 +133,13 @@ _ENCODERS: dict[Kind, Convert] = {
 }
 
 
-def decoder(type_: Type, *, numerics_are_texts: bool = False) -> Callable[[Any], list[Any]]:
+def decoder(type_: Type, *, numerics_are_texts: bool = False) -> Callable[[pa.Array | pa.ChunkedArray], list[object]]:
     """A function from a column to its values. `numerics_are_texts`: numerics without a precision arrive as text."""
     convert = item_decoder(type_, numerics_are_texts)
 
-    def decode(column: Any) -> list[Any]:
+    def decode(column: pa.Array | pa.ChunkedArray) -> list[object]:
         try:
-            values: list[Any] = column.to_pylist()
+            values: list[object] = column.to_pylist()
         except (ValueError, OverflowError):  # a year that Python's datetime does not have
             raise DatetimeOutOfRange("timestamp out of range") from None
         return values if convert is None else [None if value is None else convert(value) for value in values]
@@ -169,7 +172,7 @@ def _rescaled(type_: Type) -> Convert:
 
 
 def exact_decimal(scale: int) -> Convert:
-    """Rescales to `scale` digits after the point, of 38 in all. NumericTooWide: the value needs more."""
+    """Rescales to `scale` digits after the point, of 38 in all. Raises NumericTooWide if the value needs more."""
     whole = DECIMAL_DIGITS_MAX - scale
     limit = Decimal(10) ** whole
 

@@ -84,7 +84,7 @@ class Functions(Protocol):
 
     def cast(self, sql: str, source: Type, target: Type, is_explicit: bool = False) -> str: ...
     def sort_key(self, sql: str, type_: Type) -> str: ...
-    def call(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]] = ...) -> str: ...
+    def call(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[object]] = ...) -> str: ...
     def float_arithmetic(self, steps: str, operands: Sequence[str]) -> str: ...
     def aggregate(
         self,
@@ -116,7 +116,7 @@ class Environment(Struct):
         return cast(Value, compile_expression(expression, {}, EvaluationContext(self.parameters))(()))
 
 
-def _asks_context(part: Any) -> bool:
+def _asks_context(part: object) -> bool:
     match part:
         case Call():
             return part.overload.volatility is not Volatility.IMMUTABLE
@@ -148,7 +148,7 @@ class ExpressionPrinter(Struct):
     select_items: ItemPrinter
     new_name: Callable[[], str]
     used_parameters: dict[int, int] = field(default_factory=dict)  # index in the plan -> number in the text
-    values: list[Any] = field(default_factory=list)  # of those numbers, for DuckDB
+    values: list[object] = field(default_factory=list)  # of those numbers, for DuckDB
     definitions: dict[int, Expression] = field(default_factory=dict)  # of computed columns, by id
     _depth: int = 0
     _texts: dict[int, str] = field(default_factory=dict)  # of first operands, by id: see print()
@@ -422,14 +422,14 @@ class ExpressionPrinter(Struct):
         return once(operands, body)
 
     def sort_key(self, expression: Expression) -> str:
-        """What DuckDB orders it by."""
+        """Returns the text of the key by which DuckDB orders the expression."""
         sql, type_ = self.print(expression), expression.type
         if type_.innermost.is_padded and not type_.has_key:  # a blank would come after a tab
             return without_blanks(sql, type_)
         return self.environment.functions.sort_key(sql, type_)
 
     def equality_key(self, expression: Expression) -> str:
-        """What DuckDB groups it by."""
+        """Returns the text of the key by which DuckDB groups the expression."""
         return self.environment.functions.sort_key(self.print(expression), expression.type.for_equality)
 
     def among_keys(self, call: Call) -> str:
@@ -528,8 +528,9 @@ class ExpressionPrinter(Struct):
         )
 
     def aggregate(self, call: AggregateCall, volatile: Texts, over: str = "", ignore_nulls: bool = False) -> str:
-        """`volatile` gets items that the caller adds to the input, since a form may name an argument several times.
-        `over`: the text of OVER (...), where there is one."""
+        """Returns the text of an aggregate. Volatile arguments are appended to `volatile`, and the caller adds them to
+        the input, since DuckDB's SQL for a function may name an argument several times. `over` is the text of OVER
+        (...), where there is one."""
         if call.operation is Operation.ROUTINE:
             raise FeatureNotSupported("an aggregate of CREATE AGGREGATE in a query that needs the vector executor")
 
@@ -579,7 +580,8 @@ class ExpressionPrinter(Struct):
         )
 
     def _distinct_in_order(self, call: AggregateCall, arguments: Texts, tail: str) -> str:
-        """With DISTINCT, DuckDB sorts only by the values themselves, so the array is sorted afterwards."""
+        """Returns the text of array_agg(DISTINCT ... ORDER BY ...). With DISTINCT, DuckDB sorts only by the values
+        themselves, so the array is sorted afterwards."""
         if call.operation is not Operation.ARRAY_AGGREGATE:
             raise FeatureNotSupported(f"{call.name}(DISTINCT ... ORDER BY ...) of type {call.arguments[0].type}")
         functions, key = self.environment.functions, call.order_by[0]

@@ -20,7 +20,7 @@ from phantomdb.core.values.datetimes import is_infinite
 
 
 def literal(value: Any, type_: Type) -> str:
-    """`value` of `type_` as SQL text. NumericTooWide: a decimal of more than 38 digits, NaN or infinite."""
+    """`value` of `type_` as SQL text. Raises NumericTooWide for NaN, infinity, or more than 38 digits."""
     if type_.kind is Kind.NULL and value is None:
         return "NULL"
     if value is None:
@@ -53,7 +53,7 @@ def literal(value: Any, type_: Type) -> str:
     return f"CAST('{_text(value, type_)}' AS {duckdb_type(type_)})"
 
 
-def parameter_value(value: Any, type_: Type) -> Any:
+def parameter_value(value: Any, type_: Type) -> object:
     """`value` in a form that DuckDB accepts as a parameter and that CAST restores exactly."""
     if value is None or type_.kind in (Kind.BOOL, Kind.INT, Kind.TEXT, Kind.BYTES, Kind.NULL):
         return value
@@ -82,7 +82,7 @@ def quoted(text: str) -> str:
 
 
 def digits_of(value: Decimal) -> tuple[int, int]:
-    """(precision, scale) that hold a decimal without loss. NumericTooWide: none does."""
+    """(precision, scale) that hold a decimal without loss. Raises NumericTooWide if none does."""
     _, digits, exponent = value.as_tuple()
     if not isinstance(exponent, int):
         raise NumericTooWide(f"{value} is not supported by this query; numeric values must be finite")
@@ -94,26 +94,27 @@ def digits_of(value: Decimal) -> tuple[int, int]:
 
 
 def _require_nanoseconds(value: Interval) -> None:
-    """Arrow counts the time of an interval in 64 bits of nanoseconds, and DuckDB would let a longer one wrap."""
+    """Raises NumericTooWide if the interval's time does not fit Arrow's 64 bits of nanoseconds, since DuckDB would let
+    it wrap."""
     if (value.microseconds * 1000).bit_length() > 63:
         raise NumericTooWide(f"the interval {value} is not supported by this query: it has too many hours")
 
 
 def _without_rounding(value: Decimal) -> Decimal:
-    """NumericTooWide: an element of an array cannot hold the value."""
+    """Returns the value. Raises NumericTooWide if an element of an array cannot hold it exactly."""
     digits_of(value)
     exact_decimal(FREE_SCALE)(value)
     return value
 
 
-def _decimal_name(value: Any, type_: Type) -> str:
+def _decimal_name(value: Decimal | int, type_: Type) -> str:
     if type_.precision is not None:
         return duckdb_type(type_)
     precision, scale = digits_of(Decimal(value))
     return f"DECIMAL({precision},{scale})"
 
 
-def _digits(value: Any) -> str:
+def _digits(value: Decimal | int) -> str:
     number = Decimal(value)
     digits_of(number)
     return format(number, "f")

@@ -91,14 +91,15 @@ class InputTable(Struct, frozen=True):
 class Lowered(Struct, frozen=True):
     sql: str  # its columns are r0, r1, ...
     tables: tuple[InputTable, ...]
-    parameters: tuple[Any, ...]  # for $1, $2, ...
+    parameters: tuple[object, ...]  # for $1, $2, ...
     open_scales: frozenset[int]  # numeric columns whose scale is known only from their values
     is_linear: bool  # one scan and only cheap functions: the time follows from the row count
     takes_top_rows: bool  # somewhere it has ORDER BY with LIMIT or OFFSET, over rows that are no groups
 
 
 def lower(query: Query, environment: Environment) -> Lowered:
-    """Errors: StatementTooComplex beyond MAX_NESTING levels; FeatureNotSupported; UndefinedFunction."""
+    """Returns the query as SQL for DuckDB. Raises StatementTooComplex beyond MAX_NESTING levels, FeatureNotSupported or
+    UndefinedFunction."""
     try:
         printer = _Printer(environment)
         printer.expressions.definitions = definitions = column_definitions(query.plan)
@@ -118,7 +119,7 @@ def lower(query: Query, environment: Environment) -> Lowered:
 _NUMBER_OF_PARAMETER = re.compile(r"""'(?:[^']|'')*'|"(?:[^"]|"")*"|\$(\d+)""")
 
 
-def _numbered(sql: str, values: Sequence[Any]) -> tuple[str, tuple[Any, ...]]:
+def _numbered(sql: str, values: Sequence[object]) -> tuple[str, tuple[object, ...]]:
     """Renumbers the parameters that the text still uses. Others belonged to parts that were then folded or dropped, and
     DuckDB rejects unused parameters."""
     if not values:
@@ -151,7 +152,7 @@ class _Printer(Struct, dict=True):
         self.names += 1
         return f"x{self.names}"
 
-    # ---- the two forms of a node
+    # ---- a node as a SELECT, or as an item of FROM
 
     def select(self, node: Node, outputs: Sequence[tuple[int, str]]) -> str:
         """SELECT with just these columns, in this order, under these aliases. In the order of the node's rows."""
@@ -522,11 +523,11 @@ class _Printer(Struct, dict=True):
     def is_computed_here(self, node: TableFunction, resolved: Resolved, arguments: Sequence[str]) -> bool:
         """Whether only Python knows the function, and its rows are the same each time."""
         is_fixed = resolved.overload.volatility is not Volatility.VOLATILE and self.is_constant(node)
-        return is_fixed and not _has_list_form(node, resolved, arguments)
+        return is_fixed and not _has_list_sql(node, resolved, arguments)
 
     def lists(self, node: TableFunction, resolved: Resolved, arguments: Sequence[str]) -> list[str]:
         """The values of each output as a list."""
-        if _has_list_form(node, resolved, arguments):
+        if _has_list_sql(node, resolved, arguments):
             return [self.environment.functions.call(resolved, arguments)]
         return [
             self.environment.functions.call(_list_of(resolved, position, column), arguments)
@@ -613,15 +614,15 @@ def needs_keys(columns: Sequence[Column]) -> bool:
     return any(has_sort_key(column.type.for_equality) for column in columns)
 
 
-def _has_list_form(node: TableFunction, resolved: Resolved, arguments: Sequence[str]) -> bool:
+def _has_list_sql(node: TableFunction, resolved: Resolved, arguments: Sequence[str]) -> bool:
     """Whether DuckDB can compute the function's values as a list, for these arguments."""
-    form = resolved.overload.duckdb
-    if form is None or len(node.columns) != 1:
+    sql = resolved.overload.duckdb
+    if sql is None or len(node.columns) != 1:
         return False
-    return not callable(form) or form(arguments, resolved.arguments, resolved.result) is not None
+    return not callable(sql) or sql(arguments, resolved.arguments, resolved.result) is not None
 
 
-def _counted(rows: Iterable[Any]) -> Iterator[Any]:
+def _counted(rows: Iterable[object]) -> Iterator[object]:
     """The same rows, limited in number because they are kept in memory. May raise StatementTimeout or
     ProgramLimitExceeded."""
     check = context.current().check
@@ -641,7 +642,7 @@ def _list_of(resolved: Resolved, position: int, column: Column) -> Resolved:
     """A table function as a scalar one that gives the values of one of its columns as a list."""
     overload = resolved.overload
 
-    def values(*arguments: Any) -> list[Value]:
+    def values(*arguments: object) -> list[Value]:
         return [_row(overload, row)[position] for row in _counted(overload.python(*arguments))]
 
     result = array(column.type)

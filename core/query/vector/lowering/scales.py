@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
-from typing import Any
 
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE, ROUNDED_SCALE
@@ -34,7 +33,7 @@ from phantomdb.core.values import NUMERIC, Kind, Type, Value
 NATIVE_SCALE_MAX = 32  # of a product that DuckDB computes: six digits before the point at least
 
 
-def scale_of(expression: Expression, definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
+def scale_of(expression: Expression, definitions: Mapping[int, Expression], parameters: Sequence[object]) -> int | None:
     """The scale of a numeric expression; None if it is unknown."""
 
     def of(part: Expression) -> int | None:
@@ -80,7 +79,7 @@ def scale_of(expression: Expression, definitions: Mapping[int, Expression], para
     return None
 
 
-def native_product(call: Call, definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
+def native_product(call: Call, definitions: Mapping[int, Expression], parameters: Sequence[object]) -> int | None:
     """The scale of a product that DuckDB may compute; None: it may not."""
     if call.operation is not Operation.MULTIPLY or call.type != NUMERIC:
         return None
@@ -93,7 +92,9 @@ def native_product(call: Call, definitions: Mapping[int, Expression], parameters
     return total if total <= NATIVE_SCALE_MAX else None
 
 
-def common_scale(parts: Sequence[Expression], definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int:
+def common_scale(
+    parts: Sequence[Expression], definitions: Mapping[int, Expression], parameters: Sequence[object]
+) -> int:
     """The scale for numerics that get one type. Left to itself, DuckDB would keep their digits before the point and
     round off the others."""
     scales = [scale_of(part, definitions, parameters) for part in parts]
@@ -111,7 +112,7 @@ def rescaled(sql: str, scale: int, own_scale: int | None) -> str:
 
 
 def require_exact(constants: Sequence[Value], others: Iterable[Type]) -> None:
-    """NumericTooWide: DuckDB would round the constants when it converts them and `others` to a common type."""
+    """Raises NumericTooWide if DuckDB would round the constants when it converts them and `others` to a common type."""
     sizes = [
         digits_of(number)
         for value in constants
@@ -133,7 +134,7 @@ def require_exact(constants: Sequence[Value], others: Iterable[Type]) -> None:
         )
 
 
-def _digits(value: Any) -> int | None:
+def _digits(value: object) -> int | None:
     if not isinstance(value, Decimal):
         return None
     exponent = value.as_tuple().exponent
