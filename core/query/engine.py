@@ -26,7 +26,7 @@ from phantomdb.core.tables.rows import TableStore
 
 if TYPE_CHECKING:
     from phantomdb.core.context import ProgramFunctions
-    from phantomdb.core.query.copies.keeper import ColumnCopies
+    from phantomdb.core.query.copies.manager import ColumnCopies
     from phantomdb.core.query.live.hub import ChangeHub
     from phantomdb.core.query.planning.known_fields import FieldsCache
     from phantomdb.core.query.planning.statistics import StatisticsCache
@@ -84,7 +84,7 @@ class QueryEngine:
     def copies(self) -> ColumnCopies:
         """The column copies. They start with the first scan of the vector executor, or at once if there are copies to
         keep valid."""
-        from phantomdb.core.query.copies.keeper import ColumnCopies
+        from phantomdb.core.query.copies.manager import ColumnCopies
 
         return ColumnCopies(self)
 

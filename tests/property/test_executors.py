@@ -26,7 +26,7 @@ import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.copies import keeper, making
+from phantomdb.core.query.copies import making, manager
 from phantomdb.core.values import Interval
 from phantomdb.core.values.json import write_json
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -179,8 +179,8 @@ def ways() -> Iterator[Ways]:
         phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none", retention_s=0) as db,
         pytest.MonkeyPatch.context() as patch,
     ):
-        patch.setattr(keeper, "FEWEST_ROWS", 0)
-        patch.setattr(keeper, "SCANS", 1)
+        patch.setattr(manager, "FEWEST_ROWS", 0)
+        patch.setattr(manager, "SCANS", 1)
         patch.setattr(making, "WAIT_S", 600.0)
         made = Ways(db)
         yield made

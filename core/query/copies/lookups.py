@@ -27,7 +27,7 @@ from phantomdb.core.values import Type
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.query.copies.keeper import ColumnCopies
+    from phantomdb.core.query.copies.manager import ColumnCopies
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rows import RowTransaction
 

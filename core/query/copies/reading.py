@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.own_keys import own_keys
-from phantomdb.core.query.copies import keeper
+from phantomdb.core.query.copies import manager
 from phantomdb.core.query.copies.columns import (
     ColumnKey,
     ColumnReader,
@@ -39,7 +39,7 @@ MOST_BESIDE = 200_000  # rows that are read beside a copy
 class CopyReading:
     """The copies that one statement holds, until its connection is released."""
 
-    def __init__(self, copies: keeper.ColumnCopies, connection: DuckConnection, check: Callable[[], None]) -> None:
+    def __init__(self, copies: manager.ColumnCopies, connection: DuckConnection, check: Callable[[], None]) -> None:
         self._copies, self._connection, self._check = copies, connection, check
         self._held: dict[ColumnCopy, tuple[int, Columns]] = {}  # the timestamp and columns that it sees
         self._missed: set[int] = set()
@@ -80,7 +80,7 @@ class CopyReading:
         if keys is None or table in self._missed or (copy is not None and copy.columns_for(layout, keys) is not None):
             return False
         self._missed.add(table)
-        if core.write_count and own_keys(core, *layout.range(), keeper.FEW_CHANGES) is None:
+        if core.write_count and own_keys(core, *layout.range(), manager.FEW_CHANGES) is None:
             return False  # the committed rows are not what it reads
         making = self._copies.missed(table, keys)
         if making is None or not keys:  # rows are counted much faster than they are copied

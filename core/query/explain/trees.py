@@ -24,7 +24,7 @@ from phantomdb.core.query.planning.statistics import StatisticsCache
 from phantomdb.core.query.rows import parts as row_plan
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.copies.keeper import ColumnCopies
+    from phantomdb.core.query.copies.manager import ColumnCopies
     from phantomdb.core.query.vector.profiles import OperatorProfile, VectorProfile
     from phantomdb.core.query.vector.sources import Way
     from phantomdb.core.tables.rows import TableStore
@@ -163,12 +163,12 @@ class Tree:
     def __init__(
         self,
         catalog: Catalog,
-        statistics: StatisticsCache,
+        figures: StatisticsCache,  # the name is released
         is_verbose: bool,
         copies: ColumnCopies | None = None,
         groups_of: Callable[[Table], str | None] = lambda _: None,
     ) -> None:
-        self.catalog, self.statistics, self.is_verbose, self.copies = catalog, statistics, is_verbose, copies
+        self.catalog, self.statistics, self.is_verbose, self.copies = catalog, figures, is_verbose, copies
         self.groups_of = groups_of  # those that a read of a whole table asks
 
     def node(self, node: plan.Node) -> ExplainedNode:

@@ -25,7 +25,7 @@ from phantomdb.core.indexes.keys import ByteRange
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.query.copies import keeper
+from phantomdb.core.query.copies import manager
 from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
@@ -124,7 +124,7 @@ class TransactionSource:
         )
         if key_range is not None and (table := reading.table()) is not None:
             return table  # a small part is no reason to copy the whole
-        if copies is not None and is_present and (row_count >= keeper.FEWEST_ROWS or self._has_large()):
+        if copies is not None and is_present and (row_count >= manager.FEWEST_ROWS or self._has_large()):
             may_have_copy_now = copies.missed(rows, layout, self._all_sources(node.table))
             if may_have_copy_now and (stored := copies.scan(rows, layout, sources)) is not None:
                 return stored
@@ -140,7 +140,7 @@ class TransactionSource:
             if isinstance(other.node, plan.Scan) and other.node.as_of is None
         ]
         return len(tables) > 1 and any(
-            self.engine.statistics.of(table).row_count >= keeper.LARGE_ROWS for table in tables
+            self.engine.statistics.of(table).row_count >= manager.LARGE_ROWS for table in tables
         )
 
     def _all_sources(self, table: int) -> list[plan.Source]:

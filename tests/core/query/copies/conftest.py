@@ -8,22 +8,22 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.query.copies import keeper, making
+from phantomdb.core.query.copies import making, manager
 
 
 @pytest.fixture
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Queries wait for a copy however busy the machine is, and upkeep happens only when a test asks for it."""
     monkeypatch.setattr(making, "WAIT_S", 600.0)
-    monkeypatch.setattr(keeper, "TICK_S", 3600.0)
+    monkeypatch.setattr(manager, "TICK_S", 3600.0)
 
 
 @pytest.fixture
 def eager(patient: None, monkeypatch: pytest.MonkeyPatch) -> None:
     """Any table gets a copy in a file with its first scan."""
-    monkeypatch.setattr(keeper, "FEWEST_ROWS", 0)
-    monkeypatch.setattr(keeper, "SCANS", 1)
-    monkeypatch.setattr(keeper, "MOST_SCANS", 1)
+    monkeypatch.setattr(manager, "FEWEST_ROWS", 0)
+    monkeypatch.setattr(manager, "SCANS", 1)
+    monkeypatch.setattr(manager, "MOST_SCANS", 1)
     monkeypatch.setattr(making, "SMALL_BYTES", -1)
 
 

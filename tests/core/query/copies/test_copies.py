@@ -14,7 +14,7 @@ from phantomdb.core._ext.rows.arrow.reader import FROM_IDENTITY, ArrowColumn, Ar
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.copies import changes, keeper
+from phantomdb.core.query.copies import changes, manager
 from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.core.values import Kind
 from phantomdb.testing.local_groups import LocalGroups
@@ -74,7 +74,7 @@ def test_wide_columns_are_copied_when_a_query_reads_them(db: phantomdb.Database)
 def test_copies_that_do_not_pay_off_are_made_ever_more_rarely(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(keeper, "MOST_SCANS", 256)
+    monkeypatch.setattr(manager, "MOST_SCANS", 256)
     for number in range(2, 22):
         db.sql("UPDATE t SET a = $1", [number])
         assert ask(db) == [(ROWS, ROWS * number)]
@@ -343,7 +343,7 @@ def test_a_pipeline_reads_fields_from_a_copy_that_follows_updates(db: phantomdb.
 
 
 def test_an_unused_copy_closes_its_feed(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(keeper, "UNUSED_CHANGES", -ROWS // 2)
+    monkeypatch.setattr(manager, "UNUSED_CHANGES", -ROWS // 2)
     db.sql("UPDATE t SET a = 2 WHERE id = 1")
     tend(db)
     assert db.queries.copies.changes._feed is None
@@ -354,7 +354,7 @@ def test_an_unused_copy_closes_its_feed(db: phantomdb.Database, monkeypatch: pyt
 
 @pytest.mark.usefixtures("eager")
 def test_a_copy_of_an_unchanged_table_survives_compaction(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(keeper, "UNUSED_CHANGES", -ROWS)
+    monkeypatch.setattr(manager, "UNUSED_CHANGES", -ROWS)
     with phantomdb.open(tmp_path / "db", durability="none", retention_s=0.0) as db:
         fill(db)
         by_copy(db)
@@ -381,7 +381,7 @@ def test_a_commit_too_large_for_the_feed_renews_the_copy(
 def test_upkeep_applies_many_changes_and_renews_a_worn_copy(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(keeper, "PENDING_CHANGES", 100)
+    monkeypatch.setattr(manager, "PENDING_CHANGES", 100)
     monkeypatch.setattr(changes, "KEPT_CHANGES", 10)
     copy = db.queries.copies.all()[0]
     for rounds in (1, 2):

@@ -17,7 +17,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.maintenance import repair
-from phantomdb.core.query.copies import files, keeper, writes
+from phantomdb.core.query.copies import files, manager, writes
 from phantomdb.core.query.vector import results
 from phantomdb.core.query.vector.connections import DuckConnection
 from tests.support.tables.copied import ROWS, TOTAL, ask, by_copy, files_of, fill, made, ways
@@ -42,7 +42,7 @@ def test_a_stored_copy_is_reused_after_reopening(db: phantomdb.Database, tmp_pat
 @pytest.mark.usefixtures("eager")
 def test_closing_lets_the_upkeep_finish_its_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in (("TICK_S", 0.01), ("PENDING_CHANGES", 0), ("STOP_S", 600.0)):
-        monkeypatch.setattr(keeper, name, value)
+        monkeypatch.setattr(manager, name, value)
     has_begun, update = threading.Event(), writes.update
 
     def slowly(connection: DuckConnection, *arguments: Any) -> int:
@@ -184,9 +184,9 @@ def test_copies_leave_the_last_room_of_a_disk_to_the_rows(
 FULL = """
 import resource, sys
 import phantomdb
-from phantomdb.core.query.copies import keeper, making
+from phantomdb.core.query.copies import manager, making
 from phantomdb.core.query.vector import results
-making.SMALL_BYTES, making.WAIT_S, keeper.SCANS, keeper.MOST_SCANS = -1, 600, 1, 1
+making.SMALL_BYTES, making.WAIT_S, manager.SCANS, manager.MOST_SCANS = -1, 600, 1, 1
 with phantomdb.open(sys.argv[1]) as db:
     def ask():
         assert db.sql("SELECT count(*), sum(a) FROM t").fetchall() == [(20_000, 20_000)]

@@ -17,7 +17,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import PhantomError, RetryableConflict, SnapshotTooOld
 from phantomdb.core.files.loading import load
-from phantomdb.core.query.copies import changes, copy, files, keeper, lookups, making, writes
+from phantomdb.core.query.copies import changes, copy, files, lookups, making, manager, writes
 from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.rows import lookups as row_lookups
 from phantomdb.core.query.vector.connections import DuckConnection
@@ -216,10 +216,10 @@ class History:
 def checked_history(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     """Returns how often each way was taken."""
     for owner, name, value in (
-        (keeper, "FEW_CHANGES", 100),
-        (keeper, "PENDING_CHANGES", 30),
+        (manager, "FEW_CHANGES", 100),
+        (manager, "PENDING_CHANGES", 30),
         (copy, "STEP_KEYS", 25),
-        (keeper, "UNUSED_CHANGES", -70),
+        (manager, "UNUSED_CHANGES", -70),
         (changes, "KEPT_CHANGES", 20),
         (load, "FEW_ROWS", 0),
         (making, "SMALL_BYTES", seed % 2 << 20),
@@ -328,8 +328,8 @@ def test_statistics_of_row_groups_give_no_stale_answer(
 
 def test_queries_beside_writers_see_one_moment(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     """Transfers keep the sum, so a query that mixed two moments would show it."""
-    monkeypatch.setattr(keeper, "FEW_CHANGES", ROWS)
-    monkeypatch.setattr(keeper, "PENDING_CHANGES", 200)
+    monkeypatch.setattr(manager, "FEW_CHANGES", ROWS)
+    monkeypatch.setattr(manager, "PENDING_CHANGES", 200)
     is_over, failures = threading.Event(), list[BaseException]()
 
     def transfer(seed: int) -> None:
