@@ -7,7 +7,7 @@ from contextlib import nullcontext, suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import Owned, Table
+from phantomdb.core.catalog.objects import Owned, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.plans import plan
@@ -18,7 +18,7 @@ from phantomdb.core.tables.temporary import mark
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.work import Change
+    from phantomdb.core.catalog.work import BuildIndex, Change
     from phantomdb.core.tables.rows import RowTransaction
 
 
@@ -223,3 +223,43 @@ class DefiningSession(SessionState):
     def _restarted(self, number: int) -> SequenceObject | None:
         sequence = self.catalog.get(number)
         return sequence if isinstance(sequence, SequenceObject) and sequence.restart_counter else None
+
+    def build(self, builds: Sequence[BuildIndex]) -> None:
+        """Completes indexes whose definition is committed."""
+        for item in builds:
+            self.engine.upkeep.build(item)
+
+    # ---------------------------------------------------------------- temporary objects
+
+    def _keep_temporary(self, catalog: Catalog) -> None:
+        """Keeps the temporary objects of `catalog`, whose transaction has committed."""
+        if self._temporary.are_used and self._temporary.keep(catalog):
+            self.note_scope()  # names may resolve differently now
+
+    def _drop_temporary(self, rows: RowTransaction) -> None:
+        self._drop(rows, [item.id for item in self._temporary.inside(rows.catalog)[1:]])
+
+    def _drop(self, rows: RowTransaction, ids: Sequence[int]) -> None:
+        from phantomdb.core.catalog.kinds.dropping import drop_objects
+
+        if ids:
+            self.define(rows, lambda catalog: drop_objects(catalog, ids, cascade=True), least=Role.READER)
+
+    def _end_temporary(self, rows: RowTransaction) -> None:
+        """Applies the ON COMMIT clauses of temporary tables."""
+        rows = rows.unguarded
+        for number, is_dropped in list(self._temporary.at_commit.items()):
+            if rows.catalog.get(number) is None:  # dropped, or never committed
+                continue
+            if isinstance(rows.catalog.get(number), View):
+                from phantomdb.core.catalog.partitions.definition import drop, emptied
+
+                self.define(
+                    rows,
+                    partial(drop, number=number, cascade=True) if is_dropped else partial(emptied, number=number),
+                    least=Role.READER,
+                )
+            elif is_dropped:
+                self._drop(rows, [number])
+            else:
+                rows.clear(rows.layout(number))

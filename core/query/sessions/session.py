@@ -22,7 +22,6 @@ from weakref import ref
 from phantomdb.core import context as statement_context
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
-from phantomdb.core.catalog.objects import View
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
@@ -831,50 +830,12 @@ class Session(DefiningSession):
         if (running := self.cancellation) is not None:
             running.cancel()
 
-    # ---------------------------------------------------------------- temporary objects
+    # ---------------------------------------------------------------- the end
 
     def discard_temporary(self) -> None:
         """Drops all temporary tables, views, sequences and functions."""
         if self._temporary.are_used:
             self.run(self._drop_temporary, writes=False)  # a transaction that only reads may do it, too
-
-    def _keep_temporary(self, catalog: Catalog) -> None:
-        """Keeps the temporary objects of `catalog`, whose transaction has committed."""
-        if self._temporary.are_used and self._temporary.keep(catalog):
-            self.note_scope()  # names may resolve differently now
-
-    def _drop_temporary(self, rows: RowTransaction) -> None:
-        self._drop(rows, [item.id for item in self._temporary.inside(rows.catalog)[1:]])
-
-    def _drop(self, rows: RowTransaction, ids: Sequence[int]) -> None:
-        from phantomdb.core.catalog.kinds.dropping import drop_objects
-
-        if ids:
-            self.define(rows, lambda catalog: drop_objects(catalog, ids, cascade=True), least=Role.READER)
-
-    def _end_temporary(self, rows: RowTransaction) -> None:
-        """Applies the ON COMMIT clauses of temporary tables."""
-        rows = rows.unguarded
-        for number, is_dropped in list(self._temporary.at_commit.items()):
-            if rows.catalog.get(number) is None:  # dropped, or never committed
-                continue
-            if isinstance(rows.catalog.get(number), View):
-                from phantomdb.core.catalog.partitions.definition import drop, emptied
-
-                self.define(
-                    rows,
-                    partial(drop, number=number, cascade=True) if is_dropped else partial(emptied, number=number),
-                    least=Role.READER,
-                )
-            elif is_dropped:
-                self._drop(rows, [number])
-            else:
-                rows.clear(rows.layout(number))
-
-    def build(self, builds: Sequence[BuildIndex]) -> None:
-        """Completes indexes whose definition is committed."""
-        for item in builds:
-            self.engine.upkeep.build(item)
 
     def close(self) -> None:
         """Rolls back the open transaction, releases advisory locks and drops temporary objects."""
