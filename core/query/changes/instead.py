@@ -12,8 +12,9 @@ from phantomdb.core.tables.row_triggers import Event, triggers_of
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import View
     from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.values import Value
 
-Row = tuple[object, ...]
+Row = tuple["Value", ...]
 
 
 class ViewChange:
@@ -32,7 +33,7 @@ class ViewChange:
         self._after = [trigger for trigger in for_statement if trigger.trigger.is_after]
 
     def run(
-        self, _core: object, rows: RowTransaction, source: Iterable[Row], tail: Row, *_others: object
+        self, _core: object, rows: RowTransaction, source: Iterable[Row], tail: Sequence[object], *_others: object
     ) -> int | list[Row]:
         """Returns the number of rows for which no trigger has returned NULL, or the rows of RETURNING for these. The
         arguments are those of RowChange.run()."""
@@ -48,14 +49,14 @@ class ViewChange:
             trigger.fire_once(rows.routines, self._event)
         return count if self._returning is None else returned
 
-    def _fired(self, rows: RowTransaction, values: Row) -> Sequence[object] | None:
+    def _fired(self, rows: RowTransaction, values: Row) -> Sequence[Value] | None:
         """The row that RETURNING sees: what the last trigger returns, or the deleted row."""
         given = len(self._positions)
         old = None if self._event == "INSERT" else values[given : given + self._width]
         assigned = list(old or [None] * self._width)
         for position, value in zip(self._positions, values, strict=False):
             assigned[position] = value
-        new: Sequence[object] | None = None if self._event == "DELETE" else assigned
+        new: Sequence[Value] | None = None if self._event == "DELETE" else assigned
         for trigger in self._instead:
             if (returned := trigger.fire(rows.routines, new, old)) is None:
                 return None
