@@ -18,12 +18,14 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import InvalidDatetime, InvalidTextRepresentation
 from phantomdb.core.filesystems import MemoryFileSystem
 
 Request = tuple[str, Any, Any]  # language, text or filter, parameters or options
 DAYS = [datetime.date(2024, 2, 29), datetime.date(1999, 12, 31), datetime.date(2000, 1, 1)]
 TEXTS = ["", "a", "ab", "abc", "A", "a%", "it's", "ü", "7", "2024-02-29", "x" * 70, "null"]
 NUMBERS = [0, 1, 2, 3, 7, -1, 30, 1 << 31, 1 << 40, 1 << 64]
+QUOTED = re.compile(r"(?:E|date )?'(?:[^']|'')*'")
 SHAPES = 40  # of a seed
 SETUP = """
 CREATE TABLE t (id integer PRIMARY KEY, a integer, b bigint, n numeric(10, 2), r double precision, s text, v varchar(5),
@@ -270,6 +272,29 @@ def answer(db: phantomdb.Database, request: Request) -> str:
             txn.rollback()
 
 
+def with_invalid_texts_as_parameters(db: phantomdb.Database, text: str) -> Request:
+    """The statement with parameters in place of its quoted constants, if one of these is no value of its type.
+
+    That is the one difference that the manual allows: such a constant fails a new statement at once, but a statement
+    that has run with other constants treats it as a parameter, which fails only when a row is compared with it.
+    """
+    values: list[str] = []
+
+    def as_parameter(quoted: re.Match[str]) -> str:
+        if quoted[0].startswith("date"):
+            return quoted[0]
+        values.append(db.sql(f"SELECT {quoted[0]}").scalar())
+        return f"${len(values)}"
+
+    try:
+        db.sql(f"EXPLAIN {text}")
+    except (InvalidTextRepresentation, InvalidDatetime):
+        text = QUOTED.sub(as_parameter, text)
+    except PhantomError:
+        pass
+    return "sql", text, values
+
+
 def compare(seed: int, count: int, each: int) -> None:
     """Asks `count` requests of one database, and one of `each` of another as well, which is opened for it."""
     requests = Requests(seed)
@@ -281,6 +306,8 @@ def compare(seed: int, count: int, each: int) -> None:
             if number % each == 0:
                 with phantomdb.open("/db", file_system=files, durability="none") as fresh:
                     expected = answer(fresh, request)
+                    if expected == "refused" != found and request[0] == "sql" and not request[2]:
+                        expected = answer(fresh, with_invalid_texts_as_parameters(fresh, request[1]))
                 assert found == expected, f"request {number} of seed {seed}: {request}"
 
 
@@ -295,6 +322,18 @@ def test_a_column_has_the_type_that_the_present_parameter_gives_it(text: str) ->
     files = prepared()
     for earlier, value in [(1 << 40, 7), (7, 1 << 40), (7, None)]:
         assert last_answer(earlier, earlier, value) == last_answer(value)
+
+
+def test_an_invalid_constant_of_a_repeated_statement_is_treated_as_a_parameter() -> None:
+    text = "SELECT id FROM t WHERE id = {} AND day NOT IN ({})"
+    with phantomdb.open("/db", file_system=prepared(), durability="none") as db:
+        assert answer(db, ("sql", text.format(99, "'x'"), [])) == "refused"
+        assert with_invalid_texts_as_parameters(db, text.format(99, "'x'")) == ("sql", text.format(99, "$1"), ["x"])
+        db.sql("UPDATE t SET day = '2000-01-01' WHERE id = 1")
+        for day in DAYS:
+            db.sql(text.format(day.day, f"'{day}'"))
+        assert answer(db, ("sql", text.format(99, "'x'"), [])) == answer(db, ("sql", text.format(99, "$1"), ["x"]))
+        assert answer(db, ("sql", text.format(1, "'x'"), [])) == "refused"
 
 
 @pytest.mark.parametrize("seed", range(2))
