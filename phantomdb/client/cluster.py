@@ -55,6 +55,8 @@ def compared(url: str) -> dict[int, str | None]:
     parts = split_url(text)
 
     def digest(node: dict[str, Any]) -> str | None:
+        if node["address"] is None:  # nobody has heard from it
+            return None
         try:
             return str(ask_once(nodes_at(with_address(parts, node["address"])), "digest", position, is_patient=True))
         except (ConnectionLost, NotLeader):
@@ -83,5 +85,5 @@ def compared_groups(url: str) -> dict[int, dict[int, str | None]]:
                 found[group][node["node"]] = digest
 
     with ThreadPoolExecutor(len(status["nodes"])) as pool:
-        list(pool.map(add_digests, status["nodes"]))
+        list(pool.map(add_digests, [node for node in status["nodes"] if node["address"] is not None]))
     return found
