@@ -19,6 +19,8 @@ SUFFIXES = {".py", ".pyx", ".pxd", ".pyi", ".md"}
 LINE_COLUMNS_MAX = 120
 FILE_LINES_MAX = 900
 FOLDER_MODULES_MAX = 35
+ANY_MAX = 2000  # uses of typing.Any in the product; lower it when they fall, and never raise it
+PRODUCT_FOLDERS = {"core", "frontends", "cluster", "phantomdb"}
 SKIPPED_FOLDERS = {"build", "dist", "__pycache__", "node_modules"}
 
 Problem = tuple[int, str]  # line, what is wrong
@@ -330,10 +332,20 @@ def test_the_modules_of_a_folder_fit_on_a_screen() -> None:
         for path in project_files()
         if path.suffix in {".py", ".pyx"} and path.stem != "__init__"
     )
-    product = {
-        folder: count
-        for folder, count in counts.items()
-        if folder.parts[:1] in {("core",), ("frontends",), ("cluster",), ("phantomdb",)}
-    }
+    product = {folder: count for folder, count in counts.items() if PRODUCT_FOLDERS.intersection(folder.parts[:1])}
     assert product
     assert not {str(folder): count for folder, count in product.items() if count > FOLDER_MODULES_MAX}
+
+
+def uses_of_any(source: str) -> int:
+    """Imports, comments and strings do not count."""
+    nodes = ast.walk(ast.parse(source))
+    return sum("Any" in (getattr(node, "id", None), getattr(node, "attr", None)) for node in nodes)
+
+
+def test_the_uses_of_any_only_fall() -> None:
+    assert uses_of_any("from typing import Any\ndef f(a: dict[str, Any]) -> typing.Any: 'Any'") == 2
+    paths = [path for path in project_files() if is_python(path) and path.relative_to(ROOT).parts[0] in PRODUCT_FOLDERS]
+    count = sum(uses_of_any(path.read_text("utf-8")) for path in paths)
+    assert count <= ANY_MAX, "write the type that is known, or `object` if any value is allowed"
+    assert count > ANY_MAX - 25, f"lower ANY_MAX to {count}"
