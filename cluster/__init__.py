@@ -1,5 +1,4 @@
-"""Cluster: replicas of one store that agree by Raft.
+"""Replicas of one store that agree by Raft, and the groups and transactions of a sharded cluster.
 
-`log` defines the log interface that consensus needs, `members` the membership of a group. The package imports
-`phantomdb.core`, never a frontend.
-"""
+Begin with raft.py for consensus, node.py for the loop that drives it, groups/ for the placement of shards, and
+transactions/ for two-phase commit. The package imports `phantomdb.core`, never a frontend."""

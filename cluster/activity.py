@@ -22,7 +22,7 @@ from phantomdb.core.activity.messages import Report
 from phantomdb.core.errors import PhantomError
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.locks.granting import Granting
+    from phantomdb.cluster.locks.granting import LockServer
     from phantomdb.cluster.transactions.service import Transactions
     from phantomdb.core.query.engine import QueryEngine
 
@@ -32,22 +32,26 @@ TARGETS_MAX = 1 << 32  # each node counts the targets of its locks by itself
 
 
 class NodeReport(Struct):
-    """`owners`: for LockReport.owner, the node and its number. `pids`: by this node's numbers."""
+    """One node's answer. `owners` maps LockReport.owner to the owner's node and its number on that node. `pids` maps
+    this node's owner numbers to sessions."""
 
     report: Report
     owners: dict[int, tuple[int, int]] = {}
     pids: dict[int, int] = {}
 
 
-REPORT = Method("activity.report", bool, NodeReport, timeout_s=5.0, is_repeatable=True)  # (of statements?)
-SIGNAL = Method("activity.signal", tuple[int, bool], bool)  # (pid, does it end it?)
+REPORT = Method(
+    "activity.report", bool, NodeReport, timeout_s=5.0, is_repeatable=True
+)  # the request: whether statements are wanted
+SIGNAL = Method("activity.signal", tuple[int, bool], bool)  # the request: a pid, and whether to end its session
 RESET = Method("activity.reset", bool, bool, is_repeatable=True)
 
 
 class ClusterActivity:
-    """Any thread but the node's loop may call its methods."""
+    """Collects reports from all nodes, and passes signals on to them. Any thread but the node's loop may call the
+    methods."""
 
-    def __init__(self, transactions: Transactions, granting: Granting, engine: Callable[[], QueryEngine]) -> None:
+    def __init__(self, transactions: Transactions, granting: LockServer, engine: Callable[[], QueryEngine]) -> None:
         self._transactions, self._granting, self._engine = transactions, granting, engine
         transactions.serve_blocking(REPORT, self._own_report)
         transactions.serve_blocking(SIGNAL, lambda _node, asked: reports.signal(engine(), asked[0], ends=asked[1]))
@@ -80,11 +84,11 @@ class ClusterActivity:
         self._transactions.wait(self._ask_all(RESET, True))
 
     async def _ask_all(self, method: Method[Q, A], request: Q) -> dict[int, A | None]:
-        """None: that node has not answered."""
+        """Send the request to every node. Return the answers by node, with None for a node that has not answered."""
         agent = self._transactions.agent
         asked = {
             node: agent.requests.ask(node, method, request)
-            for node in sorted({agent.host.number, *agent.host.nodes(ROOT), *agent.requests.there})
+            for node in sorted({agent.host.number, *agent.host.nodes(ROOT), *agent.requests.connected})
         }
         answers: dict[int, A | None] = dict.fromkeys(asked)
         for node, answer in asked.items():

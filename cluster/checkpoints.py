@@ -75,10 +75,11 @@ class CheckpointSource(Protocol):
     """A replica's own checkpoints."""
 
     def checkpoint(self) -> Checkpoint | None:
-        """A recent checkpoint, created if there is none. None: not available yet."""
+        """Return a recent checkpoint, and create one if there is none. Return None while it is being made."""
 
     def read(self, key: str, file: int, offset: int, size: int) -> bytes | None:
-        """None: the checkpoint no longer exists. Each call extends its lifetime."""
+        """Return a piece of a file, or None if the checkpoint has expired. Each call extends the checkpoint's
+        lifetime."""
 
 
 class CheckpointTarget(Protocol):
@@ -92,6 +93,7 @@ class CheckpointTarget(Protocol):
 
 
 def answer(request: Request, source: CheckpointSource) -> Description | Piece | None:
+    """Return the sender's reply to a request, or None if its checkpoint is not ready yet."""
     if not request.key:
         checkpoint = source.checkpoint()
         return Description(request.to, request.sender, checkpoint) if checkpoint else None
@@ -100,30 +102,32 @@ def answer(request: Request, source: CheckpointSource) -> Description | Piece | 
 
 
 class Fetch:
-    """The receiver's side: requests pieces in order, PIECES_ASKED ahead, and writes them in order. `source` is the
-    replica that said "behind"; when another replica says it, a new Fetch takes over."""
+    """The receiver's side of a transfer: requests pieces in order, PIECES_ASKED ahead, and writes them in order.
+
+    `source` is the replica that sent Behind. When another replica sends that message, a new Fetch takes over."""
 
     def __init__(
         self, replica: int, source: int, target: CheckpointTarget, retry_s: float = 1.0, piece_bytes: int = PIECE_BYTES
     ) -> None:
         self.replica, self.source = replica, source
         self.target = target
-        self.retry_s = self._retry_s_min = retry_s  # it grows on a slow link, which retries would only fill
+        self.retry_s = self._retry_s_min = retry_s  # grows on a slow link, which retries would only congest
         self.piece_bytes = piece_bytes
         self.checkpoint: Checkpoint | None = None
         self.is_done = False
-        self._there: list[int] = []  # bytes received of each file
+        self._received: list[int] = []  # bytes received of each file
         self._file = 0  # the first incomplete file
         self._plan: Iterator[Request] = iter(())  # the requests to send next
         self._waiting = 0  # requests without an answer
         self._moved = float("-inf")  # time of the last progress or retry
-        self._arrived = 0.0  # when the last piece did
+        self._arrived = 0.0  # when the last piece arrived
 
     @property
     def progress(self) -> tuple[int, int] | None:
-        """The bytes that have arrived, and all. Any thread may ask."""
+        """The bytes that have arrived, and the checkpoint's size; None until that is known. Any thread may read
+        this."""
         checkpoint = self.checkpoint
-        return None if checkpoint is None else (sum(self._there), sum(file.size for file in checkpoint.files))
+        return None if checkpoint is None else (sum(self._received), sum(file.size for file in checkpoint.files))
 
     def tick(self, now: float) -> list[Request]:
         """Repeat the requests that have timed out."""
@@ -137,25 +141,26 @@ class Fetch:
         return self._ask()
 
     def step(self, message: Description | Piece, now: float) -> list[Request]:
+        """Handle a reply of the sender, and return the requests to send next."""
         if self.is_done or message.sender != self.source or message.to != self.replica:
             return []
         if isinstance(message, Description):
             if self.checkpoint is not None:
                 return []
             self.checkpoint = message.checkpoint
-            self._there = self.target.begin(message.checkpoint)
+            self._received = self.target.begin(message.checkpoint)
             self._file = 0
             self._pass_complete()
         elif self.checkpoint is None or message.key != self.checkpoint.key:
             return []
         elif message.data is None:
             self.checkpoint = None  # restart with the sender's current checkpoint
-        elif (message.file, message.offset) < (self._file, self._there[self._file]):
-            self._note_arrival(now)  # asked for twice; the next one may be behind it
+        elif (message.file, message.offset) < (self._file, self._received[self._file]):
+            self._note_arrival(now)  # a duplicate; the missing piece may follow it on the link
             return []
         elif self._is_next(message):
             self.target.write(message.file, message.data)
-            self._there[message.file] += len(message.data)
+            self._received[message.file] += len(message.data)
             self._waiting -= 1
             self._note_arrival(now)
             self._pass_complete()
@@ -170,18 +175,17 @@ class Fetch:
         self._moved = self._arrived = now
 
     def _is_next(self, piece: Piece) -> bool:
-        """Whether this is the first missing piece, and undamaged."""
+        """Return whether this is the first missing piece, and is undamaged."""
         assert self.checkpoint is not None and piece.data is not None
-        there = self._there[self._file]
-        size = min(self.piece_bytes, self.checkpoint.files[self._file].size - there)
-        return (piece.file, piece.offset, len(piece.data)) == (self._file, there, size) and crc32(
-            piece.data
-        ) == piece.checksum
+        received = self._received[self._file]
+        size = min(self.piece_bytes, self.checkpoint.files[self._file].size - received)
+        is_expected = (piece.file, piece.offset, len(piece.data)) == (self._file, received, size)
+        return is_expected and crc32(piece.data) == piece.checksum
 
     def _pass_complete(self) -> None:
         assert self.checkpoint is not None
         files = self.checkpoint.files
-        while self._file < len(files) and self._there[self._file] >= files[self._file].size:
+        while self._file < len(files) and self._received[self._file] >= files[self._file].size:
             self._file += 1
         self.is_done = self._file == len(files)
 
@@ -189,8 +193,8 @@ class Fetch:
         if self.checkpoint is None:
             yield Request(self.replica, self.source)
             return
-        for number in range(self._file, len(self._there)):
-            for offset in range(self._there[number], self.checkpoint.files[number].size, self.piece_bytes):
+        for number in range(self._file, len(self._received)):
+            for offset in range(self._received[number], self.checkpoint.files[number].size, self.piece_bytes):
                 yield Request(self.replica, self.source, self.checkpoint.key, number, offset, self.piece_bytes)
 
     def _ask(self) -> list[Request]:

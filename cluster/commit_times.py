@@ -18,7 +18,8 @@ class CommitTimes:
         self._since = 0.0
 
     def note(self, last: int, committed: int) -> None:
-        """Called after each turn while this node leads, with its newest entry and its newest committed entry."""
+        """Begin or end the timing of a commit. The leader calls this after each turn, with its newest entry and its
+        newest committed entry."""
         if self._watched:
             if committed >= self._watched:
                 self._take(time.monotonic() - self._since)
@@ -27,7 +28,7 @@ class CommitTimes:
             self._watched, self._since = last, time.monotonic()
 
     def forget(self) -> None:
-        """Called when the node does not lead: the fate of the timed entry is unknown."""
+        """Stop timing. Called when the node does not lead, since the fate of the timed entry is then unknown."""
         self._watched = 0
 
     def _take(self, duration_s: float) -> None:

@@ -19,9 +19,9 @@ def endpoint(ip: str, port: str) -> str:
     return f"tcp://[{ip}]:{port}" if ":" in ip else f"tcp://{ip}:{port}"
 
 
-class News:
-    """The descriptors of the connections' monitors: one is readable when its connection has begun or ended. The node
-    waits with `poller`, which has them all."""
+class ConnectionEvents:
+    """The file descriptors of the connections' monitors. A descriptor is readable when its connection has been made or
+    lost. The node waits with `poller`, which includes them all."""
 
     def __init__(self) -> None:
         self.poller = zmq.Poller()
@@ -43,10 +43,12 @@ class News:
 
 
 class Connection:
-    """`new_socket` makes a DEALER with the options that this connection needs. `news` has an event from when the
-    connection begins or ends until tend() has seen that."""
+    """A connection that dials again until it is up.
 
-    def __init__(self, new_socket: Callable[[], zmq.Socket[bytes]], port: str, news: News) -> None:
+    `new_socket` makes a DEALER with the options that this connection needs. `news` is readable from the time when the
+    connection is made or lost until tend() has seen that."""
+
+    def __init__(self, new_socket: Callable[[], zmq.Socket[bytes]], port: str, news: ConnectionEvents) -> None:
         self._new_socket, self._port, self._news = new_socket, port, news
         self._sockets: tuple[zmq.Socket[bytes], zmq.Socket[bytes]] | None = None  # the DEALER and its monitor
         self._ip = ""
@@ -55,8 +57,8 @@ class Connection:
         self.is_up = False
 
     def tend(self, ips: tuple[str, ...], keys: tuple[Keys, ...], now: float) -> bool:
-        """Connect, or try another way if that has failed. Return whether the connection was up without interruption
-        since the last call."""
+        """Connect, or try the next address or key pair if the last attempt has failed. Return whether the connection
+        was up without interruption since the last call."""
         was_up, has_broken = self.is_up, False
         while self._sockets and self._sockets[1].poll(0):
             self.is_up = recv_monitor_message(self._sockets[1])["event"] != zmq.EVENT_DISCONNECTED
@@ -95,7 +97,7 @@ class Connection:
         socket.connect(endpoint(ip, self._port))
 
     def send(self, frame: bytes) -> bool:
-        """False: the frame was dropped, because there is no connection or its queue is full."""
+        """Queue a frame. Return False if it was dropped, because there is no connection or the queue is full."""
         if self._sockets is None:
             return False
         try:
@@ -105,7 +107,7 @@ class Connection:
         return True
 
     def last_answer(self) -> bytes | None:
-        """The last frame that has come back since the previous call."""
+        """Return the last frame that has come back since the previous call, and discard earlier ones."""
         answer = None
         while self._sockets and self._sockets[0].poll(0):
             answer = self._sockets[0].recv()

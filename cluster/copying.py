@@ -25,9 +25,11 @@ TICK_S = 0.2
 IDLE_S = 2.0  # after which the thread ends
 
 
-class Copying:
-    """This thread calls `send` and `arrived`. After `arrived` nothing is fetched until `resume`. `bytes_per_second`
-    limits sending; 0 means no limit."""
+class CheckpointTransfer:
+    """Serves one replica's checkpoints to others, and fetches one for it.
+
+    The transfer's thread calls `send` and `arrived`. After `arrived` nothing is fetched until resume().
+    `bytes_per_second` limits sending; 0 means no limit."""
 
     def __init__(
         self,
@@ -44,7 +46,7 @@ class Copying:
         self._bytes_per_second = bytes_per_second
         self._messages: SimpleQueue[CheckpointMessage | None] = SimpleQueue()
         self._fetch: Fetch | None = None
-        self._mutex = threading.Lock()  # guards the next two
+        self._mutex = threading.Lock()  # guards `_thread` and `_is_stopped`
         self._thread: threading.Thread | None = None
         self._is_stopped = False
 
@@ -58,14 +60,14 @@ class Copying:
         self._start()
 
     def fetch_from(self, leader: int) -> None:
-        """Called when this leader says that the node is behind."""
+        """Begin to fetch a checkpoint from a leader that has said that this replica is behind."""
         fetch = self._fetch
         if fetch is None or (fetch.source != leader and not fetch.is_done):
             self._fetch = Fetch(self.replica, leader, self.target)
             self._start()
 
     def resume(self) -> None:
-        """Called when the received checkpoint has been installed or is no longer needed."""
+        """Allow the next fetch. Called when the received checkpoint has been installed or is no longer needed."""
         self._fetch = None
 
     def stop(self) -> None:
@@ -82,6 +84,7 @@ class Copying:
                 self._thread.start()
 
     def _retires(self) -> bool:
+        """Let the thread end if it has nothing to do, and return whether it should end."""
         with self._mutex:
             if self._fetch is None and self._messages.empty():
                 self._thread = None

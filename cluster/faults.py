@@ -15,7 +15,7 @@ from phantomdb.core.errors import CorruptionError, StorageError, WritesStopped
 # `copying`: its replica of the root is far behind, and is being replaced or filled again.
 Fault = Literal["stopping", "disk_full", "disk_fails", "differs", "clock", "copying"]
 FAULTS: tuple[Fault, ...] = get_args(Fault)
-PASSING: tuple[Fault, ...] = "stopping", "copying"  # the map keeps the share of such a node
+PASSING: tuple[Fault, ...] = "stopping", "copying"  # temporary: the map keeps the node's replicas where they are
 OF_DISKS: tuple[Fault, ...] = "disk_full", "disk_fails"
 REASONS: dict[Fault, str] = {
     "stopping": "it is stopping",
@@ -29,9 +29,10 @@ STORE_ERRORS = StorageError, WritesStopped, CorruptionError  # of one replica's 
 
 
 def failures_survived(sound: Collection[int], voter_sets: Iterable[Sequence[int]], faults: Mapping[int, Fault]) -> int:
-    """How many more voters may fail before commits wait; negative if they wait already. `sound` are the replicas that
-    take commits. One with a bad disk may stop at the next commit, so it does not count as a spare. While the voters
-    change, each of the `voter_sets` needs a majority; empty ones are passed over."""
+    """Return how many more voters may fail before commits stop; a negative number if they have stopped already.
+
+    `sound` are the replicas that take commits. A replica with a bad disk may stop at the next commit, so it does not
+    count as a spare. While the voters change, each of the `voter_sets` needs a majority; empty sets are ignored."""
 
     def spares(voters: Sequence[int]) -> int:
         nodes = [node_of(replica) for replica in voters if replica in sound]

@@ -1,4 +1,4 @@
-"""What nodes send each other for spread tables, from format 2 on. The root's messages (messages.py) travel bare."""
+"""What nodes send each other for sharded tables, from format 2 on. The root's messages (messages.py) travel bare."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from phantomdb.cluster.checkpoints import CheckpointMessage
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import AnyMessage, Number
 
-TREES = 32  # over which the keys of spread tables are hashed; also the most groups
-GroupNumber = Annotated[int, Meta(ge=0, lt=TREES)]
+HASH_SLOT_COUNT = 32  # over which the keys of sharded tables are hashed; also the most groups
+GroupNumber = Annotated[int, Meta(ge=0, lt=HASH_SLOT_COUNT)]
 
 
 class GroupMessage(Struct, frozen=True, array_like=True):
@@ -25,7 +25,7 @@ class GroupCheckpointMessage(Struct, frozen=True, array_like=True):
 
 
 class Request(NamedTuple):
-    """A frame of the node's Service (node.py): requests and answers, which the transport does not read."""
+    """A frame of the node's Service (node.py), with requests and answers. The transport does not decode it."""
 
     sender: int
     body: memoryview
@@ -42,19 +42,22 @@ class ReplicaReport(Struct, frozen=True, array_like=True):
     requests: Number = 0  # served since the node started
     requests_per_s: float = 0.0
     differs: bool = False  # only from the leader: the replicas' data differs, and none has a majority
-    members: Members | None = None  # only from the leader: the committed ones
+    members: Members | None = None  # only from the leader: the committed members
     current: tuple[Number, ...] = ()  # only from the leader: the replicas that take its new entries, itself included
     copying: tuple[Number, Number] | None = None  # bytes of a checkpoint: those that have arrived, and all
-    split: tuple[Number, Annotated[int, Meta(ge=1, lt=TREES)]] | None = None  # the last: its entry, the trees kept
-    is_split_held_up: bool = False  # only from the leader: transactions have long kept it from splitting
-    is_hand_over_held_up: bool = False  # or from letting another node lead
+    split: tuple[Number, Annotated[int, Meta(ge=1, lt=HASH_SLOT_COUNT)]] | None = (
+        None  # the last split: its entry, and how many hash slots the group kept
+    )
+    is_split_held_up: bool = False  # only from the leader: open transactions have long delayed a split
+    is_hand_over_held_up: bool = False  # the same for a change of leader
 
 
 class Report(Struct, frozen=True, array_like=True):
-    """What a node holds and leads. It tells all others every few seconds, and at once when it begins to lead."""
+    """The replicas that a node holds and leads. Each node sends its report to all others every few seconds, and at once
+    when it begins to lead a group."""
 
     sender: Number
     map_version: Number
-    replicas: Annotated[tuple[ReplicaReport, ...], Meta(max_length=TREES)]
+    replicas: Annotated[tuple[ReplicaReport, ...], Meta(max_length=HASH_SLOT_COUNT)]
     root_bytes: Number = 0
-    problem: str = ""  # why it cannot make or remove a replica
+    problem: str = ""  # why the node cannot make or remove a replica

@@ -38,12 +38,14 @@ class Location(Struct, frozen=True):
 
 
 class Identity(Struct):
+    """The content of the file NODE."""
+
     cluster: str  # 16 bytes as hex, known only to its nodes
     replica: int
     owner: str
     locations: dict[int, Location] = field(default_factory=dict, name="places")
     keys: tuple[str, str] | None = None  # public and secret key between nodes; None: all on one machine
-    renewed: KeySet | None = None  # all of them, once a renewal has begun; `keys` is then the pair in use
+    renewed: KeySet | None = None  # all key pairs, once a renewal has begun; `keys` is then the pair in use
     differs: bool = False  # its data is not the others', and must be replaced before it serves again
 
     @property
@@ -54,8 +56,9 @@ class Identity(Struct):
 
     @property
     def passwords(self) -> tuple[str, ...]:
-        """By which nodes know each other at the node port; this one sends the first. It is the cluster's name until
-        the keys are renewed, and changes with them from then on."""
+        """The passwords by which nodes recognize each other at the node port; this node sends the first.
+
+        The password is the cluster's name until the keys are renewed, and changes with the keys from then on."""
         keys = self.renewed
         return (
             (self.cluster,)
@@ -72,7 +75,7 @@ class Identity(Struct):
         return {location.replica: location.zone for location in list(self.locations.values()) if location.zone}
 
     def accepts(self, password: object) -> bool:
-        return any(hmac.compare_digest(str(password).encode(), known.encode()) for known in self.passwords)
+        return any(hmac.compare_digest(str(password).encode(), stored.encode()) for stored in self.passwords)
 
     def with_keys(self, keys: KeySet) -> Identity:
         public, secret = keys.all[0]
@@ -82,23 +85,22 @@ class Identity(Struct):
         """Merge the locations that another node has packed; return whether anything changed."""
         before = dict(self.locations)
         for location in msgspec.msgpack.decode(data, type=list[Location]):
-            known = self.locations.get(location.replica)
+            stored = self.locations.get(location.replica)
             # A node of an older release passes a location on without the fields that it does not know.
-            if location.replica != self.replica and (
-                known is None
-                or (known.version, known.zone, known.flight) < (location.version, location.zone, location.flight)
-            ):
+            recency = location.version, location.zone, location.flight
+            is_newer = stored is None or (stored.version, stored.zone, stored.flight) < recency
+            if is_newer and location.replica != self.replica:
                 self.locations[location.replica] = location
         return self.locations != before
 
     def move(self, peer: str, client: str, http: str, zone: str | None = None, flight: str = "") -> Location:
-        """Set this node's own addresses. With None its zone stays."""
-        known = self.locations.get(self.replica)
-        version = 1 if known is None else known.version
+        """Set this node's own addresses, and return its location. With `zone` None, the zone stays as it was."""
+        stored = self.locations.get(self.replica)
+        version = 1 if stored is None else stored.version
         if zone is None:
-            zone = "" if known is None else known.zone
+            zone = "" if stored is None else stored.zone
         own = Location(self.replica, self.owner, peer, client, http, version, members.FORMAT, zone, flight)
-        if known not in (None, own):
+        if stored not in (None, own):
             own = msgspec.structs.replace(own, version=version + 1)
         self.locations[self.replica] = own
         return own
@@ -124,7 +126,9 @@ def packed(locations: Iterable[Location]) -> bytes:
 
 
 def read(directory: str) -> Identity | None:
-    """None: this is not a node's folder. Raises CorruptionError, or InvalidArgument if the node has left its
+    """Return the identity in a folder, or None if the folder is not a node's.
+
+    Raises CorruptionError if the file is damaged, and InvalidArgument if the database was opened without its
     cluster."""
     path = os.path.join(directory, NODE)
     try:

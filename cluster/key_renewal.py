@@ -1,8 +1,8 @@
 """Renews the keys between nodes while they run; keys.py has the stages.
 
-Whoever leads carries a renewal on: it sends its keys to each member until that one reports the same, and begins the
-next stage when all have. A node stores keys before it uses or reports them. So any node may die at any point, and one
-that is down only delays the renewal until it is back or removed.
+The current leader drives a renewal: it sends its keys to each member until the member reports the same keys, and begins
+the next stage when all members have. A node stores keys before it uses or reports them. So any node may die at any
+point, and one that is down only delays the renewal until it is back or removed.
 """
 
 from __future__ import annotations
@@ -25,7 +25,8 @@ class Progress(NamedTuple):
 
 
 class KeyRenewal:
-    """For the node's loop alone. `adopt` stores keys durably and puts them to use, or raises OSError."""
+    """One node's part in renewals. Only for the node's loop. `adopt` stores keys durably and puts them to use, or
+    raises OSError."""
 
     def __init__(
         self, raft: Raft, keys: KeySet, adopt: Callable[[KeySet], None], send: Callable[[KeyMessage], None]
@@ -35,15 +36,16 @@ class KeyRenewal:
         self._due = float("-inf")
 
     def renew(self, generation: int) -> Progress:
-        """On the leader: see to it that the keys reach this generation. With 0 that is the one under way, or else the
-        next. Raises OSError."""
+        """Begin a renewal unless the keys have reached this generation, and return its progress. Only on the leader.
+
+        Generation 0 means the renewal under way, or else a new one. Raises OSError if the new keys cannot be stored."""
         if self.keys.stage is Stage.DONE and not 0 < generation <= self.keys.generation:
             self._take(self.keys.next())
         waiting_for = self._waiting_for()
         return Progress(self.keys.generation, self.keys.stage is Stage.DONE and not waiting_for, waiting_for)
 
     def _waiting_for(self) -> list[int]:
-        """On the leader: the members that have not reached its stage."""
+        """Return the members that have not reached this leader's stage."""
         return [
             replica
             for replica in self._raft.members.all

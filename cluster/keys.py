@@ -54,18 +54,19 @@ class KeySet(Struct, frozen=True):
 
     @property
     def all(self) -> tuple[Keys, ...]:
-        """The one to listen with comes first."""
+        """The key pairs in use. The pair to listen with comes first."""
         if self.previous is None:
             return (self.newest,)
         return (self.previous, self.newest) if self.stage is Stage.OFFERED else (self.newest, self.previous)
 
     @property
     def rank(self) -> tuple[int, Stage, bytes]:
-        """The higher one replaces the lower. The key decides when two leaders have each offered their own."""
+        """The order of key sets: a higher one replaces a lower. The public key breaks the tie when two leaders have
+        each offered new keys."""
         return self.generation, self.stage, self.newest.public
 
     def next(self) -> KeySet:
-        """The next stage; after the last one, an offer of new keys."""
+        """Return the next stage; after the last stage, an offer of new keys."""
         if self.stage is Stage.DONE:
             return KeySet(Keys(*zmq.curve_keypair()), self.generation + 1, Stage.OFFERED, self.newest)
         if self.stage is Stage.OFFERED:

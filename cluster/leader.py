@@ -21,7 +21,8 @@ class ChangeRefused(Exception):
 
 
 class Leader:
-    """Raises LogFull when there is no room for its first entry: a replica with a full disk cannot lead."""
+    """A replica's state as leader. Raises LogFull if there is no room for its first entry: a replica with a full disk
+    cannot lead."""
 
     def __init__(self, raft: RaftState, now: float) -> None:
         self.raft = raft
@@ -31,7 +32,7 @@ class Leader:
         self.rounds = Rounds(settings.election_min_s * LEASE_SHARE if settings.lease_reads else 0)
         self.next_round = now
         self.is_quiet = False
-        self._used = now  # when it last had an entry, a read or a lost follower
+        self._used = now  # when the leader last had an entry, a read or a lost follower
         self.peers: dict[int, Peer] = {}
         self.safe = 0  # the last entry on this replica's own disk
         self.syncing: deque[tuple[int, int]] = deque()  # (last entry, `written` with it)
@@ -49,6 +50,7 @@ class Leader:
     # ---- the log ---------------------------------------------------------------------------------
 
     def _mark(self, members: Members, now: float) -> int:
+        """Append a mark with these members, and return its index."""
         before, index = self.log.lead(self.raft.term, members)
         self.term_index.newest.last = before
         self.term_index.add(Section(index, self.raft.term, members, index))
@@ -74,6 +76,7 @@ class Leader:
         return self.log.written - self.committed_written
 
     def _commit(self) -> None:
+        """Advance the commit index to the newest entry that a majority has on disk."""
         synced = self.log.synced
         while self.syncing and self.syncing[0][1] <= synced:
             self.safe = self.syncing.popleft()[0]
@@ -89,7 +92,7 @@ class Leader:
         return self.safe if replica == self.raft.replica else self.peers[replica].match
 
     def progressed(self, now: float) -> float:
-        """When a majority last came closer to having all entries."""
+        """Return when a majority last came closer to having all entries."""
         peers, last = self.peers, self.term_index.newest.last
         return self.raft.members.agreed(
             lambda replica: peers[replica].progressed if replica in peers and peers[replica].match < last else now
@@ -98,7 +101,8 @@ class Leader:
     # ---- each turn -------------------------------------------------------------------------------
 
     def tick(self, now: float) -> str:
-        """Why this replica has to step down; empty if it goes on leading."""
+        """Check the quorum and the leader's own disk. Return the reason to step down, or an empty string to go on
+        leading."""
         settings = self.raft.settings
         heard = self.raft.members.agreed(lambda replica: self._heard(replica, now))
         # Time for which this replica itself was stalled does not count against its disk.
@@ -107,12 +111,12 @@ class Leader:
         self.hangs_s = self.hangs_s + elapsed if synced == self.synced < self.log.written else 0.0
         self.synced = synced
         if self.hangs_s > settings.election_max_s + (self.log.written - synced) / SLOWEST_BYTES_PER_S:
-            self.step_down()  # or the others would wait for this live process
+            self.step_down()  # otherwise the followers would wait, since this process is alive
             return f"its disk has synced nothing for {self.hangs_s:.1f} s"
         return f"no majority has answered for {now - heard:.1f} s" if now - heard > settings.election_max_s else ""
 
     def _heard(self, replica: int, now: float) -> float:
-        """When the replica last showed a sign of life; a connected process counts as one."""
+        """Return when the replica last showed a sign of life. A connected process counts as alive for a while."""
         if replica == self.raft.replica:
             return now
         peer = self.peers[replica]
@@ -121,7 +125,7 @@ class Leader:
         return now if not peer.is_lost and now < peer.answered + patience_s else peer.answered
 
     def turn(self, now: float) -> bool:
-        """Commit, and send what is due. False: the group goes on without this replica."""
+        """Commit entries, and send what is due. Return False if the group has removed this replica from its voters."""
         self._grow(now)
         self._commit()
         raft = self.raft
@@ -164,13 +168,13 @@ class Leader:
             self.raft.send(self.heartbeat(peer, number))
 
     def stay_awake(self, now: float) -> None:
-        """Keep to frequent heartbeats, and so keep the lease, for another `quiet_s`."""
+        """Keep sending frequent heartbeats, and so keep the lease, for another `quiet_s`."""
         self._used = now
         if self.is_quiet:
             self.is_quiet, self.next_round = False, now
 
     def vouch(self, now: float) -> None:
-        """While it is quiet, a follower that has answered the last round and is still connected counts as answering."""
+        """Count a follower of a quiet leader as answering, if it has answered the last round and is still connected."""
         for peer in self.peers.values() if self.is_quiet else ():
             if peer.round == self.rounds.newest and not peer.is_lost:
                 peer.answered = now
@@ -194,6 +198,7 @@ class Leader:
     # ---- sending entries -------------------------------------------------------------------------
 
     def _feed(self, peer: Peer, now: float) -> None:
+        """Send a follower as many entries as its window allows, or repeat a probe."""
         settings = self.raft.settings
         while (
             peer.streaming
@@ -232,12 +237,13 @@ class Leader:
             peer.note_sent(last, len(data) + ENTRY_OVERHEAD_BYTES, now)
 
     def refused(self, peer: Peer, message: Refusal) -> None:
+        """Handle a follower's refusal of entries: probe where the two logs diverge."""
         is_late = message.after <= peer.match or (not peer.streaming and message.after != peer.sent)
         if not is_late:
             peer.ask(self.term_index.shared(message.terms) or 0)
 
     def went_back(self, peer: Peer, number: int) -> None:
-        """The follower has answered this round with the news that it lacks what it had acknowledged."""
+        """Handle a follower's answer to round `number` that it lacks entries which it had acknowledged."""
         if number > peer.reset_round:
             peer.reset_round, peer.recovers_until = self.rounds.newest, self.term_index.newest.last
             peer.match = 0
@@ -316,7 +322,7 @@ class Leader:
     def _hand_over(self, now: float) -> None:
         peer = self.peers.get(self.transferee)
         if peer is None or now > self.transfer_until:
-            self.transferee = 0  # go on, without a lease if the other may still campaign
+            self.transferee = 0  # go on leading, without a lease if the transferee may still campaign
         elif not self.has_sent_take_over and min(peer.match, self.raft.committed) >= self.term_index.newest.last:
             # All is committed, so nobody who waits here is left without an outcome.
             self.has_sent_take_over = True
@@ -329,7 +335,8 @@ class Leader:
         self.raft.send(TakeOver(self.raft.replica, self._best(), self.raft.term))
 
     def _best(self) -> int:
-        """The other voter that is there and fit, then has the longest log, then the most recent answer; 0: none."""
+        """Return the best successor among the other voters, or 0. A connected and fit voter comes first, then the
+        longest log, then the most recent answer."""
         others = [peer for replica, peer in self.peers.items() if replica in self.raft.members.voters]
 
         def rank(peer: Peer) -> tuple[bool, int, float]:

@@ -73,12 +73,14 @@ class Log(Protocol):
     def state(self) -> State: ...
 
     def sections(self) -> list[Section]:
-        """Oldest first, up to `last`; the caller may change them. The first one covers `start`, though its mark and
-        part of its entries may be gone; in a log that never had an entry it is Section(0, 0, Members(), 0). Read when
-        a replica starts and after a snapshot."""
+        """Return the sections up to `last`, oldest first; the caller may change them. Read when a replica starts and
+        after a snapshot.
+
+        The first section covers `start`, though its mark and part of its entries may be gone. In a log that never had
+        an entry it is Section(0, 0, Members(), 0)."""
 
     def save(self, state: State) -> None:
-        """Never raises LogFull: space for the state is reserved."""
+        """Save the term and the vote. Never raises LogFull: space for the state is reserved."""
 
     def lead(self, term: int, members: Members) -> tuple[int, int]:
         """Append a mark at an index that the log chooses. From now on this replica's commits become entries after it. A
@@ -100,5 +102,5 @@ class Log(Protocol):
         already. May raise LogFull; then it has appended none of them."""
 
     def read(self, after: int, until: int, bytes_max: int) -> tuple[bytes, int] | None:
-        """Data entries in (after, until], and the index of the last of them: as many as bytes_max allows, but at least
-        one. The caller ensures that no mark lies in the range. None: the log no longer has them."""
+        """Return data entries in (after, until], and the index of the last of them: as many as `bytes_max` allows, but
+        at least one. Return None if the log no longer has them. The caller ensures that no mark lies in the range."""

@@ -2,7 +2,7 @@
 
 A replica's number is never reused: a machine that lost its disk returns under a new one, since the old one may have
 voted. A node that wants to join draws a number above `newest_id`, stores it in its folder, and then asks.
-That is its number as a node, and as a replica of the root. In a group of spread tables one node may have several
+That is its number as a node, and as a replica of the root. In a group of sharded tables one node may have several
 replicas in turn, so there a number is a serial times SERIAL_STEP plus the node: 2000003 is on node 3.
 
 Voters change by joint consensus only: while `outgoing` is not empty, a decision needs a majority of the new voters
@@ -20,8 +20,8 @@ N = TypeVar("N", int, float)
 
 MEMBERS_MAX = 64  # voters, outgoing and learners together
 FORMAT = 3  # the newest format of data between nodes that this version reads
-FORMAT_OF_GROUPS = 2  # from which on there are spread tables, and the frames of frames.py
-FORMAT_OF_TYPES = 3  # from which on the folders of the nodes have format 5
+FORMAT_OF_GROUPS = 2  # the first format with sharded tables, and with the frames of frames.py
+FORMAT_OF_TYPES = 3  # the first in which the folders of the nodes have format 5
 SERIAL_STEP = 1_000_000
 
 
@@ -61,7 +61,7 @@ class Members(Struct, frozen=True, array_like=True):
         return tuple(sorted({*self.voters, *self.outgoing}))
 
     def is_gone(self, replica: int) -> bool:
-        """Whether this number belonged to a member that was removed, and so can never be used again."""
+        """Return whether this number belonged to a member that was removed, and so can never be used again."""
         return (
             replica <= self.newest_id
             and replica not in self.voters
@@ -70,7 +70,8 @@ class Members(Struct, frozen=True, array_like=True):
         )
 
     def agreed(self, value_of: Callable[[int], N]) -> N:
-        """The highest value that a majority has reached, of both sets of voters during a change."""
+        """Return the highest value that a majority has reached. During a change, both sets of voters must have reached
+        it."""
         reached = sorted(map(value_of, self.voters))[(len(self.voters) - 1) // 2]
         if self.outgoing:
             reached = min(reached, sorted(map(value_of, self.outgoing))[(len(self.outgoing) - 1) // 2])

@@ -44,7 +44,7 @@ class Heartbeat(Message, frozen=True, array_like=True, tag=3):
     match: Number = 0  # the newest entry that the follower has acknowledged
     match_term: Number = 0
     last: Number = 0  # the leader's newest entry
-    is_quiet: bool = False  # the next one may take Settings.quiet_s
+    is_quiet: bool = False  # the next heartbeat may take Settings.quiet_s
 
 
 class HeartbeatReply(Message, frozen=True, array_like=True, tag=4):
@@ -84,11 +84,12 @@ class Behind(Message, frozen=True, array_like=True, tag=8):
 
 
 class TakeOver(Message, frozen=True, array_like=True, tag=9):
-    """Campaign at once; the leader has stopped taking commits and you have all of them."""
+    """Tells the recipient to campaign at once: the leader has stopped taking commits, and the recipient has all of
+    them."""
 
 
 class Gone(Message, frozen=True, array_like=True, tag=10):
-    """The group has removed you, by a committed change."""
+    """Tells the recipient that the group has removed it, by a committed change."""
 
 
 class ReadRequest(Message, frozen=True, array_like=True, tag=11):

@@ -9,7 +9,7 @@ import threading
 from ipaddress import ip_address
 
 REPEAT_S = 1.0  # between look-ups while the node is not connected
-REFRESH_S = 10.0  # and while it is: its old address may belong to another node by now
+REFRESH_S = 10.0  # while the node is connected: its old address may belong to another node by now
 logger = logging.getLogger("phantomdb.cluster")
 
 
@@ -27,7 +27,8 @@ def is_loopback(host: str) -> bool:
 
 
 def resolve(host: str) -> tuple[str, ...]:
-    """Waits for the name server. IPv4 comes first, which is all that older versions listen on. Raises OSError."""
+    """Return the host's IP addresses, waiting for the name server. IPv4 comes first, since older versions listen on
+    nothing else. Raises OSError if the name does not resolve."""
     try:
         found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except UnicodeError as error:
@@ -36,8 +37,9 @@ def resolve(host: str) -> tuple[str, ...]:
     return tuple(sorted(dict.fromkeys(scoped), key=lambda ip: ":" in ip))
 
 
-class Host:
-    """`ips` are the last addresses that the name had; none until the first look-up has succeeded."""
+class HostAddresses:
+    """The IP addresses of one host name. `ips` has the result of the last successful look-up, and is empty before the
+    first."""
 
     def __init__(self, name: str) -> None:
         self.name = name

@@ -34,52 +34,55 @@ from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT, LocalReplica, Replace
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transport import CALM_S, Transport
-from phantomdb.cluster.work import Work
+from phantomdb.cluster.work import WorkQueue
 
 T = TypeVar("T")
 TICK_S = 0.05
-IDLE_PASSES = 6  # more of them between two ticks mean load
+IDLE_PASSES = 6  # more passes than this between two ticks mean that the node is under load
 HELD_UP_S = 5.0  # how long to wait for a silent but connected node: a long query may hold its GIL
 QUIET_S = 2.0  # between the heartbeats of an idle group
 
 
 class Service(Protocol):
-    """What runs in a node's loop beside consensus, and talks to its like on other nodes by Transport.send_request().
-    No method may block or raise."""
+    """A protocol that runs in a node's loop beside consensus, and reaches its peers on other nodes by
+    Transport.send_request(). No method may block or raise."""
 
     def receive(self, sender: int, body: memoryview, now: float) -> None:
-        """A frame from that node. Frames may be lost, and small ones overtake large ones."""
+        """Handle a frame from another node. Frames may be lost, and small frames overtake large ones."""
 
-    def tick(self, there: set[int], now: float) -> None:
-        """Every TICK_S from the time that due() names, and else every CALM_S. `there`: the other nodes that have been
-        connected since the last tick."""
+    def tick(self, connected: set[int], now: float) -> None:
+        """Handle the passing of time. Called every TICK_S from the time that due() returns, and otherwise every CALM_S.
+        `connected` are the other nodes that have been connected since the last tick."""
 
     def due(self) -> float:
-        """The time before which it has nothing to do, unless something happens."""
+        """Return the time before which the service has nothing to do, unless something happens."""
 
     def alarm(self) -> float:
-        """The time at which it needs a pass, even between two ticks."""
+        """Return the time at which the service needs a pass of the loop, even between two ticks."""
 
     def work(self) -> None:
-        """In each pass, before the replicas take their turns: what it appends to their logs is sent at once."""
+        """Run in each pass, before the replicas take their turns, so that what it appends to their logs is sent at
+        once."""
 
     def turn(self, now: float) -> None:
-        """At the end of each pass, after what was committed has become visible."""
+        """Run at the end of each pass, after what was committed has become visible."""
 
 
 def begin_group(log: StoreLog, *voters: int) -> None:
-    """Write a group's first entry, which is the same for all these founders. Others join with empty logs."""
+    """Write a group's first entry, which is the same for all founding `voters`. Later members join with empty logs."""
     log.lead(0, Members(voters, newest_id=max(voters), format=members.FORMAT))
     log.follow()
     log.sync()
 
 
 class Node:
-    """Runs from start() to stop(). When consensus or the root's store fails it stops by itself, and `failure` says
-    why. When a group's store fails, only that replica ends, and goes to `on_failed`.
+    """The loop of one node, which runs from start() to stop().
 
-    `number`, `log` and `replace` are those of its replica of the root (replica.py), and so are `raft`, call() and
-    catch_up()."""
+    When consensus or the root's store fails, the node stops by itself, and `failure` says why. When a group's store
+    fails, only that replica ends, and is passed to `on_failed`.
+
+    `number`, `log` and `replace` are those of the node's replica of the root (replica.py), and so are `raft`, call()
+    and catch_up()."""
 
     def __init__(
         self, number: int, log: StoreLog, transport: Transport, replace: Replace, *, lease_reads: bool = True
@@ -88,13 +91,13 @@ class Node:
         transport.node = number
         self.failure: BaseException | None = None
         self.key_renewal: KeyRenewal | None = None
-        self.there: set[int] = set()  # the other nodes that were connected at the last tick
+        self.connected: set[int] = set()  # the other nodes that were connected at the last tick
         self.on_report: Callable[[Report], object] = lambda _report: None
         self.on_failed: Callable[[LocalReplica], object] = lambda _replica: None
         self.on_store_error: Callable[[], object] = lambda: None
         self.unfit: frozenset[int] = frozenset()  # see note_unfit()
         self._store_error: tuple[float, Exception | None] = -inf, None
-        self._work = Work(self._fail)
+        self._work = WorkQueue(self._fail)
         self.post, self.wake = self._work.post, self._work.wake
         self._lease_reads = lease_reads
         self.root = LocalReplica(
@@ -129,7 +132,8 @@ class Node:
         self._service = service
 
     def watch(self, changed: Callable[[LocalReplica], object]) -> None:
-        """Have the loop call this with each replica whose `is_leading` has changed. It must neither block nor raise."""
+        """Have the loop call `changed` with each replica whose `is_leading` has changed. The callback must neither
+        block nor raise."""
         self._watchers.append(changed)
 
     def start(self) -> None:
@@ -137,7 +141,7 @@ class Node:
         self._thread.start()
 
     def stop(self) -> None:
-        """The stores stay open."""
+        """Stop the loop and all replicas. Their stores stay open."""
         self._is_ending = True
         self.wake()
         if self._thread.ident is not None:
@@ -155,7 +159,7 @@ class Node:
         self.root.catch_up(timeout_s)
 
     def note_unfit(self, nodes: frozenset[int]) -> None:
-        """These nodes should lead nothing (faults.py)."""
+        """Set the nodes that have a fault, and so should lead nothing (faults.py)."""
         self.unfit = nodes
         self.post(self._pass_on_unfit)
 
@@ -164,14 +168,14 @@ class Node:
             replica.raft.unfit = self.unfit
 
     def note_store_error(self, error: Exception) -> None:
-        """A store of this node could not write, or has found damage. Any thread may call this."""
+        """Record that a store of this node could not write, or has found damage. Thread-safe."""
         is_news = self.store_error(TICK_S) is None
         self._store_error = time.monotonic(), error
         if is_news:
             self.on_store_error()
 
     def store_error(self, within_s: float) -> Exception | None:
-        """The last one, if it is so recent."""
+        """Return the last error of a store, if it occurred within that many seconds."""
         noted_at, error = self._store_error
         return error if time.monotonic() < noted_at + within_s else None
 
@@ -192,7 +196,7 @@ class Node:
     # ---- replicas of groups ----------------------------------------------------------------------
 
     def add(self, group: int, number: int, log: StoreLog, replace: Replace) -> LocalReplica:
-        """Run a replica of a group that has none here."""
+        """Start a replica of a group that has no replica on this node."""
         settings = Settings(held_up_s=HELD_UP_S, lease_reads=self._lease_reads, quiet_s=QUIET_S)
         replica = LocalReplica(
             group,
@@ -214,7 +218,7 @@ class Node:
         replica.close()
 
     def _in_loop(self, call: Callable[[], object]) -> None:
-        """Return once the loop has called it. Before and after the loop's time, this thread does."""
+        """Have the loop run `call`, and wait for that. If the loop is not running, the calling thread runs it."""
         future: Future[object] = Future()
         if self._thread.is_alive():
             self.post(lambda: future.set_result(call()))
@@ -301,7 +305,7 @@ class Node:
                 wakes_at = min(wakes_at, self._service.alarm())
 
     def _due(self, ticked: float) -> float:
-        """When the next tick is needed."""
+        """Return when the next tick is needed."""
         if not self.transport.is_calm:
             return 0.0
         return min(
@@ -332,14 +336,14 @@ class Node:
                 self.key_renewal.step(message)
 
     def _tick(self) -> None:
-        self.there = there = self.transport.there()
+        self.connected = connected = self.transport.connected()
         arriving, now = self.transport.arriving(), time.monotonic()
         for replica in self.replicas.values():
-            replica.tick(there, arriving, now)
+            replica.tick(connected, arriving, now)
         if self.key_renewal:
             self.key_renewal.tick(now)
         if self._service:
-            self._service.tick(there, now)
+            self._service.tick(connected, now)
 
     def _turn(self) -> None:
         turns = [

@@ -14,6 +14,8 @@ from collections import deque
 
 
 class Peer:
+    """The leader's record of one follower."""
+
     def __init__(self, replica: int, sent: int, now: float) -> None:
         self.replica = replica
         self.match = 0  # its log matches the leader's up to here, and is on its disk
@@ -25,7 +27,7 @@ class Peer:
         self.asked = float("-inf")  # when the last probe, or the oldest unanswered entry, was sent
         self.progressed = now  # when entries last came closer to its disk
         self._arrived_bytes = 0  # the most that it had of a large message, since `match` last grew
-        self.recovers_until = 0  # its log went back when the leader's ended here
+        self.recovers_until = 0  # the leader's last entry at the time when the follower's log went back
         self.reset_round = 0  # heartbeats up to this one were sent before the leader knew of that
         self._question = sent  # the entry of the last probe
         self._window = 1  # how many messages may be in flight
@@ -37,7 +39,7 @@ class Peer:
 
     @property
     def is_recovering(self) -> bool:
-        """Whether its log went back, and has not caught up since."""
+        """Whether the follower's log went back, and has not caught up since."""
         return self.match < self.recovers_until
 
     @property
@@ -63,13 +65,14 @@ class Peer:
             self.asked = now
 
     def note_arriving(self, size: int, now: float) -> None:
-        """A message that is sent again, as to a full disk, is no progress."""
+        """Record how much of a large message has arrived. A message that is sent again, as to a full disk, does not
+        count as progress."""
         if size > self._arrived_bytes:
             self.progressed, self._arrived_bytes = now, size
 
     def ask(self, about: int) -> None:
-        """Go back to this entry, because what was sent after it may not have arrived. A repeated probe waits for the
-        retry interval, or the two replicas would exchange nothing else."""
+        """Go back to probing at this entry, because what was sent after it may not have arrived. A repeated probe waits
+        for the retry interval, or the two replicas would exchange nothing else."""
         if about != self._question:
             self.asked = float("-inf")
         self._question = self.sent = about

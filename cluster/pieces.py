@@ -20,7 +20,7 @@ _PLACE = struct.Struct("<II")
 
 
 def split(head: bytes, whole: bytes | bytearray) -> Iterator[bytes]:
-    """The pieces, each behind `head`."""
+    """Yield the pieces of a frame, each with `head` before it."""
     view = memoryview(whole)
     for offset in range(0, len(view), PIECE_BYTES):
         yield b"".join((head, _PLACE.pack(len(view), offset), view[offset : offset + PIECE_BYTES]))
@@ -33,8 +33,8 @@ class Assembly:
         self._begun: dict[bytes, tuple[bytearray, float]] = {}  # connection: (bytes so far, time of the last)
 
     def add(self, connection: bytes, piece: memoryview, now: float) -> tuple[bytearray, bool]:
-        """Return what has arrived of the frame, and whether that is all. Raises ValueError for a piece that does not
-        fit."""
+        """Add a piece. Return what has arrived of its frame, and whether the frame is complete. Raises ValueError if
+        the piece does not continue the frame."""
         arrived, _ = self._begun.pop(connection, (bytearray(), now))
         if len(piece) <= _PLACE.size:
             raise ValueError("a piece is empty")

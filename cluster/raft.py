@@ -76,6 +76,8 @@ class RoleChange(NamedTuple):
 
 
 class Turn(NamedTuple):
+    """What the driver has to do after a turn."""
+
     messages: list[AnyMessage]
     committed: int  # the newest entry known to be committed
     reads: list[tuple[int, int | None]]  # (number, entry that must be visible first); None: ask the leader
@@ -88,7 +90,7 @@ class Raft(RaftState):
         super().__init__(replica, log, settings)
         self._shared = log.start  # this log matches the current leader's up to here
         self._leader_committed = 0  # the highest commit index that a leader has named
-        self.leader = 0  # whom it follows; 0: not known
+        self.leader = 0  # the replica that this one follows; 0: not known
         self.leading: Leader | None = None
         self._behind = 0
         self.role = Role.FOLLOWER
@@ -118,14 +120,14 @@ class Raft(RaftState):
 
     @property
     def is_recovering(self) -> bool:
-        """Whether its log went back, and may still lack entries that it had acknowledged."""
+        """Whether this replica's log went back, and may still lack entries that it had acknowledged."""
         newest = self.term_index.newest
         return (newest.term, newest.last) < self.vote_floor
 
     # ---- what others call ------------------------------------------------------------------------
 
     def tick(self, now: float) -> None:
-        """To be called every few hundredths of a second, whatever the disk does."""
+        """Advance the timers. Call it every few hundredths of a second, whatever the disk does."""
         if self.leading:
             if reason := self.leading.tick(now):
                 self._become_follower(self.term, now, reason)
@@ -146,11 +148,12 @@ class Raft(RaftState):
         return 0.0 if self._is_lost else self._heard + self.settings.held_up_s
 
     def is_quiet(self, now: float) -> bool:
-        """Whether the leader is idle, and so all members had all its entries at its last heartbeat."""
+        """Return whether the leader is idle, which means that all members had all its entries at its last heartbeat."""
         leading = self.leading
         return leading.is_quiet if leading else now < self._quiet_until
 
     def step(self, message: AnyMessage, now: float) -> None:
+        """Handle one message."""
         if message.to != self.replica:
             return
         if isinstance(message, VoteRequest):
@@ -198,6 +201,7 @@ class Raft(RaftState):
             )
 
     def turn(self, now: float) -> Turn:
+        """Commit what has a majority, and return the messages to send and the reads that may go on."""
         synced = self.log.synced
         while self._promises and self._promises[0][0] <= synced:
             message = self._promises.popleft()[1]
@@ -233,8 +237,9 @@ class Raft(RaftState):
         self._leader().transfer(transferee, now)
 
     def resign(self) -> list[AnyMessage]:
-        """For a replica that takes no further turn, as its store has failed. Return its last messages: without them
-        the others would wait for a leader whose process is alive."""
+        """Leave the group's work to the others, because this replica's store has failed and it takes no further turn.
+
+        Return its last messages. Without them the others would wait for a leader whose process is alive."""
         self._messages = []
         if self.leading:
             self.leading.step_down()
@@ -253,25 +258,25 @@ class Raft(RaftState):
         return self.leading
 
     def needs(self, checkpoint: Section) -> bool:
-        """Whether a received checkpoint should replace the store. It must not if the log has meanwhile received the
-        checkpoint's last entry, because the replica may have acknowledged later ones."""
+        """Return whether a received checkpoint should replace the store. It must not if the log has meanwhile received
+        the checkpoint's last entry, because the replica may have acknowledged later entries."""
         if self.term_index.has(checkpoint.last, checkpoint.term):
             self.commit(checkpoint.last)
         return checkpoint.last > self.committed
 
     def restored(self, now: float) -> None:
-        """The checkpoint has replaced the store and its log, and is on disk."""
+        """Continue after a checkpoint has replaced the store and its log, and is on disk."""
         self.term_index = TermIndex(self.log.sections())
         self.committed = self._shared = self.log.start
         self._heard = now
 
     def unreachable(self, replica: int) -> None:
-        """Entries for this replica were dropped."""
+        """Report that the transport has dropped entries for this replica."""
         if self.leading and (peer := self.leading.peers.get(replica)) and peer.streaming:
             peer.ask(peer.match or peer.sent)
 
     def arriving(self, replica: int, size: int, now: float) -> None:
-        """So many bytes of a large message have reached this replica."""
+        """Report that `size` bytes of a large message have reached this replica."""
         if self.leading and (peer := self.leading.peers.get(replica)):
             peer.note_arriving(size, now)
 
@@ -304,14 +309,16 @@ class Raft(RaftState):
             self._set_role(Role.FOLLOWER, reason)
 
     def _may_lead(self) -> bool:
-        """Whether it may campaign. It may even with its own removal in the log: until that is committed, this may be
-        the only log that can win an election."""
+        """Return whether this replica may campaign. It may even if its own removal is in the log: until the removal is
+        committed, this may be the only log that can win an election."""
         voters = self.members.voting + self.term_index.members_at(self.committed).voting
         return self.replica in voters and not self.is_gone and not self.is_recovering
 
     def _is_learner(self) -> bool:
-        """A learner also campaigns after a long silence: if a leader was lost in the middle of a change, the learner
-        may have the only log that can win. It commits its entries and hands over to a voter."""
+        """Return whether this replica is a learner that may campaign after a long silence.
+
+        If a leader was lost in the middle of a change, the learner may have the only log that can win. It commits its
+        entries and hands over to a voter."""
         return self.replica in self.members.learners and not self.is_gone and not self.is_recovering
 
     def _enter(self, term: int, vote: int) -> None:
@@ -430,22 +437,23 @@ class Raft(RaftState):
             self.send(AppendReply(self.replica, message.sender, self.term, self.committed), promise=True)
 
     def learn_commit(self, term: int, index: int) -> bool:
-        """Take note that the leader of this term has committed an entry, whoever says so. Return whether this replica
-        has committed more by that."""
+        """Record that the leader of this term has committed an entry, whoever reports it. Return whether this replica's
+        commit index has advanced."""
         before = self.committed
         if term <= self.term and not self.leading:
             self._learn_commit(index)
         return self.committed > before
 
     def _learn_commit(self, index: int) -> None:
-        """The news of a commit may overtake its entries."""
+        """Commit up to the leader's commit index, as far as this log is known to match: the news of a commit may
+        overtake its entries."""
         if index > self._leader_committed:
             self._leader_committed = index
         self.commit(min(self._leader_committed, self._shared))
 
     def _answer_heartbeat(self, message: Heartbeat) -> None:
         is_shared = message.match > self.committed and self.term_index.has(message.match, message.match_term)
-        if is_shared:  # after a restart no entry may come to show it
+        if is_shared:  # after a restart, there may be no new entry to show that the logs match
             self._shared = max(self._shared, message.match)
         self._learn_commit(message.committed)
         went_back = message.match > self.committed and not is_shared

@@ -68,18 +68,21 @@ class RaftState:
 
     @property
     def is_reluctant(self) -> bool:
-        """Whether another voter should rather lead than this replica."""
+        """Whether this replica should leave the leadership to another voter, because its node has a fault and that
+        voter's has none."""
         return not self.is_fit(self.replica) and any(map(self.is_fit, self.members.voters))
 
     def has_removed(self, replica: int) -> bool:
-        """Whether the group has removed it for ever. `members` may say so too early: a change that is not committed may
-        be taken back."""
+        """Return whether the group has committed the replica's removal. `members` may show a removal too early, since a
+        change that is not committed may be taken back."""
         return self.term_index.members_at(self.committed).is_gone(replica)
 
     def save(self) -> None:
         self.log.save(State(self.term, self.vote, self.vote_floor))
 
     def send(self, message: AnyMessage, promise: bool = False) -> None:
+        """Queue a message for the next turn. A `promise` is held back until all that was written before it is on
+        disk."""
         if promise:
             self._promises.append((self.log.written, message))
         else:

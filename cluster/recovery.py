@@ -1,7 +1,7 @@
 """Recovery after a majority is lost for good: a surviving node starts a new cluster as its only member.
 
 It runs offline, in the folder of a stopped server. Commits that had not reached this node are lost. The new cluster has
-its own name and keys, so the old nodes cannot rejoin it. Groups of spread tables may also lose their
+its own name and keys, so the old nodes cannot rejoin it. Groups of sharded tables may also lose their
 majority while the root keeps its own: groups/recovery.py.
 """
 
@@ -20,7 +20,7 @@ from phantomdb.cluster.groups import map as maps
 from phantomdb.cluster.groups import recovery as groups
 from phantomdb.cluster.groups.folders import Folders
 from phantomdb.cluster.groups.map import Group, GroupMap
-from phantomdb.cluster.groups.recovery import Found
+from phantomdb.cluster.groups.recovery import FoundReplica
 from phantomdb.cluster.log import State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
@@ -41,12 +41,13 @@ class Survivor(Struct, frozen=True):
     others: tuple[int, ...]  # the members of its cluster
     term: int  # of its newest entry
     entry: int  # a commit's timestamp
-    groups: dict[int, Found] = field(default_factory=dict)
+    groups: dict[int, FoundReplica] = field(default_factory=dict)
     is_alone: bool = False  # after recover(): it is a cluster of its own
 
 
 def look(directory: str) -> Survivor:
-    """Raises InvalidArgument if this is not a node's folder, and DatabaseLocked if its server is running."""
+    """Return the state of a stopped node's folder. Raises InvalidArgument if the folder is not a node's, and
+    DatabaseLocked if its server is running."""
     identity = _identity(directory)
     with closing(_opened(directory)) as store:
         found = groups.found_in([Folders(directory, identity.owner)])
@@ -54,20 +55,21 @@ def look(directory: str) -> Survivor:
 
 
 def recover(directory: str, without: set[int], others: Sequence[str] = (), empty: Collection[int] = ()) -> Survivor:
-    """Continue without these nodes. If the rest is a majority, only groups change; else `without` must name all other
-    nodes. `others`: folders of stopped nodes whose groups may be taken. `empty`: groups that may begin without rows.
-    The result has the groups that were taken over. Raises the errors of look()."""
+    """Change a stopped node's folder so that the cluster continues `without` these nodes.
+
+    If the remaining nodes are a majority, only groups change; otherwise `without` must name all other nodes. `others`
+    are folders of stopped nodes whose groups may be taken. `empty` are groups that may begin without rows. The result
+    has the groups that were taken over. Raises the errors of look()."""
     identity = _identity(directory)
     # Opened for reading, the store shows all its entries, also those that it does not know to be committed.
     with closing(ReadOnlyStore(directory, Options())) as reader:
-        known = maps.decode(maps.stored(reader))
+        group_map = maps.decode(maps.stored(reader))
     with closing(_opened(directory)) as store, ExitStack() as locks:
         log = StoreLog(store)
         survivor, members = _survivor(identity, log), log.sections()[-1].members
-        is_alone = without >= {*survivor.others} if known.groups else without == {*survivor.others}
-        if identity.replica in without or not (
-            is_alone or (known.groups and members.has_majority({*members.all} - without))
-        ):
+        is_alone = without >= {*survivor.others} if group_map.groups else without == {*survivor.others}
+        recovers_only_groups = bool(group_map.groups) and members.has_majority({*members.all} - without)
+        if identity.replica in without or not (is_alone or recovers_only_groups):
             raise InvalidArgument(
                 "--without has to name all other nodes, and no more: " + ",".join(map(str, survivor.others))
             )
@@ -78,7 +80,7 @@ def recover(directory: str, without: set[int], others: Sequence[str] = (), empty
                 raise InvalidArgument(f"{other} belongs to another cluster")
             folders.append(Folders(other, its.owner))
         found = groups.found_in(folders)
-        due = _groups_due(groups.with_splits(known, found), found, without, empty, is_alone)
+        due = _groups_due(groups.with_splits(group_map, found), found, without, empty, is_alone)
         for group, holder in due.items():  # first: a second attempt still accepts `others`
             if holder in (None, group.number):
                 groups.take_over(folders[0], identity.replica, group, found.get(group.number))
@@ -93,12 +95,14 @@ def recover(directory: str, without: set[int], others: Sequence[str] = (), empty
 
 
 def _groups_due(
-    known: GroupMap, found: dict[int, Found], without: set[int], empty: Collection[int], is_alone: bool
+    group_map: GroupMap, found: dict[int, FoundReplica], without: set[int], empty: Collection[int], is_alone: bool
 ) -> dict[Group, int | None]:
-    """The groups to take over, each with the one whose files have its rows. While the root goes on, one that is not at
-    hand is left to another survivor."""
+    """Return the groups to take over, each with the group whose files have its rows. If the root keeps its majority, a
+    group that is in none of these folders is left to another survivor."""
     stopped = [
-        group for group in known.groups if is_alone or not groups.has_majority(group, found.get(group.number), without)
+        group
+        for group in group_map.groups
+        if is_alone or not groups.has_majority(group, found.get(group.number), without)
     ]
     at_hand = {group.number: found[group.number] for group in stopped if group.number in found}
     holders = {group: groups.holder_of(group, at_hand) for group in stopped}

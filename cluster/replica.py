@@ -1,4 +1,4 @@
-"""One replica that a node runs: of the root, or of a group of spread tables. It joins Raft to a store.
+"""One replica that a node runs: of the root, or of a group of sharded tables. It joins Raft to a store.
 
     step(), tick() --> turn() --> the node sends the messages of all replicas together --> sent()
 
@@ -19,7 +19,7 @@ from typing import TypeVar
 
 from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
 from phantomdb.cluster.commit_times import CommitTimes
-from phantomdb.cluster.copying import Copying
+from phantomdb.cluster.copying import CheckpointTransfer
 from phantomdb.cluster.faults import STORE_ERRORS
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
@@ -28,7 +28,7 @@ from phantomdb.cluster.raft import Raft, Turn
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.work import Call, Work
+from phantomdb.cluster.work import Call, WorkQueue
 from phantomdb.core.errors import NotLeader, PhantomError, StorageError
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.support.events import Waker
@@ -36,8 +36,8 @@ from phantomdb.core.support.events import Waker
 T = TypeVar("T")
 ROOT = -1  # in place of a group's number
 ANSWER_S = 0.5  # how long a read waits for the leader's read index
-PAUSE_S = 0.05  # before it asks again
-SETTLE_S = 1.0  # after a step-down, in which the commits that waited get their outcome
+PAUSE_S = 0.05  # before the read asks again
+OUTCOMES_S = 1.0  # after a step-down, in which the commits that waited get their outcome
 PROLONG_S = 1.0  # between two extensions of the time that commits wait for a majority
 RETRY_S = 0.25  # between two attempts to save term and vote on a disk that refuses them
 HELD_BACK_S = 2.0  # a leader tries again more often than this
@@ -48,10 +48,11 @@ Confirmed = Callable[[bool], object]
 
 
 class LocalReplica:
-    """Any thread may read the fields, and call the methods of the first part; the others are for the node's loop.
+    """Raft and a store on one node. Any thread may read the fields and call the methods of the first part; the other
+    methods are for the node's loop.
 
-    A thread calls `replace` when a checkpoint has to replace the store. It must close the store, call install() with
-    it, reopen it, and return the new one."""
+    A thread calls `replace` when a checkpoint has to replace the store. That function must close the store, call
+    install() with it, reopen it, and return the new store."""
 
     def __init__(
         self,
@@ -60,14 +61,14 @@ class LocalReplica:
         log: StoreLog,
         settings: Settings,
         replace: Replace,
-        work: Work,
+        work: WorkQueue,
         send_checkpoint_message: Callable[[CheckpointMessage], None],
     ) -> None:
         self.group = group
         self.raft = Raft(number, log, time.monotonic(), settings)
         self.log = log
         self.visible = 0  # readers of the store see all entries up to this one
-        self.is_leading = False  # and all that earlier leaders have committed is visible
+        self.is_leading = False  # it leads, and all that earlier leaders have committed is visible
         self.requests = 0  # counted by whoever serves them; they keep the lease alive
         self.commit_times = CommitTimes()
         self.is_frozen = False  # see freeze()
@@ -90,7 +91,7 @@ class LocalReplica:
         self._prolonged = time.monotonic()
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
         self._arrived: Checkpoint | None = None  # waits to replace the store
-        self.copying = Copying(
+        self.copying = CheckpointTransfer(
             number,
             OutgoingCheckpoints(log),
             self._arrival,
@@ -103,12 +104,13 @@ class LocalReplica:
 
     @property
     def store(self) -> LocalStore:
-        """A checkpoint may replace it while this replica does not lead."""
+        """The replica's store. A checkpoint may replace it while this replica does not lead."""
         return self.log.store
 
     @property
     def is_held_back(self) -> bool:
-        """Whether it cannot follow its leader at present: its disk refuses entries, or it needs a checkpoint."""
+        """Whether the replica cannot follow its leader at present: its disk refuses entries, or it needs a
+        checkpoint."""
         return self.is_installing or time.monotonic() < self._held_back_at + HELD_BACK_S
 
     def note_held_back(self) -> None:
@@ -120,7 +122,7 @@ class LocalReplica:
         return term == self.raft.term and time.monotonic() < until
 
     def post(self, call: Call) -> None:
-        """Have the loop call this before the replica's next turn."""
+        """Have the loop run `call` before the replica's next turn."""
         self._work.post(partial(self._run, call))
 
     def call(self, function: Callable[[Raft, float], T], timeout_s: float | None = 10) -> T:
@@ -152,8 +154,10 @@ class LocalReplica:
             time.sleep(PAUSE_S)
 
     def freeze(self) -> tuple[int, int]:
-        """For a store whose data is wrong: take no more entries, and return the term and index of the last. Only a
-        checkpoint that is at least as new may replace the store, since this replica has acknowledged them all."""
+        """Stop taking entries, because the store's data is wrong. Return the term and index of the last entry.
+
+        Only a checkpoint that is at least as new may replace the store, since this replica has acknowledged all its
+        entries."""
 
         def freeze(raft: Raft, _now: float) -> tuple[int, int]:
             self.is_frozen = True
@@ -162,19 +166,20 @@ class LocalReplica:
         return self.call(freeze)
 
     def replace_from(self, source: int) -> None:
-        """After freeze(): fetch this replica's checkpoint, and take entries again once it is installed."""
+        """After freeze(), fetch a checkpoint from the replica `source`, and take entries again once it is installed."""
         self.post(partial(self.copying.fetch_from, source))
 
     def thaw(self) -> None:
         self.is_frozen = False
 
     def offer(self, term: int, index: int) -> None:
-        """Offer no checkpoint any more that ends before this entry."""
+        """Stop offering any checkpoint that ends before this entry."""
         if isinstance(self.copying.source, OutgoingCheckpoints):
             self.copying.source.drop_before(term, index)
 
     def close(self) -> None:
-        """After stop(), and once it neither syncs nor installs. The store stays open."""
+        """Free the replica's resources. Call it after stop(), once the replica neither syncs nor installs. The store
+        stays open."""
         self.copying.stop()
         self.log.replica.set_wake_fd(-1)
         self.waker.close()
@@ -192,15 +197,15 @@ class LocalReplica:
             self._deferred.pop(0)()
 
     def pause(self, until: float) -> None:
-        """Be `is_paused` until then, or until the next term. A leader's store has no lease meanwhile, so that every
-        call of a client takes the path on which it can be made to wait."""
+        """Make `is_paused` true until that time, or until the next term. A leader's store has no lease meanwhile, so
+        that every call of a client takes the path on which it can be made to wait."""
         if not self.is_paused:
             self.paused_at = time.monotonic()
         self._pause = self.raft.term, until
 
     def confirm(self, confirmed: Confirmed) -> None:
-        """Have `confirmed` called with True once all that was committed before this call is visible here, or with
-        False if no leader has said in time what that is."""
+        """Have `confirmed` called with True once all that was committed before this call is visible here, or with False
+        if no leader has named its commit index in time."""
         if self.is_stopped or self.is_installing:
             confirmed(False)
             return
@@ -221,14 +226,14 @@ class LocalReplica:
                 self.failure = error
             self.is_due = True
 
-    def tick(self, there: set[int], arriving: dict[int, int], now: float) -> None:
-        """`there` and `arriving` are the transport's, by node."""
+    def tick(self, connected: set[int], arriving: dict[int, int], now: float) -> None:
+        """Advance the timers. `connected` and `arriving` come from the transport, and are by node."""
         if self.is_installing or self.failure:
             return
         raft = self.raft
         for replica in raft.members.all:
             node = node_of(replica)
-            if node not in there:
+            if node not in connected:
                 raft.lost(replica, now)
             elif node in arriving:
                 raft.arriving(replica, arriving[node], now)
@@ -250,13 +255,14 @@ class LocalReplica:
             self.log.replica.prolong()  # a slow link is no reason to give up on a commit
 
     def due(self, now: float) -> float:
-        """When it needs the next tick."""
-        if self._reads or (not self.raft.leading and now < self._led_at + SETTLE_S):
+        """Return when the replica needs its next tick."""
+        if self._reads or (not self.raft.leading and now < self._led_at + OUTCOMES_S):
             return now
         return self.raft.idle_until
 
     def turn(self) -> Turn:
-        """The caller sends the messages, and then calls sent(), or ends the replica if it has a `failure`."""
+        """Take a turn of Raft. The caller sends the messages and then calls sent(), or ends the replica if it has a
+        `failure`."""
         try:
             if self.failure is None:
                 return self._turn()
@@ -274,7 +280,7 @@ class LocalReplica:
             self.is_syncing, self.sync_began = True, time.monotonic()
             self._work.in_thread(self._sync, self._note_synced)
         if not raft.lease_until or self.is_paused:
-            log.replica.lease(0)  # before a message gives it away
+            log.replica.lease(0)  # before a message gives the lease away
         # Commit before others hear of it: a client that reads it there must also find it here, under the lease.
         if turn.committed > self.visible:
             log.commit(turn.committed)
@@ -286,7 +292,7 @@ class LocalReplica:
         return turn
 
     def sent(self, turn: Turn) -> bool:
-        """Return whether `is_leading` has changed."""
+        """Complete a turn whose messages have been sent. Return whether `is_leading` has changed."""
         raft = self.raft
         if (lease_until := raft.lease_until) and not self.is_paused:
             self.log.replica.lease(lease_until)  # after all that was committed is visible
@@ -331,7 +337,7 @@ class LocalReplica:
                 read[1](answer)
 
     def _refuse_reads(self, now: float) -> None:
-        """The request or the leader was lost."""
+        """Fail the reads whose deadline has passed: their request or the leader was lost."""
         for number in [number for number, (deadline, _) in self._reads.items() if deadline < now]:
             self._reads.pop(number)[1](False)
 

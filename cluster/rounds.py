@@ -33,7 +33,7 @@ class Rounds:
         return self.newest
 
     def answer(self, newest: int) -> None:
-        """A majority has answered this round."""
+        """Record that a majority has answered this round, and extend the lease."""
         while self._sent and self._sent[0][0] <= newest:
             self.answered, sent = self._sent.popleft()
             if self.leased:
@@ -50,12 +50,12 @@ class Rounds:
         return not leased
 
     def reads(self) -> list[tuple[int, int]]:
-        """(replica, number) of the reads that may proceed."""
+        """Take the reads that may proceed, as (replica, number)."""
         ready = []
         while self._reads and self._reads[0][0] <= self.answered:
             ready.append(self._reads.popleft()[1:])
         return ready
 
     def unread(self) -> list[tuple[int, int]]:
-        """The reads that still wait, when leadership ends."""
+        """Return the reads that still wait. Called when the leadership ends."""
         return [read[1:] for read in self._reads]

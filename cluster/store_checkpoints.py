@@ -31,7 +31,7 @@ LOOK_S = 0.5
 
 
 def _belongs(name: str) -> bool:
-    """Whether a checkpoint may contain this file: a sender must not be able to write others."""
+    """Return whether a checkpoint may contain this file. A sender must not be able to write any other file."""
     file = numbered(name)
     return (
         file.kind not in ("log", "run")
@@ -55,7 +55,7 @@ class OutgoingCheckpoints:
         self._store, self._files = store, store.file_system
         self._folder = store.path(LEAVING)
         self._mutex = threading.Lock()
-        self._checkpoint: Checkpoint | None = None  # the mutex guards this and the next two
+        self._checkpoint: Checkpoint | None = None  # the mutex guards this, `_asked` and `_thread`
         self._asked = 0.0
         self._thread: threading.Thread | None = None
         if self._files.exists(self._folder):
@@ -90,7 +90,7 @@ class OutgoingCheckpoints:
                 self._checkpoint, self._asked = checkpoint, time.monotonic()
             while self._is_wanted():
                 time.sleep(LOOK_S)
-            with self._store.use():  # or the links would keep deleted tables on disk
+            with self._store.use():  # otherwise the links would keep deleted tables on disk
                 _empty(self._files, self._folder)
         except PhantomError:  # closed, full or no majority: the next call retries
             return
@@ -149,20 +149,20 @@ class IncomingCheckpoint:
             _empty(self._files, self._folder)
             self._files.sync_dir(self._directory)
             self._files.write_file_atomically(key, checkpoint.key.encode())
-        there = set(self._files.list_dir(self._folder))
+        received = set(self._files.list_dir(self._folder))
         for number, file in enumerate(checkpoint.files):
-            if not file.size and file.name not in there:
+            if not file.size and file.name not in received:
                 self._start(number)
-        return [file.size if file.name in there else 0 for file in checkpoint.files]
+        return [file.size if file.name in received else 0 for file in checkpoint.files]
 
     def write(self, file: int, data: bytes) -> None:
         if self._open is None or self._open[0] != file:
             self._start(file)
         assert self._open is not None
-        _, target, there = self._open
-        target.pwrite(data, there)
-        self._open = (file, target, there + len(data))
-        if there + len(data) == self._expected[file].size:
+        _, target, received = self._open
+        target.pwrite(data, received)
+        self._open = (file, target, received + len(data))
+        if received + len(data) == self._expected[file].size:
             self._finish()
 
     def _start(self, number: int) -> None:

@@ -41,7 +41,7 @@ class StoreLog:
     def __init__(self, store: LocalStore) -> None:
         self._written_before = 0  # by the stores that checkpoints have replaced
         self._mutex = threading.Lock()
-        self._saves = 0  # the mutex guards this and the next two
+        self._saves = 0  # the mutex guards this, `_saves_synced` and `_unsaved_from`
         self._saves_synced = 0  # how many of them are on disk for certain
         self._unsaved_from: int | None = None  # what `written` was before the first unsaved state
         self.before_leading: Callable[[LocalStore], object] | None = None  # while it still refuses commits
@@ -110,8 +110,8 @@ class StoreLog:
             self._saves += 1
 
     def sync(self) -> None:
-        """Everything written before the call is on disk when it returns. Raises LogFull if term and vote cannot be
-        saved for now."""
+        """Put all that was written before the call on disk. Raises LogFull if the term and the vote cannot be saved for
+        now."""
         with self._mutex:
             state, saves, is_unsaved = self._state, self._saves, self._unsaved_from is not None
         if is_unsaved:
@@ -126,7 +126,9 @@ class StoreLog:
                 self._unsaved_from = None if self._saves == saves else self._unsaved_from
 
     def _refused(self, error: StorageError) -> LogFull:
-        """A disk that is full or read-only has taken nothing. If it has taken a part, the next write says so by
+        """Report a write that the disk has refused, and return the LogFull to raise.
+
+        A disk that is full or read-only has taken nothing of the write. If it has taken a part, the next write raises
         WritesStopped."""
         self.on_refusal(error)
         return LogFull()
@@ -173,9 +175,10 @@ class StoreLog:
         return entries
 
     def continues_from(self) -> int:
-        """A replica that ends before this entry is known to need a checkpoint."""
+        """Return the oldest entry from which this log can serve a follower. A follower that ends earlier needs a
+        checkpoint."""
         return max(self.start, self._gap)
 
     def commit(self, index: int) -> None:
-        """A majority has the entries up to this one."""
+        """Make the entries up to this index visible: a majority has them."""
         self.replica.commit(index)

@@ -31,7 +31,7 @@ class TermIndex:
         return self.sections[-1]
 
     def at(self, index: int) -> Section:
-        """The section that contains the entry, or the oldest section if the entry is older."""
+        """Return the section that contains the entry, or the oldest section if the entry is older."""
         return self.sections[max(bisect_right(self.sections, index, key=_index) - 1, 0)]
 
     def after(self, section: Section) -> Section | None:
@@ -42,19 +42,19 @@ class TermIndex:
         return self.at(index).members
 
     def has(self, index: int, term: int) -> bool:
-        """Whether another log's entry is in this one, too."""
+        """Return whether this log has the entry with this index and term."""
         section = self.at(index)
         return section.term == term and section.index <= index <= section.last
 
     def last_of(self, term: int) -> int | None:
-        """The last entry of a term."""
+        """Return the last entry of a term, or None if the log has no entry of that term."""
         for section in reversed(self.sections):
             if section.term <= term:
                 return section.last if section.term == term else None
         return None
 
     def terms(self, newest: int, count: int) -> tuple[tuple[int, int], ...]:
-        """(term, its last entry) of the newest terms up to `newest`, newest first."""
+        """Return (term, its last entry) for at most `count` terms up to `newest`, newest first."""
         ends: dict[int, int] = {}
         for section in reversed(self.sections):
             if section.term <= newest:
@@ -65,8 +65,10 @@ class TermIndex:
         return tuple(ends.items())
 
     def shared(self, terms: Iterable[tuple[int, int]]) -> int | None:
-        """Where a log that ends in these terms diverges from this one: the last entry that both have, or a later one of
-        this log from which to probe again. None: before this log's beginning."""
+        """Find where a log that ends in these terms diverges from this log.
+
+        Return the last entry that both logs have, or a later entry of this log from which to probe again. Return None
+        if the logs diverge before this log's beginning."""
         oldest = self.newest.term + 1
         for term, last in terms:
             mine = self.last_of(term)

@@ -5,7 +5,7 @@
 
     frame := version, 1 byte | cluster, 16 bytes | kind, 1 byte | MessagePack array of messages, or a piece of one
 
-The groups of spread tables share these connections, and their messages of one turn share a frame (frames.py). A frame
+The groups of sharded tables share these connections, and their messages of one turn share a frame (frames.py). A frame
 of requests has the sender's number, 4 bytes, and then whatever the node's service has given.
 
 So nothing small waits behind something large. Nothing depends on delivery either: a frame that does not fit into the
@@ -14,8 +14,8 @@ queue is dropped, and consensus is told.
 A bulk connection begins with an empty frame, which the receiver answers with a receipt. A node of an older version
 does not, and gets its frames whole.
 
-A node that cannot connect to another says so backwards on that one's control connection, if there is one. So both know
-of a link that works one way only, and neither takes the other for busy.
+A node that cannot connect to another says so backwards on the other node's control connection, if that is up. So both
+know of a link that works one way only, and neither takes the other for busy.
 
 Without keys a node talks to this machine only. With keys connections are encrypted, and a peer that lacks the cluster's
 key is refused before any of its messages is read.
@@ -27,20 +27,19 @@ import errno
 import struct
 import time
 from collections import deque
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
 import zmq
 from zmq.utils import z85
 
 from phantomdb.cluster.checkpoints import CheckpointMessage
-from phantomdb.cluster.connection import Connection, News, endpoint
+from phantomdb.cluster.connection import Connection, ConnectionEvents, endpoint
 from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
 from phantomdb.cluster.keys import KeyMessage, Keys
 from phantomdb.cluster.members import node_of
-from phantomdb.cluster.messages import AnyMessage, Append, encode
-from phantomdb.cluster.names import Host, host_and_port, is_loopback, resolve
+from phantomdb.cluster.messages import AnyMessage, Append, Message, encode
+from phantomdb.cluster.names import HostAddresses, host_and_port, is_loopback, resolve
 from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Assembly, split
 
 VERSION = b"\x01"
@@ -75,7 +74,7 @@ def _decode_request(body: memoryview | bytearray) -> list[Request]:
     return [Request(_SENDER.unpack_from(body)[0], memoryview(body)[_SENDER.size :])]
 
 
-_decode: dict[bytes, Callable[[memoryview | bytearray], list[Any]]] = {
+_decode: dict[bytes, Callable[[memoryview | bytearray], Sequence[Received]]] = {
     CONSENSUS: msgspec.msgpack.Decoder(list[AnyMessage]).decode,
     CHECKPOINTS: msgspec.msgpack.Decoder(list[CheckpointMessage]).decode,
     KEYS: msgspec.msgpack.Decoder(list[KeyMessage]).decode,
@@ -84,13 +83,14 @@ _decode: dict[bytes, Callable[[memoryview | bytearray], list[Any]]] = {
     REPORTS: msgspec.msgpack.Decoder(list[Report]).decode,
     REQUESTS: _decode_request,
 }
+_NAMING_THEIR_NODE = Message, Report
 _WHOLE_OF = {piece: whole for whole, piece in PIECE_OF.items()}
 
 
 class _Link:
     """The connections to one node."""
 
-    def __init__(self, address: str, host: Host, control: Connection, bulk: Connection) -> None:
+    def __init__(self, address: str, host: HostAddresses, control: Connection, bulk: Connection) -> None:
         self.address, self.host, self.control, self.bulk = address, host, control, bulk
         self.takes_pieces = False
         self.reads_backwards = False  # unlike takes_pieces, it outlasts the connection
@@ -99,6 +99,8 @@ class _Link:
         self._backlog: deque[Iterator[bytes]] = deque()  # frames that ZeroMQ gets in later turns
 
     def tend(self, keys: tuple[Keys, ...], now: float) -> bool:
+        """Look after the name, both connections and the backlog. Return whether the node has been connected both ways
+        since the last call."""
         self.host.refresh(now, self.control.is_up)
         was_up = self.bulk.is_up
         if not self.bulk.tend(self.host.ips, keys, now) and was_up:
@@ -135,7 +137,7 @@ class _Link:
         return self.bulk.send(frame)
 
     def _send_backlog(self) -> bool:
-        """False: it was dropped."""
+        """Hand waiting frames to ZeroMQ. Return False if the backlog had to be dropped."""
         for _ in range(FRAMES_A_TURN):
             if not self._backlog:
                 break
@@ -148,7 +150,8 @@ class _Link:
 
 
 class Transport:
-    """Used by one thread. `address` is host:port; with port 0 the system picks one, and `address` then has it."""
+    """A node's connections to all others. For one thread. `address` is host:port; with port 0 the system picks a port,
+    which `address` then has."""
 
     def __init__(self, cluster: bytes, address: str, keys: Keys | None = None) -> None:
         if len(cluster) != CLUSTER_BYTES:
@@ -162,7 +165,7 @@ class Transport:
         self._context.linger = 0
         self._links: dict[int, _Link] = {}
         self._assembly = Assembly()
-        self.news = News()  # when it has any, call there()
+        self.news = ConnectionEvents()  # when it has an event, call connected()
         self._calm_until = 0.0
         self.refused = 0  # frames that were malformed or from another cluster
         if keys:
@@ -208,7 +211,7 @@ class Transport:
         return host, port
 
     def sockets(self) -> list[zmq.Socket[bytes]]:
-        """To be polled for input; then call receive()."""
+        """Return the sockets to poll for input. When one is readable, call receive()."""
         return [self._receiver, *([self._doorman] if self._doorman else [])]
 
     # ---- connections -----------------------------------------------------------------------------
@@ -221,7 +224,7 @@ class Transport:
         self.forget(replica)
         link = self._links[replica] = _Link(
             address,
-            Host(host),
+            HostAddresses(host),
             Connection(self._control_socket, port, self.news),
             Connection(self._bulk_socket, port, self.news),
         )
@@ -233,33 +236,34 @@ class Transport:
             link.control.close()
             link.bulk.close()
 
-    def there(self) -> set[int]:
-        """The replicas that have been connected both ways since the last call. Their processes are alive, even if they
-        are silent. Call it at each tick: it also looks after names, connections and pieces."""
+    def connected(self) -> set[int]:
+        """Return the replicas that have been connected both ways since the last call. Their processes are alive, even
+        if they are silent. Call this at each tick: it also looks after names, connections and pieces."""
         now = time.monotonic()
         if now < self._calm_until and not self.news.has_any():
             return {*self._links}
         self._calm_until = 0.0
         self._assembly.expire(now)
-        there = {replica for replica, link in self._links.items() if link.tend(self._keys, now)}
+        connected = {replica for replica, link in self._links.items() if link.tend(self._keys, now)}
         for link in self._links.values():
             if not link.control.is_up and link.inbound and link.reads_backwards:
                 self._receiver.send_multipart([link.inbound, UNREACHABLE])
-        if len(there) == len(self._links) and all(link.is_calm for link in self._links.values()):
+        if len(connected) == len(self._links) and all(link.is_calm for link in self._links.values()):
             self._calm_until = now + CALM_S
-        return there
+        return connected
 
     @property
     def is_calm(self) -> bool:
-        """Whether there() needs to be called only every CALM_S, and for `news`."""
+        """Whether connected() needs to be called only every CALM_S, and when `news` has an event."""
         return self._calm_until > 0
 
     def arriving(self) -> dict[int, int]:
-        """For each replica to which a large frame is on its way: how many of its bytes have arrived."""
+        """Return how many bytes have arrived, for each replica to which a large frame is on its way."""
         return {replica: link.arrived_bytes for replica, link in self._links.items() if link.arrived_bytes}
 
     def use_keys(self, keys: tuple[Keys, ...]) -> None:
-        """Listen with the first, and connect with any. Connections that were made with other keys end."""
+        """Listen with the first key pair, and connect with any of them. Connections that were made with other keys
+        end."""
         before, self._keys, self._calm_until = self._keys[0], keys, 0.0
         if keys[0] == before:
             return
@@ -324,13 +328,14 @@ class Transport:
         self._send_bulk(node_of(message.to), GROUP_CHECKPOINTS, encode([GroupCheckpointMessage(group, message)]))
 
     def send_report(self, report: Report) -> None:
-        """To all other nodes."""
+        """Send this node's report to all other nodes."""
         body = encode([report])
         for node in self._links:
             self._send_control(node, REPORTS, body)
 
     def send_request(self, node: int, body: bytes) -> bool:
-        """Send a frame to that node's service. False: it was certainly dropped; True promises nothing."""
+        """Send a frame to another node's service. Return False if the frame was certainly dropped; True promises
+        nothing."""
         body = _SENDER.pack(self.node) + body
         if len(body) <= PIECE_BYTES:
             return self._send_control(node, REQUESTS, body)
@@ -349,7 +354,7 @@ class Transport:
     # ---- receiving -------------------------------------------------------------------------------
 
     def receive(self) -> Iterator[Received]:
-        """The received messages, up to FRAMES_A_TURN frames; the rest waits for the next call."""
+        """Yield the received messages of up to FRAMES_A_TURN frames; the rest waits for the next call."""
         if self._doorman:
             self._let_in(self._doorman)
         for _ in range(FRAMES_A_TURN):
@@ -366,7 +371,7 @@ class Transport:
                 continue
             yield from messages
 
-    def _read(self, connection: bytes, frame: bytes) -> list[Any]:
+    def _read(self, connection: bytes, frame: bytes) -> Sequence[Received]:
         if not frame:
             self._send_receipt(connection, 0)
             return []
@@ -375,11 +380,12 @@ class Transport:
             raise ValueError("of another cluster or version")
         if decode := _decode.get(kind):
             messages = decode(body)
+            first = messages[0] if messages else None
+            # The root's messages and reports name their node, and all but entries come on its control connection.
             if (
-                kind in (CONSENSUS, REPORTS)
-                and messages
-                and type(messages[0]) is not Append
-                and (link := self._links.get(messages[0].sender))
+                isinstance(first, _NAMING_THEIR_NODE)
+                and type(first) is not Append
+                and (link := self._links.get(first.sender))
             ):
                 link.inbound = connection
             return messages
@@ -393,7 +399,10 @@ class Transport:
         self._receiver.send_multipart([connection, RECEIPT.pack(arrived_bytes)])  # a ROUTER never waits
 
     def _let_in(self, doorman: zmq.Socket[bytes]) -> None:
-        """RFC 27: version, request, domain, address, identity, mechanism, then the key that the client has proved."""
+        """Answer ZeroMQ's questions whether to accept a connection: only a peer that has proved the cluster's key is
+        accepted.
+
+        A question (RFC 27) has a version, request, domain, address, identity and mechanism, and then the peer's key."""
         while doorman.poll(0):
             version, request, _, _, _, mechanism, *credentials = doorman.recv_multipart()
             is_one = mechanism == b"CURVE" and credentials == [z85.decode(self._keys[0].public)]

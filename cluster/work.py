@@ -12,8 +12,9 @@ from phantomdb.core.support.events import Waker
 Call = Callable[[], object]
 
 
-class Work:
-    """The loop polls `waker` and runs `calls`. `failed` gets whatever a thread's work raises."""
+class WorkQueue:
+    """The calls that wait for the loop, and the threads that work for it. The loop polls `waker` and runs `calls`.
+    `failed` is called with whatever a thread's work raises."""
 
     def __init__(self, failed: Callable[[BaseException], object]) -> None:
         self.waker = Waker()
@@ -30,13 +31,15 @@ class Work:
         self.waker.wake()
 
     def post(self, call: Call) -> None:
-        """Any thread: have the loop call this in its next pass."""
+        """Have the loop run `call` in its next pass. Thread-safe."""
         self.calls.append(call)
         self.waker.wake()
 
     def in_thread(self, work: Call, then: Call) -> None:
-        """For the loop: a thread calls `work`, and the loop `then`. No job waits for another, so a slow sync of one log
-        holds up no other; there are as many threads as there have been jobs at a time."""
+        """Run `work` in a thread, and afterwards `then` in the loop. Only for the loop.
+
+        No job waits for another, so a slow sync of one log holds up no other log. There are as many threads as there
+        have been jobs at one time."""
         if self._idle:
             self._idle.pop()
         else:
@@ -55,7 +58,7 @@ class Work:
             self.post(job[1])
 
     def join(self) -> None:
-        """After the loop has ended: wait for the jobs that it has begun."""
+        """Wait for the jobs that the loop has begun. Called after the loop has ended."""
         for _ in self._threads:
             self._jobs.put(None)
         for thread in self._threads:

@@ -57,7 +57,7 @@ class KeyValue(Resource, KeySpace):
         """A read-only view of the keys as they are now, or as of an earlier time inside the retention window."""
         timestamp = timestamp_of(as_of)
         if timestamp and not isinstance(as_of, int):
-            self._use.instance.store.check_moment(timestamp)
+            self._use.instance.store.check_timestamp(timestamp)
         return self.snapshot_at(timestamp)
 
     def compact(self) -> None:

@@ -1,5 +1,7 @@
-"""What an administrator asks for, as a changed map. Each function raises InvalidArgument with the reason if that cannot
-be done, and returns the same map if it has been asked for already."""
+"""The administrator's commands for groups, each as a function from the map to a changed map.
+
+Each function raises InvalidArgument with the reason if the command cannot be carried out, and returns the map unchanged
+if the same command has been given already."""
 
 from __future__ import annotations
 
@@ -14,37 +16,39 @@ from phantomdb.core.errors import InvalidArgument
 REPLACE_AFTER_S_MIN, REPLACE_AFTER_S_MAX = 10, 365 * 86_400
 
 
-def drain(known: GroupMap, view: View, node: int) -> GroupMap:
+def drain(group_map: GroupMap, view: View, node: int) -> GroupMap:
+    """Mark a node as one that is to hold no replicas."""
     _require_node(view, node)
-    if node in known.draining or not known.groups:
-        return known
-    _require_groups(known)
-    after = replace(known, draining=tuple(sorted((*known.draining, node))))
-    for group in known.groups:
+    if node in group_map.draining or not group_map.groups:
+        return group_map
+    _require_groups(group_map)
+    after = replace(group_map, draining=tuple(sorted((*group_map.draining, node))))
+    for group in group_map.groups:
         if node in map(node_of, group.replicas):
             _require_leader(view, group)
             holders = {*map(node_of, group.replicas)}
             if len({*view.usable(after)} - holders) < len(holders.intersection(after.draining)):
                 raise InvalidArgument(
-                    f"group {group.number} has no place to go: its {known.copies} replicas take as many nodes that "
+                    f"group {group.number} has no place to go: its {group_map.copies} replicas take as many nodes that "
                     "answer and are not drained. Let another node join first, or start those that are down"
                 )
     return after
 
 
-def cancel_drain(known: GroupMap, view: View, node: int) -> GroupMap:
+def cancel_drain(group_map: GroupMap, view: View, node: int) -> GroupMap:
     _require_node(view, node)
-    return replace(known, draining=tuple(other for other in known.draining if other != node))
+    return replace(group_map, draining=tuple(other for other in group_map.draining if other != node))
 
 
-def move(known: GroupMap, view: View, number: int, source: int, target: int) -> GroupMap:
-    group = _group(known, number)
+def move(group_map: GroupMap, view: View, number: int, source: int, target: int) -> GroupMap:
+    """Move the replica of group `number` from the node `source` to the node `target`."""
+    group = _group(group_map, number)
     _require_node(view, source)
-    _require_usable(known, view, target)
+    _require_usable(group_map, view, target)
     replicas = {node_of(replica): replica for replica in group.replicas}
     if source not in replicas:
         if target in replicas:
-            return known
+            return group_map
         raise InvalidArgument(f"node {source} does not hold group {number}: {_holders(group)}")
     if target in replicas:
         raise InvalidArgument(
@@ -57,47 +61,50 @@ def move(known: GroupMap, view: View, number: int, source: int, target: int) -> 
         raise InvalidArgument(f"group {number} is being moved already: wait for that; see phantomdb cluster status")
     if not view.can_move(group):
         raise InvalidArgument(f"most replicas of group {number} do not keep up: see phantomdb cluster status")
-    return balancer.moved(known, view, group, replicas[source], target)
+    return balancer.moved(group_map, view, group, replicas[source], target)
 
 
-def lead(known: GroupMap, view: View, number: int, node: int) -> GroupMap:
-    group = _group(known, number)
-    _require_usable(known, view, node)
+def lead(group_map: GroupMap, view: View, number: int, node: int) -> GroupMap:
+    """Make a node that holds group `number` its leader."""
+    group = _group(group_map, number)
+    _require_usable(group_map, view, node)
     if node not in map(node_of, group.replicas):
         raise InvalidArgument(f"node {node} does not hold group {number}: {_holders(group)}")
     _require_leader(view, group)
-    return known.with_group(replace(group, leader=node))
+    return group_map.with_group(replace(group, leader=node))
 
 
-def balance(known: GroupMap, _view: View, is_paused: bool | None, replace_after_s: float | None) -> GroupMap:
-    """None leaves a setting as it is."""
-    _require_groups(known)
+def balance(group_map: GroupMap, _view: View, is_paused: bool | None, replace_after_s: float | None) -> GroupMap:
+    """Change the balancer's settings. None leaves a setting as it is."""
+    _require_groups(group_map)
     if is_paused is not None:
-        known = replace(known, is_paused=bool(is_paused))
+        group_map = replace(group_map, is_paused=bool(is_paused))
     if replace_after_s is None:
-        return known
+        return group_map
     if type(replace_after_s) not in (int, float) or not REPLACE_AFTER_S_MIN <= replace_after_s <= REPLACE_AFTER_S_MAX:
         raise InvalidArgument(
             f"a silent node is replaced after {REPLACE_AFTER_S_MIN} to {REPLACE_AFTER_S_MAX:,} "
             f"seconds, not {replace_after_s!r}"
         )
-    return replace(known, replace_after_s=float(replace_after_s))
+    return replace(group_map, replace_after_s=float(replace_after_s))
 
 
-def _require_groups(known: GroupMap) -> None:
-    if not known.groups:
+def _require_groups(group_map: GroupMap) -> None:
+    if not group_map.groups:
         raise InvalidArgument(
             "this cluster has no groups, and every node holds everything: see phantomdb cluster spread"
         )
-    if known.phase == "founding":
+    if group_map.phase == "founding":
         raise InvalidArgument("the groups are just being made: wait for phantomdb cluster spread")
 
 
-def _group(known: GroupMap, number: int) -> Group:
-    _require_groups(known)
-    if type(number) is not int or number not in known.by_number:
-        raise InvalidArgument(f"there is no group {number!r}; the groups are {', '.join(map(str, known.by_number))}")
-    return known.by_number[number]
+def _group(group_map: GroupMap, number: int) -> Group:
+    _require_groups(group_map)
+    if type(number) is not int or number not in group_map.by_number:
+        raise InvalidArgument(
+            f"there is no group {number!r}; the groups are {', '.join(map(str, group_map.by_number))}"
+        )
+    return group_map.by_number[number]
 
 
 def _require_node(view: View, node: int) -> None:
@@ -105,9 +112,9 @@ def _require_node(view: View, node: int) -> None:
         raise InvalidArgument(f"there is no node {node!r}")
 
 
-def _require_usable(known: GroupMap, view: View, node: int) -> None:
+def _require_usable(group_map: GroupMap, view: View, node: int) -> None:
     _require_node(view, node)
-    if node in known.draining:
+    if node in group_map.draining:
         raise InvalidArgument(f"node {node} is being drained; phantomdb cluster drain --cancel ends that")
     if not view.answers(node):
         raise InvalidArgument(f"node {node} does not answer, or has not caught up with the cluster yet")

@@ -26,18 +26,23 @@ REMOVED = ".removed"
 _NAME = re.compile(rf"\d\d\.\d+({re.escape(REMOVED)})?", re.ASCII)
 
 
-class Made(Struct, frozen=True):
+class ReplicaRecord(Struct, frozen=True):
+    """A replica that this node has made, and how many hash slots it began with."""
+
     replica: int
-    trees: int
+    hash_slot_count: int = msgspec.field(name="trees")
 
 
 class _Record(Struct):
     owner: str  # of the node's identity
-    replicas: dict[GroupNumber, Made]
+    replicas: dict[GroupNumber, ReplicaRecord]
 
 
 class Folders:
-    """For one thread at a time. Raises CorruptionError, or InvalidArgument if the groups are another node's."""
+    """The folders of a node's replicas, and the file that lists them. For one thread at a time.
+
+    Raises CorruptionError if the list is missing or damaged, and InvalidArgument if the groups belong to another
+    node."""
 
     def __init__(self, directory: str, owner: str) -> None:
         self._file, self._folder = Path(directory, GROUPS), Path(directory, GROUP_FOLDERS)
@@ -57,8 +62,8 @@ class Folders:
     def path(self, group: int, replica: int) -> str:
         return str(self._folder / f"{group:02d}.{replica}")
 
-    def present(self) -> dict[int, Made]:
-        """The replicas whose folders are there."""
+    def present(self) -> dict[int, ReplicaRecord]:
+        """Return the replicas whose folders exist, by group."""
         return {
             group: made
             for group, made in self.made.items()
@@ -66,7 +71,7 @@ class Folders:
         }
 
     def prepare(self, group: int, replica: int) -> str:
-        """The path for a new replica's store; call note() once that is on disk."""
+        """Return a free path for a new replica's store. Call note() once the store is on disk."""
         if not self._folder.exists():
             self._write(self.made)
             self._folder.mkdir()
@@ -74,11 +79,12 @@ class Folders:
         self.remove(group, replica)
         return self.path(group, replica)
 
-    def note(self, group: int, made: Made) -> None:
+    def note(self, group: int, made: ReplicaRecord) -> None:
+        """Record a new replica durably. From now on it may take part in its group."""
         self._write(self.made | {group: made})
 
     def remove(self, group: int, replica: int) -> None:
-        """A crash leaves the whole store or none."""
+        """Delete a replica's folder. It is renamed first, so that a crash leaves the whole store or none of it."""
         path = self.path(group, replica)
         if os.path.exists(path):
             shutil.rmtree(path + REMOVED, ignore_errors=True)
@@ -94,6 +100,6 @@ class Folders:
     def _names(self) -> list[str]:
         return [*filter(_NAME.fullmatch, os.listdir(self._folder))] if self._folder.exists() else []
 
-    def _write(self, replicas: dict[int, Made]) -> None:
+    def _write(self, replicas: dict[int, ReplicaRecord]) -> None:
         self._files.write_file_atomically(str(self._file), msgspec.json.encode(_Record(self._owner, replicas)))
         self.made = replicas

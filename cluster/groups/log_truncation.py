@@ -1,8 +1,8 @@
-"""Replicas at rest give up their logs, and free the space of dead values and versions (core/storage/background.py).
+"""Idle replicas truncate their logs, and free the space of dead values and versions (core/storage/background.py).
 
-A log is kept for replicas that lag. A leader is quiet only while none does, and its heartbeats tell the followers. So a
-quiet replica that has written next to nothing for a while keeps a log for nobody. The next entry ends the rest, until
-the replica is quiet again.
+A log is kept for replicas that lag. A leader is quiet only while no replica lags, and its heartbeats tell the
+followers. So a quiet replica that has written next to nothing for a while keeps a log for nobody. The replica then
+*rests*, until the next entry.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from phantomdb.cluster.replica import LocalReplica
 from phantomdb.core.errors import PhantomError
 
 REST_S = 30.0  # shorter pauses are not worth flushing small tables
-TRICKLE_BYTES = 16 << 10  # that a replica may write in that time: even reads make small entries in the root
+TRICKLE_BYTES = 16 << 10  # how much an idle replica may write in that time: even reads make small entries in the root
 
 
 class LogTruncation:
@@ -22,7 +22,8 @@ class LogTruncation:
         self._pauses: dict[int, tuple[int, float]] = {}  # by group: the bytes written before its pause, and its start
 
     def look(self, replicas: Iterable[LocalReplica], now: float) -> None:
-        """Called every few seconds. The stores' own threads do the work."""
+        """Tell the stores of idle replicas that they may truncate their logs. Called every few seconds; the stores' own
+        threads do the work."""
         for replica in replicas:
             with suppress(PhantomError):  # its store is being replaced
                 last, written = replica.log.last, replica.log.written + replica.store.unflushed_value_bytes()

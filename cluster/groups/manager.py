@@ -1,4 +1,5 @@
-"""The groups of one node. A thread keeps its replicas as the map says, steers the groups that it leads, and reports."""
+"""Manages the groups of one node. A thread makes and removes replicas as the map says, reconciles the groups that the
+node leads with the map, and reports to the other nodes."""
 
 from __future__ import annotations
 
@@ -18,13 +19,13 @@ from phantomdb.cluster.faults import PASSING, STORE_ERRORS, Fault
 from phantomdb.cluster.frames import ReplicaReport, Report
 from phantomdb.cluster.groups import balancer, placement, reconciler
 from phantomdb.cluster.groups import map as maps
-from phantomdb.cluster.groups.folders import Folders, Made
+from phantomdb.cluster.groups.folders import Folders, ReplicaRecord
 from phantomdb.cluster.groups.log_truncation import LogTruncation
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
 from phantomdb.cluster.groups.reports import KNOWN_S, Reports
 from phantomdb.cluster.groups.splits import HELD_UP_S, Splits
 from phantomdb.cluster.groups.stores import GroupStores, bytes_of
-from phantomdb.cluster.groups.view import Led, View
+from phantomdb.cluster.groups.view import GroupState, View
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
@@ -49,8 +50,10 @@ log = logging.getLogger("phantomdb.cluster")
 
 
 class GroupManager:
-    """Its life: open(), the node's start(), start(), stop(), the node's stop(), close(). `failed` gets an error
-    after which the node cannot go on. `zones` gives those of the nodes."""
+    """The replicas of groups on one node.
+
+    Call in this order: open(), the node's start(), start(), stop(), the node's stop(), close(). `failed` is called with
+    an error after which the node cannot go on. `zones` returns the zone of each node."""
 
     def __init__(
         self,
@@ -67,17 +70,17 @@ class GroupManager:
         self.undecided: set[int] = set()  # groups led here whose replicas differ without a majority
         self.rebuilds = 0
         self._given_up: set[tuple[int, int]] = set()  # (group, replica)
-        self._damaged: set[tuple[int, int]] = set()  # the same
+        self._damaged: set[tuple[int, int]] = set()  # (group, replica)
         self._stored: bytes | None = None
-        self._mutex = threading.Lock()  # guards changes of these two
+        self._mutex = threading.Lock()  # guards changes of `map` and `_stored`
         self._announced = 0  # the newest version of the map that any node has named
-        self._stays_until: dict[int, float] = {}  # by group, as the next
-        self._leaving_since: dict[int, float] = {}
-        self.leave: Callable[[int, Leave], object] = lambda *_: None  # see Draining.leave()
-        self._missing: dict[int, Made] = {}  # replicas that the map names, and whose folders are gone
+        self._stays_until: dict[int, float] = {}  # by group: until when this node keeps the leadership
+        self._leaving_since: dict[int, float] = {}  # by group: since when it has tried to give that up
+        self.leave: Callable[[int, Leave], object] = lambda *_: None  # see Drainer.leave()
+        self._missing: dict[int, ReplicaRecord] = {}  # replicas that the map names, and whose folders are gone
         self._faults: Mapping[int, Fault] = {}  # by node
         self._tried_at: dict[int, float] = {}  # by group: the last attempt to hand over
-        self._ended: list[LocalReplica] = []  # whose stores have failed, and are still open
+        self._ended: list[LocalReplica] = []  # replicas whose stores have failed, and are still open
         self._broken: dict[int, float] = {}  # by group: when its store last failed, or could not be opened
         self._bytes: dict[int, int] = {}
         self._problem = ""  # of the last turn
@@ -92,7 +95,7 @@ class GroupManager:
         node.watch(self._leadership_changed)
 
     def open(self) -> None:
-        """Open the replicas that are in the folder: they need neither the map nor the root's leader."""
+        """Open the replicas that are in the node's folder. That needs neither the map nor the root's leader."""
         self.folders.remove_leftovers()
         for group, made in self.folders.present().items():
             self._open(group, made)
@@ -116,7 +119,7 @@ class GroupManager:
     # ---- for any thread --------------------------------------------------------------------------
 
     def refresh(self) -> GroupMap:
-        """The map as far as this node's replica of the root has come; `map` may be a moment older."""
+        """Read the map from this node's replica of the root, and return it. The field `map` may be slightly older."""
         with suppress(PhantomError):  # the root is being replaced
             data = maps.stored(self.node.log.store)
             if data != self._stored:
@@ -130,26 +133,28 @@ class GroupManager:
         return self.map
 
     def change(self, changed: GroupMap) -> GroupMap:
-        """For the root's leader: commit a map that was made from the newest. Raises the errors of map.write()."""
+        """Commit a map that was made from the newest one, and return the result. Only for the root's leader. Raises the
+        errors of map.write()."""
         maps.write(self.node.log.store, changed)
         return self.refresh()
 
     def give_up(self, replica: LocalReplica) -> None:
-        """Remove a replica whose data is wrong, as if its disk were lost. The others must be a majority."""
+        """Remove a replica whose data is wrong, as if its disk were lost. The other replicas must be a majority."""
         self.rebuilds += 1
         self._given_up.add((replica.group, replica.raft.replica))
         self._is_due.set()
 
     def note_faults(self, faults: Mapping[int, Fault]) -> None:
-        """Those of all nodes, this one included."""
+        """Record the faults of all nodes, this one included."""
         if faults != self._faults:
             self._faults = faults
             self.node.note_unfit(frozenset(faults))
             self._is_due.set()
 
     def note_error(self, replica: LocalReplica, error: Exception) -> bool:
-        """A replica's store could not read or write. Return whether another replica will lead in its place. One with
-        damaged files is reported as lost, and votes until its group has done without it."""
+        """Record that a replica's store could not read or write. Return whether another replica will lead in its place.
+
+        A replica with damaged files is reported as lost, and votes until its group has removed it."""
         self.node.note_store_error(error)
         which = replica.group, replica.raft.replica
         if replica.group != ROOT and _is_damage_in(replica.store, error) and which not in self._damaged:
@@ -162,20 +167,21 @@ class GroupManager:
         log.error("cluster", extra={"facts": {"node": self.node.number, "group": group, "has_failed": str(error)}})
 
     def held(self) -> list[LocalReplica]:
+        """Return this node's replicas, without that of the root."""
         return [replica for group, replica in self.node.replicas.items() if group != ROOT]
 
     def replica(self, group: int) -> LocalReplica | None:
         return self.node.replicas.get(group)
 
     def nodes(self, group: int) -> tuple[int, ...]:
-        """Where the group's leader may be."""
+        """Return the nodes on which the group's leader may be."""
         if group == ROOT:
             return self.node.raft.members.voting
-        known = self.map.by_number.get(group) or self.refresh().by_number.get(group)
-        return known.nodes if known else ()
+        group_map = self.map.by_number.get(group) or self.refresh().by_number.get(group)
+        return group_map.nodes if group_map else ()
 
     def leader(self, group: int) -> int:
-        """The node that leads the group, as far as this one knows; 0: none."""
+        """Return the node that leads the group as far as this node knows, or 0."""
         replica = self.replica(group)
         if replica is not None and (replica.raft.leader or group == ROOT):
             return node_of(replica.raft.leader)
@@ -183,6 +189,7 @@ class GroupManager:
         return node_of(report.replica) if report else 0
 
     def view(self) -> View:
+        """Return what this node knows of all nodes and groups, for the balancer."""
         reports, recent = self.reports, self.reports.recent()
         # A new leader may have been cut off itself, so it first listens to all.
         led_s = time.monotonic() - self._root_changed_at
@@ -199,7 +206,7 @@ class GroupManager:
                 for voter in leader.members.voters
                 if voter in leader.current and (report := reports.of_replica(group, voter)) and report.bytes
             ]
-            led[group] = Led(leader.members, leader.current, min(sizes, default=0), leader.split)
+            led[group] = GroupState(leader.members, leader.current, min(sizes, default=0), leader.split)
         faulty = frozenset(node for node, fault in self._faults.items() if fault not in PASSING)
         return View(silent_s, self._zones(), led, faulty)
 
@@ -225,7 +232,10 @@ class GroupManager:
         self._is_due.set()
 
     def _take_step(self, group: Group, raft: Raft, now: float) -> bool:
-        """Return whether the step ends this node's term. Such a one waits for open transactions."""
+        """Take the next step that brings a group's members and leader in line with the map.
+
+        Return whether that step ends this node's term. Such a step is only scheduled here, because it must wait for
+        open transactions."""
         change = reconciler.next_members(group, raft)
         loses_vote = change is not None and raft.replica not in change[0]
         if change and not loses_vote:
@@ -242,7 +252,8 @@ class GroupManager:
         return reconciler.successor(group, raft, Counter(map(self.leader, self.map.by_number)))
 
     def _end_term(self, number: int, raft: Raft, now: float) -> bool:
-        """By the map of this moment. Return whether it has begun."""
+        """Begin to give up the leadership of a group, if the current map still asks for that. Return whether the change
+        has begun."""
         group = self.map.by_number[number]
         self._leaving_since.pop(number, None)
         change = reconciler.next_members(group, raft)
@@ -257,7 +268,8 @@ class GroupManager:
         return True
 
     def _let_root_be_quiet(self) -> None:
-        """The first call after a pause then waits for a round trip, as most calls to spread tables do anyway."""
+        """Let the root slow down its heartbeats while it is idle. The first call after a pause then waits for a round
+        trip, as most calls to sharded tables do anyway."""
         self.node.raft.settings = replace(self.node.raft.settings, quiet_s=QUIET_S)
 
     def _report(self) -> None:
@@ -301,25 +313,28 @@ class GroupManager:
             while not self._is_ending.wait(PAUSE_S if self._is_due.is_set() else 0):
                 self._is_due.clear()
                 is_busy = self._turn()
-                if time.monotonic() < self._hurry_until and (
-                    self._announced > self.map.version
-                    or any(group.is_splitting or group.is_new for group in self.map.groups)
-                ):
+                if time.monotonic() < self._hurry_until and self._awaits_split():
                     self._is_due.set()
                 # In step with the heartbeats of quiet groups, so that an idle node wakes once for both.
                 self._is_due.wait(BUSY_S if is_busy else QUIET_S - time.monotonic() % QUIET_S)
         except BaseException as error:  # noqa: BLE001    nobody else would see it
             self._failed(error)
 
+    def _awaits_split(self) -> bool:
+        """Return whether a split is under way, or another node has announced a newer map."""
+        is_splitting = any(group.is_splitting or group.is_new for group in self.map.groups)
+        return is_splitting or self._announced > self.map.version
+
     def _turn(self) -> bool:
-        """Return whether something is under way."""
-        known, problem = self.refresh(), ""
+        """Do all that is due for each group. Return whether a change is still under way, so that the next turn comes
+        soon."""
+        group_map, problem = self.refresh(), ""
         self._close_ended()
-        for group in known.groups:
+        for group in group_map.groups:
             try:
                 self._reconcile(group)
                 self._hold(group)
-                self.splits.turn(known, group)
+                self.splits.turn(group_map, group)
             except (ChangeRefused, LogFull, NotLeader, TimeoutError):  # the next turn tries again
                 pass
             except (OSError, PhantomError) as error:  # a full disk, say
@@ -328,30 +343,30 @@ class GroupManager:
                 if isinstance(error, STORE_ERRORS):
                     self.node.note_store_error(error)
         self._problem = problem
-        if known.groups and not self.node.raft.settings.quiet_s:
+        if group_map.groups and not self.node.raft.settings.quiet_s:
             self.node.post(self._let_root_be_quiet)
-        if known.groups or self.held():
+        if group_map.groups or self.held():
             self._look_after_stores()
             self._log_truncation.look(self.node.replicas.values(), time.monotonic())
             self.node.post(self._report)
-        if known.groups and self.node.root.is_leading:
+        if group_map.groups and self.node.root.is_leading:
             with suppress(PhantomError):
-                self._repair_map(known)
+                self._repair_map(group_map)
         if problem:
             self._is_ending.wait(BUSY_S if self._is_leaving() else QUIET_S)
         return (
-            self._announced > known.version
+            self._announced > group_map.version
             or self._is_leaving()
-            or (bool(known.groups) and known.phase == "founding")
+            or (bool(group_map.groups) and group_map.phase == "founding")
             or any(replica.raft.members.learners for replica in self.held())
-            or any(group.leaving or group.is_splitting or group.is_new for group in known.groups)
+            or any(group.leaving or group.is_splitting or group.is_new for group in group_map.groups)
         )
 
     def _is_leaving(self) -> bool:
-        """Whether this node has a fault, and still leads a group that another could lead."""
+        """Return whether this node has a fault, and still leads a group that another node could lead."""
         return self.node.number in self.node.unfit and any(reconciler.fit_followers(one.raft) for one in self.held())
 
-    def _open(self, group: int, made: Made) -> None:
+    def _open(self, group: int, made: ReplicaRecord) -> None:
         try:
             store = self._stores.open(self.folders.path(group, made.replica))
         except STORE_ERRORS as error:
@@ -373,7 +388,8 @@ class GroupManager:
             replica.store.close()
 
     def _is_replaced(self, group: Group, replica: int) -> bool:
-        """Whether the group has committed a successor for the replica on this same node, which needs its place."""
+        """Return whether the group has committed a successor for the replica on this same node. A node runs one replica
+        of a group, so the old replica has to make way."""
         if replica not in group.leaving:
             return False
         leader = self.reports.of_leaders().get(group.number)
@@ -382,9 +398,11 @@ class GroupManager:
             other > replica and node_of(other) == self.node.number and other in members for other in group.replicas
         )
 
-    def _repair_broken(self, group: Group, made: Made) -> None:
-        """A store that has failed is reported as lost, since nobody knows what its disk has kept. Its folder stays
-        until the group has committed without it: if others have failed too, it is opened again, as after a restart."""
+    def _repair_broken(self, group: Group, made: ReplicaRecord) -> None:
+        """Remove or reopen a replica whose store has failed.
+
+        The replica is reported as lost, since nobody knows what its disk has kept. Its folder stays until the group has
+        committed without it. If other replicas have failed too, the store is opened again, as after a restart."""
         is_dropped = made.replica not in group.replicas + group.leaving and group.serial >= serial_of(made.replica)
         if is_dropped or self._is_replaced(group, made.replica):
             self._remove_folder(group.number, made.replica)
@@ -400,7 +418,7 @@ class GroupManager:
     def _hold(self, group: Group) -> None:
         """Remove the replica that the group no longer has, and make the one that it should have here."""
         replica, made = self.replica(group.number), self.folders.made.get(group.number)
-        if self._ended:  # the next turn knows which
+        if self._ended:  # a store has just failed; the next turn closes it first
             return
         if made is not None and group.number in self._broken:
             self._repair_broken(group, made)
@@ -409,7 +427,7 @@ class GroupManager:
             number = replica.raft.replica
             is_map_old = group.serial < serial_of(max(number, replica.raft.members.newest_id))
             if (group.number, number) in self._given_up or self._is_replaced(group, number):
-                if replica.raft.leading:  # or the others would wait for it, as its node answers
+                if replica.raft.leading:  # hand over first: the others would wait for a leader whose node answers
                     replica.call(lambda raft, now: raft.transfer(0, now))
                     return
             elif not replica.raft.is_gone and (is_map_old or number in group.replicas + group.leaving):
@@ -420,11 +438,11 @@ class GroupManager:
         wanted = max((number for number in group.replicas if node_of(number) == self.node.number), default=0)
         if wanted > (made.replica if made else 0):
             if not self.splits.must_wait(group, wanted):
-                self._make(group, Made(wanted, group.trees))
+                self._make(group, ReplicaRecord(wanted, group.hash_slot_count))
         elif made and wanted == made.replica:
             self._missing = self._missing | {group.number: made}
 
-    def _make(self, group: Group, made: Made) -> None:
+    def _make(self, group: Group, made: ReplicaRecord) -> None:
         path = self.folders.prepare(group.number, made.replica)
         is_founder = made.replica in group.founders and (not group.split_at or self.splits.copy(group, path))
         store = self._stores.open(path, create=True)
@@ -438,7 +456,7 @@ class GroupManager:
         self.folders.remove_leftovers()
         self._run(group.number, made, store)
 
-    def _run(self, group: int, made: Made, store: LocalStore) -> None:
+    def _run(self, group: int, made: ReplicaRecord, store: LocalStore) -> None:
         def reopen(arrival: IncomingCheckpoint) -> LocalStore:
             nonlocal store
             store.close()
@@ -471,20 +489,23 @@ class GroupManager:
             self._leaving_since.pop(group.number, None)
 
     def _look_after_stores(self) -> None:
+        """Measure the stores, and divide the node's memory among them."""
         stores = {group: replica.store for group, replica in self.node.replicas.items()}
         for group, store in stores.items():
             with suppress(PhantomError):  # it is being replaced
                 self._bytes[group] = bytes_of(store)
         self._stores.divide(
-            {store: self.splits.trees(group) for group, store in stores.items() if group != ROOT},
+            {store: self.splits.hash_slot_count(group) for group, store in stores.items() if group != ROOT},
             {store: self._bytes.get(group, 0) for group, store in stores.items()},
         )
 
-    def _repair_map(self, known: GroupMap) -> None:
+    def _repair_map(self, group_map: GroupMap) -> None:
+        """Commit the next change of the map, at the root's leader: a repair if one is needed, or else a step of the
+        balancer."""
         raft, lost, view = self.node.raft, self.reports.lost(), self.view()
         members = {group: led.members for group, led in view.led.items()}
         repaired = placement.repaired(
-            known,
+            group_map,
             members,
             lambda group, replica: raft.has_removed(node_of(replica)) or (group, replica) in lost,
             [node for node in view.silent_s if view.answers(node) and node not in view.faulty],
@@ -492,13 +513,13 @@ class GroupManager:
         )
         repaired = replace(
             placement.with_splits(repaired, view.led),
-            draining=tuple(node for node in known.draining if not raft.has_removed(node)),
+            draining=tuple(node for node in group_map.draining if not raft.has_removed(node)),
         )
-        if repaired != known:
+        if repaired != group_map:
             self.change(repaired)
-        elif step := balancer.next_step(known, view):
+        elif step := balancer.next_step(group_map, view):
             self.change(step.after)
-            for group in {*step.after.groups} - {*known.groups}:
+            for group in {*step.after.groups} - {*group_map.groups}:
                 facts = (
                     {"is": "being split"}
                     if step.reason == "split"
@@ -508,5 +529,6 @@ class GroupManager:
 
 
 def _is_damage_in(store: LocalStore, error: Exception) -> bool:
-    """A commit in a group also reads the root, whose damage is no reason to give up the group's replica."""
+    """Return whether the error is about a file of this store. A commit in a group also reads the root, and damage there
+    is no reason to give up the group's replica."""
     return isinstance(error, CorruptionError | FileMissing) and (error.path or "").startswith(store.directory)

@@ -1,4 +1,4 @@
-"""The map: which group owns which trees, and where its replicas should be. It is one row of the root, in JSON."""
+"""The map: which group owns which hash slots, and where its replicas should be. It is one row of the root, in JSON."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.cluster.frames import TREES, GroupNumber
+from phantomdb.cluster.frames import HASH_SLOT_COUNT, GroupNumber
 from phantomdb.cluster.members import SERIAL_STEP, node_of
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -24,77 +24,86 @@ Phase = Literal["founding", "rewriting", "spread"]
 
 
 class Group(Struct, frozen=True):
-    """`replicas` is the aim; the group's own log says who its members are."""
+    """A group's entry in the map. `replicas` is the desired state; the group's own log says who its members are now."""
 
-    number: GroupNumber  # its first tree
-    trees: int
+    number: GroupNumber  # its first hash slot
+    hash_slot_count: int = msgspec.field(name="trees")
     replicas: tuple[int, ...]  # members.py says how a number names its node
     leader: int  # the node that should lead it
     founders: tuple[int, ...] = ()  # the replicas that begin with its first entry; all others begin empty
     leaving: tuple[int, ...] = ()  # former replicas, which stay until the group has committed their removal
     serial: int = 1  # the highest of any replica that it has had
-    is_splitting: bool = False  # it is to give up the upper half of its trees
+    is_splitting: bool = False  # it is to give up the upper half of its hash slots
     split_at: int = 0  # the entry of its parent's log at which its own begins; 0: it has no parent
     is_new: bool = False  # it comes from a split, and has had no leader yet
 
     @property
     def parent(self) -> int:
-        """Groups are halved, so a number tells the group that it came from, and the trees that it began with."""
+        """The group from which this one was split off. Groups are always halved, so the number alone determines
+        that."""
         return self.number & self.number - 1
 
     @property
-    def first_trees(self) -> range:
+    def first_hash_slots(self) -> range:
+        """The hash slots that the group had when it was split off."""
         return range(self.number, 2 * self.number - self.parent)
 
     @property
     def nodes(self) -> tuple[int, ...]:
-        """Where a replica is, or is about to be."""
+        """The nodes that have a replica, or are about to get one."""
         return tuple(dict.fromkeys(map(node_of, self.replicas + self.leaving)))
 
     def with_replica_on(self, node: int) -> Group:
+        """Return the group with one more replica, under a new number."""
         serial = self.serial + 1
         return replace(self, replicas=(*self.replicas, serial * SERIAL_STEP + node), serial=serial)
 
     def without(self, replica: int) -> Group:
+        """Return the group with this replica marked as leaving."""
         return replace(
             self, replicas=tuple(other for other in self.replicas if other != replica), leaving=(*self.leaving, replica)
         )
 
 
 class GroupMap(Struct, frozen=True, dict=True):
-    """Without groups until `cluster spread`. `phase`: the groups elect their first leaders; then the tables that were
-    declared before move into them; then all is done."""
+    """All groups of a cluster, and the balancer's settings. It has no groups until `cluster spread`.
+
+    In the phase "founding" the groups elect their first leaders. In "rewriting" the tables that were declared before
+    move into the groups. In "spread" all that is done."""
 
     version: int = 0
     copies: int = 0  # the replicas that each group should have
     phase: Phase = "founding"
-    groups: tuple[Group, ...] = ()  # in order of their trees
+    groups: tuple[Group, ...] = ()  # in order of their hash slots
     draining: tuple[int, ...] = ()  # nodes that are to hold nothing
     is_paused: bool = False  # nothing is evened out
     replace_after_s: float = 300.0  # of silence, after which a node's replicas are made anew elsewhere
 
     def __post_init__(self) -> None:
-        if self.groups and [
-            tree for group in self.groups for tree in range(group.number, group.number + min(group.trees, TREES))
-        ] != [*range(TREES)]:
+        covered = [
+            hash_slot
+            for group in self.groups
+            for hash_slot in range(group.number, group.number + min(group.hash_slot_count, HASH_SLOT_COUNT))
+        ]
+        if self.groups and covered != [*range(HASH_SLOT_COUNT)]:
             raise ValueError("each tree must have one group")
 
     @cached_property
     def owners(self) -> tuple[int, ...]:
-        """The group's number for each tree."""
-        return tuple(group.number for group in self.groups for _ in range(group.trees))
+        """The group's number for each hash slot."""
+        return tuple(group.number for group in self.groups for _ in range(group.hash_slot_count))
 
     @cached_property
     def by_number(self) -> dict[int, Group]:
         return {group.number: group for group in self.groups}
 
     def with_halves(self, group: Group, split_at: int) -> GroupMap:
-        """The new group begins on the nodes of its parent."""
-        half, led = group.trees // 2, Counter(other.leader for other in self.groups)
+        """Return the map with the group split in two. The new group begins on the nodes of its parent."""
+        half, led = group.hash_slot_count // 2, Counter(other.leader for other in self.groups)
         replicas = tuple(sorted(SERIAL_STEP + node_of(replica) for replica in group.replicas))
         leader = min(map(node_of, replicas), key=lambda node: (node in self.draining, led[node], node))
         halves = (
-            replace(group, trees=half, is_splitting=False),
+            replace(group, hash_slot_count=half, is_splitting=False),
             Group(group.number + half, half, replicas, leader, replicas, split_at=split_at, is_new=True),
         )
         return replace(
@@ -115,7 +124,7 @@ def serial_of(replica: int) -> int:
 
 
 def decode(data: bytes | None) -> GroupMap:
-    """Raises CorruptionError."""
+    """Decode a stored map; None gives the empty map. Raises CorruptionError if the data is not a valid map."""
     try:
         return GroupMap() if data is None else msgspec.json.decode(data, type=GroupMap)
     except msgspec.DecodeError as error:
@@ -123,14 +132,14 @@ def decode(data: bytes | None) -> GroupMap:
 
 
 def stored(root: LocalStore) -> bytes | None:
-    """As far as this replica of the root has come."""
+    """Return the encoded map as this replica of the root has it, or None if there is none."""
     with KeySpace(root.engine, PREFIX).snapshot_at(root.engine.visible_timestamp) as snapshot:
         return snapshot.get(KEY)
 
 
 def write(root: LocalStore, changed: GroupMap) -> None:
-    """Commit a changed map as the next version. Raises RetryableConflict if it was not made from the newest one, and
-    the errors of a commit."""
+    """Commit a changed map as the next version. Raises RetryableConflict if it was not made from the newest version,
+    and the errors of a commit."""
     transaction = TransactionCore(root.engine, True, 0, root.transaction_bytes)
     try:
         keys = TransactionKeySpace(transaction, PREFIX)

@@ -7,33 +7,37 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from phantomdb.cluster.frames import TREES
+from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
-from phantomdb.cluster.groups.view import Led, sharing
+from phantomdb.cluster.groups.view import GroupState, sharing
 from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
 
 COPIES = (3, 5)
 
 
 def group_count(nodes: int) -> int:
-    """The fewest groups, all of one size, of which each node can lead one."""
-    return min(TREES, 1 << (nodes - 1).bit_length())
+    """Return the smallest power of two that lets each node lead a group, up to HASH_SLOT_COUNT."""
+    return min(HASH_SLOT_COUNT, 1 << (nodes - 1).bit_length())
 
 
 def first_map(nodes: Sequence[int], copies: int) -> GroupMap:
-    """The groups are dealt out in turn. The last nodes get the least."""
+    """Return the map with which sharding begins. Replicas are dealt to the nodes in turn, so the last nodes get the
+    fewest."""
     count = group_count(len(nodes))
     places = [[nodes[(group * copies + copy) % len(nodes)] for copy in range(copies)] for group in range(count)]
     groups = []
     for index, (place, leader) in enumerate(zip(places, even_leaders(places, nodes), strict=True)):
         replicas = tuple(sorted(SERIAL_STEP + node for node in place))
-        groups.append(Group(index * (TREES // count), TREES // count, replicas, leader, founders=replicas))
+        groups.append(
+            Group(index * (HASH_SLOT_COUNT // count), HASH_SLOT_COUNT // count, replicas, leader, founders=replicas)
+        )
     return GroupMap(copies=copies, groups=tuple(groups))
 
 
 def even_leaders(places: Sequence[Collection[int]], nodes: Sequence[int]) -> list[int]:
-    """One node of each place, so that none leads more than it must: a matching, to which the nodes take turns in adding
-    a group by an augmenting path."""
+    """Choose a leader for each group among its `places`, so that no node leads more groups than it must.
+
+    This is a bipartite matching: the nodes take turns in adding a group by an augmenting path."""
     leaders = [0] * len(places)
 
     def takes_one(node: int, seen: set[int]) -> bool:
@@ -57,9 +61,11 @@ def repaired(
     ready: Collection[int],
     zones: Mapping[int, str],
 ) -> GroupMap:
-    """The map after what has happened: finished changes are closed, and replicas that are lost for good get successors
-    on the `ready` nodes that hold least, if possible in other zones. `members`: the committed ones of each group that
-    has a leader; other groups can change nothing. `is_lost` takes a group's number and a replica's."""
+    """Return the map brought up to date with the groups' members.
+
+    Finished moves are closed. Replicas that are lost for good get successors on the `ready` nodes that hold least, if
+    possible in other zones. `members` has the committed members of each group that has a leader; other groups cannot
+    change. `is_lost` takes a group's number and a replica's."""
     after = before
     for group in before.groups:
         if group.number not in members:
@@ -104,19 +110,22 @@ def repaired(
     return after
 
 
-def with_splits(before: GroupMap, led: Mapping[int, Led]) -> GroupMap:
-    """The map after the splits that groups have committed, and the elections of the groups that came from them."""
+def with_splits(before: GroupMap, led: Mapping[int, GroupState]) -> GroupMap:
+    """Return the map with the splits that groups have committed. A new group that has elected a leader is no longer
+    marked as new."""
     after = before
     for number in before.by_number.keys() & led.keys():
         if before.by_number[number].is_new:
             after = after.with_group(replace(before.by_number[number], is_new=False))
-        split_at, trees = led[number].split or (0, TREES)
-        while trees < after.by_number[number].trees:
+        split_at, hash_slot_count = led[number].split or (0, HASH_SLOT_COUNT)
+        while hash_slot_count < after.by_number[number].hash_slot_count:
             after = after.with_halves(after.by_number[number], split_at)
     return after
 
 
 def _following(group: Group, members: Members) -> Group:
+    """Return the group without the leaving replicas that its log has removed, or with the members that a recovery has
+    given it."""
     if serial_of(members.newest_id) > group.serial:  # after `cluster recover`
         return replace(group, replicas=members.voters, leaving=(), founders=(), serial=serial_of(members.newest_id))
     return replace(group, leaving=tuple(replica for replica in group.leaving if replica in members.all))

@@ -1,4 +1,4 @@
-"""How a group's leader finds the next step from its members and its leadership to what the map says.
+"""Finds the next step by which a group's leader brings the members and the leadership in line with the map.
 
     a new replica joins as a learner --> it has caught up --> the voters change jointly --> the old ones are gone
 
@@ -21,11 +21,12 @@ LAG_MS_MAX = 1000  # the lag up to which a replica may take over a duty
 
 
 def is_stable(group: Group, members: Members) -> bool:
+    """Return whether the group's members are exactly the replicas that the map names, and all of them vote."""
     return {*members.voters} == {*group.replicas} == {*members.all}
 
 
 def current(raft: Raft) -> tuple[int, ...]:
-    """The replicas that take this leader's new entries, itself included."""
+    """Return the replicas that take this leader's new entries, the leader included."""
     leading = raft.leading
     if leading is None:
         return ()
@@ -43,7 +44,7 @@ def _has_caught_up(raft: Raft, replica: int) -> bool:
 
 
 def next_members(group: Group, raft: Raft) -> tuple[tuple[int, ...], tuple[int, ...]] | None:
-    """The voters and learners of the change that is due, if there is one."""
+    """Return the voters and learners of the next change of members, or None if no change is due."""
     members = raft.members
     if members.outgoing or group.serial < serial_of(members.newest_id):  # this node's map is an old one
         return None
@@ -56,13 +57,14 @@ def next_members(group: Group, raft: Raft) -> tuple[tuple[int, ...], tuple[int, 
 
 
 def campaign_first(raft: Raft, _now: float) -> None:
-    """For a new group, which need not wait for a lease to end: whoever has voted in the first term will not again."""
+    """Start the first election of a new group at once. No lease has to expire, since nobody has led the group, and a
+    replica that has voted in the first term will not vote in it again."""
     if not raft.term:
         raft.campaign("it is to lead the new group")
 
 
 def fit_followers(raft: Raft) -> list[int]:
-    """The other voters of this leader that are there, and whose nodes have no fault. Any thread may call this."""
+    """Return this leader's other voters that are connected, and whose nodes have no fault. Thread-safe."""
     leading = raft.leading
     peers = {} if leading is None else leading.peers
     return [
@@ -71,14 +73,17 @@ def fit_followers(raft: Raft) -> list[int]:
 
 
 def fit_successor(raft: Raft, led: Counter[int] | None = None) -> int:
-    """The fit follower that can take over at once, and whose node leads least by `led`; 0: there is none."""
+    """Return the fit follower that can take over at once and whose node leads the fewest groups, or 0. `led` counts the
+    groups that each node leads."""
     ready = [replica for replica in fit_followers(raft) if _has_caught_up(raft, replica)]
     return min(ready, key=lambda replica: (led[node_of(replica)] if led else 0, replica), default=0)
 
 
 def successor(group: Group, raft: Raft, led: Counter[int]) -> int:
-    """The replica that should lead in place of this one, and can take over at once; 0: there is none. That is the one
-    on the map's node. If that one cannot and this node has a fault, any fit one is better."""
+    """Return the replica that should lead in place of this one and can take over at once, or 0.
+
+    That is the replica on the node that the map names. If it cannot take over and this node has a fault, any fit
+    follower is better."""
     for replica in fit_followers(raft):
         if node_of(replica) == group.leader and _has_caught_up(raft, replica):
             return replica

@@ -1,5 +1,5 @@
-"""What the nodes have last said about their replicas. It is a hint for routing, repairs and people; no promise rests on
-it. Any thread may read it."""
+"""The last report of each node about its replicas. Reports are hints for routing, repairs and status; no guarantee
+depends on them. Any thread may read them."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ class Reports:
         self._last: dict[int, tuple[float, Report]] = {}  # by node: (heard at, report); replaced as a whole
 
     def note(self, report: Report) -> None:
-        """For the loop."""
+        """Record a report that has arrived. Only for the node's loop."""
         self._last = self._last | {report.sender: (time.monotonic(), report)}
 
     def last(self) -> dict[int, Report]:
-        """By node, however old."""
+        """Return the last report of each node, however old it is."""
         return {node: report for node, (_, report) in self._last.items()}
 
     def recent(self) -> dict[int, Report]:
-        """Those of the nodes that are connected and keep reporting, this one included."""
-        since, there = time.monotonic() - KNOWN_S, {*self._node.there, self._node.number}
-        return {node: report for node, (heard, report) in self._last.items() if heard > since and node in there}
+        """Return the reports of the nodes that are connected and keep reporting, this node included."""
+        since, connected = time.monotonic() - KNOWN_S, {*self._node.connected, self._node.number}
+        return {node: report for node, (heard, report) in self._last.items() if heard > since and node in connected}
 
     def silent_s(self, node: int) -> float:
-        """Since its last report, or since this node's start."""
+        """Return the time since the node's last report, or since this node's start if it has sent none."""
         return time.monotonic() - (self._last[node][0] if node in self._last else self._began)
 
     def of_replica(self, group: int, replica: int) -> ReplicaReport | None:
@@ -43,7 +43,7 @@ class Reports:
         return next((one for one in replicas if (one.group, one.replica) == (group, replica)), None)
 
     def of_leaders(self) -> dict[int, ReplicaReport]:
-        """By group, for those that have a leader."""
+        """Return the leader's report for each group that has a leader."""
         replicas = sorted(
             (replica for report in self.recent().values() for replica in report.replicas),
             key=lambda replica: (replica.term, replica.members is not None),
@@ -52,7 +52,7 @@ class Reports:
         return {group: replica for group, replica in newest.items() if replica.members is not None}
 
     def lost(self) -> set[tuple[int, int]]:
-        """(group, replica) of those whose folders are gone."""
+        """Return (group, replica) for each replica that its node has reported as lost."""
         return {
             (replica.group, replica.replica)
             for report in self.last().values()

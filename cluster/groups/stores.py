@@ -2,7 +2,7 @@
 
 write buffers   the root keeps its own; the groups together get twice as much, out of `block_cache_bytes`
 block cache     the rest: half of it in equal parts for the root and each group, half by the bytes that they hold
-log             each group keeps its trees' share of `log_kept_bytes`, and so bridges the same absence as the root;
+log             each group keeps its hash slots' share of `log_kept_bytes`, and so bridges the same absence as the root;
                 at rest none (log_truncation.py)
 """
 
@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.frames import TREES
-from phantomdb.core._ext.spread.state import keep_versions
+from phantomdb.cluster.frames import HASH_SLOT_COUNT
+from phantomdb.core._ext.sharding.state import keep_versions
 from phantomdb.core.options import STORED, Options
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.shared_threads import SharedThreads
@@ -38,30 +38,36 @@ class GroupStore(LocalStore):
         super().__init__(directory, options)
 
     def _before_background(self) -> None:
-        """Snapshots on other nodes may need any version, until this one hears of the oldest."""
+        """Keep all versions until this node learns the cluster's oldest snapshot: other nodes may need any of them."""
         keep_versions(self.engine, 1)
 
     def close(self) -> None:
-        """Without a flush: the log stays in any case, and a small table for each tree would cost several syncs."""
+        """Close without a flush. The log stays in any case, and a small table for each hash slot would cost several
+        syncs."""
         self.abandon()
 
 
 class GroupStores:
-    """`root` gives the root's store, which a checkpoint may replace. Whoever opens a store closes it before close()."""
+    """Opens the stores of groups, and divides the node's budgets among them.
+
+    `root` returns the root's store, which a checkpoint may replace. The caller closes each store that it has opened
+    before close()."""
 
     def __init__(self, root: Callable[[], LocalStore]) -> None:
         self._root = root
-        self._threads: SharedThreads | None = None  # a cluster that spreads nothing starts none
+        self._threads: SharedThreads | None = None  # a cluster that shards nothing starts none
 
     def open(self, path: str, *, create: bool = False) -> LocalStore:
-        """All groups have all trees, and use their own run of them; so a tree's files can pass to another group. The
-        store has the least memory until divide()."""
+        """Open a group's store, with the least memory until divide() gives it more.
+
+        Every store has a partition for each hash slot, and uses only its own run of them. So a split can pass a
+        partition's files to another group."""
         root = self._root()
         options = root.options
         own = Options(
             create=create,
             replicated=True,
-            partitions=TREES,
+            partitions=HASH_SLOT_COUNT,
             block_cache_bytes=options.block_cache_bytes // 8,
             memtable_bytes=limits.MIN_MEMTABLE_BYTES,
             log_kept_bytes=options.log_kept_bytes // USUAL_GROUPS,
@@ -73,27 +79,28 @@ class GroupStores:
         store.control.set_budgets(options.block_cache_bytes // 64, limits.MIN_MEMTABLE_BYTES, 0, root.transaction_bytes)
         return store
 
-    def divide(self, trees: Mapping[LocalStore, int], held: Mapping[LocalStore, int]) -> None:
-        """Give each store its share. `trees`: how many each group has. `held`: the bytes of each, and of the root."""
+    def divide(self, slot_counts: Mapping[LocalStore, int], held: Mapping[LocalStore, int]) -> None:
+        """Give each store its share of memory and log. `slot_counts` says how many hash slots each group has, and
+        `held` how many bytes each store has, the root's included."""
         root = self._root()
-        options, tree_count = root.options, sum(trees.values())
+        options, total_hash_slots = root.options, sum(slot_counts.values())
         buffers = min(2 * options.memtable_bytes, options.block_cache_bytes // 2)
-        memtable_bytes = max(limits.MIN_MEMTABLE_BYTES, buffers // limits.MAX_MEMTABLES // max(1, tree_count))
+        memtable_bytes = max(limits.MIN_MEMTABLE_BYTES, buffers // limits.MAX_MEMTABLES // max(1, total_hash_slots))
         cache_bytes = max(
             options.block_cache_bytes // 8,
-            options.block_cache_bytes - memtable_bytes * limits.MAX_MEMTABLES * tree_count,
+            options.block_cache_bytes - memtable_bytes * limits.MAX_MEMTABLES * total_hash_slots,
         )
-        total = sum(held.get(store, 0) + 1 for store in (root, *trees))
+        total = sum(held.get(store, 0) + 1 for store in (root, *slot_counts))
 
         def cache_of(store: LocalStore) -> int:
-            return cache_bytes // (2 * len(trees) + 2) + cache_bytes * (held.get(store, 0) + 1) // (2 * total)
+            return cache_bytes // (2 * len(slot_counts) + 2) + cache_bytes * (held.get(store, 0) + 1) // (2 * total)
 
         root.control.set_budgets(cache_of(root), 0, 0, 0)
-        for store, count in trees.items():
+        for store, count in slot_counts.items():
             store.control.set_budgets(cache_of(store), memtable_bytes, count, 0)
             wanted = _of_the_data(root) | {
                 "memtable_bytes": memtable_bytes * limits.MAX_MEMTABLES * count,
-                "log_kept_bytes": options.log_kept_bytes * count // TREES,
+                "log_kept_bytes": options.log_kept_bytes * count // HASH_SLOT_COUNT,
             }
             if any(getattr(store.options, name) != value for name, value in wanted.items()):
                 store.options = store.options.with_values(wanted)
@@ -105,16 +112,19 @@ class GroupStores:
 
 
 def _of_the_data(root: LocalStore) -> dict[str, StoredValue]:
-    """The stored options. The number of levels is each store's own. Value files are small, since the newest one
-    holds the pieces of finished transactions until it is full."""
+    """Return the stored options that a group takes from the root.
+
+    The number of levels is each store's own. Value files are small, since the newest file holds the pieces of finished
+    transactions until it is full."""
     options = root.options
     return {name: getattr(options, name) for name in STORED if name != "level_count"} | {
-        "value_file_bytes": max(FILE_BYTES_MIN, options.value_file_bytes // TREES)
+        "value_file_bytes": max(FILE_BYTES_MIN, options.value_file_bytes // HASH_SLOT_COUNT)
     }
 
 
 def bytes_of(store: LocalStore) -> int:
-    """In tables and memtables, and of the large values that these point to. Raises DatabaseClosed."""
+    """Return the bytes in the store's tables and memtables, and of the large values that these point to. Raises
+    DatabaseClosed if the store is closed."""
     with store.use():
         tree, unflushed = store.tree, store.control.memtable_data_bytes() + store.unflushed_value_bytes()
     return (

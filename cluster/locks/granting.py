@@ -8,21 +8,21 @@ from typing import TYPE_CHECKING
 
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.messages import Acquire, Begun, Enter, Release
-from phantomdb.cluster.locks.older.granting import OlderGranting
+from phantomdb.cluster.locks.older.granting import OlderLockServer
 from phantomdb.cluster.locks.sessions import Sessions
-from phantomdb.cluster.locks.strong import Collecting
+from phantomdb.cluster.locks.strong import WeakLockCollector
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions
 
 
-class Granting:
-    """`ended`: as for Sessions."""
+class LockServer:
+    """Answers the followers' requests for locks. `ended` is called whenever a session has been closed; see Sessions."""
 
     def __init__(self, transactions: Transactions, ended: Callable[[], object]) -> None:
         self._sessions = Sessions(transactions, ended)
-        self._collecting = Collecting(transactions, self._sessions)
-        self.older = OlderGranting(transactions, self._sessions)
+        self._collecting = WeakLockCollector(transactions, self._sessions)
+        self.older = OlderLockServer(transactions, self._sessions)
         transactions.serve(messages.BEGIN, self._begin)
         transactions.serve(messages.ENTER, self._enter)
         transactions.serve(messages.ACQUIRE, self._acquire)

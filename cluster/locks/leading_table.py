@@ -8,24 +8,28 @@ from contextlib import contextmanager
 from phantomdb.core.storage.locks import LockTable, Mode, Owner, Target
 from phantomdb.core.storage.locks.table import timed_out
 
-ANSWER_S = 5.0  # that followers get to name their weak locks, even for a request that must not wait
+ANSWER_S = 5.0  # the time that followers get to name their weak locks, even for a request that must not wait
 
 
 def is_strong(target: Target, mode: Mode) -> bool:
-    """Whether the lock conflicts with any weak one."""
+    """Return whether the lock conflicts with any weak lock on a table."""
     return target[0] == "relation" and mode >= Mode.SHARE
 
 
 class LeadingTable(LockTable):
-    """A request for a strong lock waits for other nodes, so the node's loop must not make one."""
+    """A lock table that collects the followers' weak locks before it grants a strong one. That waits for other nodes,
+    so the node's loop must not request a strong lock."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.collect: Callable[[int, float], bool] | None = None  # Collecting.collect(), once there are followers
+        self.collect: Callable[[int, float], bool] | None = (
+            None  # WeakLockCollector.collect(), once there are followers
+        )
         self._coming: dict[object, int] = {}  # the relations of strong requests that may not be counted yet
 
     def strong_relations(self) -> set[int]:
-        """All that followers must ask for. A request leaves `_coming` after it has entered `strong`."""
+        """Return the relations on which followers must ask for weak locks. No request is missed, since a request leaves
+        `_coming` only after it has entered `strong`."""
         return {*self._coming.copy().values()} | self.strong.copy().keys()
 
     def acquire(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> None:
@@ -44,7 +48,8 @@ class LeadingTable(LockTable):
 
     @contextmanager
     def _collected(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> Iterator[bool]:
-        """Yields whether the table knows all locks that the request may conflict with."""
+        """Collect the followers' weak locks for a request. Yields whether the table now knows all locks that may
+        conflict with the request."""
         relation, request = target[1], object()
         if not (is_strong(target, mode) and isinstance(relation, int)) or (target, mode) in owner.held:
             yield True

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 Q = TypeVar("Q")
 CHECK_S = 0.1  # between the checks of a waiting thread whether it should stop
-TRUSTED_S = LEASE_S / 2  # of a lease; the rest is for the commit to arrive
+TRUSTED_S = LEASE_S / 2  # the part of a lease that is used; the rest lets a commit arrive
 LOST = "this node has lost its leader, and the locks that it had there"
 
 
@@ -34,7 +34,9 @@ class _Call:
 
 
 class Link:
-    """Make it before the session is asked for: its lease counts from then. Any thread may call any method."""
+    """Sends the requests of one session, and renews its lease. Thread-safe.
+
+    Create the link before asking for the session, since the lease counts from the link's creation."""
 
     def __init__(self, transactions: Transactions, term: Term, leader: int, session: int) -> None:
         self._transactions, self.term, self.leader, self.session = transactions, term, leader, session
@@ -45,7 +47,7 @@ class Link:
             self.ask(messages.RENEW, self.session)
 
     def tell(self, method: Method[Q, bool], request: Q, call: _Call | None = None) -> None:
-        """Never waits. If the request is lost, so is the term."""
+        """Send a request without waiting for the answer. If the request is lost, the term ends."""
         asked_s = time.monotonic()
 
         def done(answer: Future[bool]) -> None:
@@ -60,8 +62,10 @@ class Link:
             self._transactions.submit(self._transactions.asking(self.leader, method, request), done)
 
     def ask(self, method: Method[Q, bool], request: Q, check: Callable[[], None] | None = None) -> bool:
-        """Raises the leader's error, and NotLeader once the term is over. With `check` it is a wait for a lock, which
-        ends with the error of that function unless the lock is granted first."""
+        """Send a request, and return the answer. Raises the leader's error, and NotLeader once the term is over.
+
+        Pass `check` for a request that waits for a lock. If `check` raises, the wait is cancelled and that error is
+        raised, unless the lock is granted first."""
         call = _Call()
         forget = self.term.watch(call.done.set)
         try:
@@ -88,8 +92,8 @@ class Link:
         call.done.wait()
 
     def release(self, method: Method[Q, bool], request: Q) -> None:
-        """Waits, so that whoever hears of it finds the lock free at any node. A finalizer may run in the loop, which
-        must not."""
+        """Send a release and wait for the answer, so that a client that hears of the release finds the lock free at any
+        node. In the node's loop, where a finalizer may run, it does not wait."""
         if self._transactions.is_in_loop():
             self.tell(method, request)
         else:

@@ -13,13 +13,17 @@ LEASE_S = 1.0  # after an answered request, the session's locks last at least so
 
 
 class Begun(Struct, array_like=True, gc=False):
-    term: int  # the leader's, of consensus
-    strong: dict[int, int]  # as if each relation had come so often in STRONG
+    """The leader's answer to BEGIN."""
+
+    term: int  # the leader's Raft term
+    strong: dict[int, int]  # by relation: counts as that many STRONG requests
 
 
 class OfOwner(Struct, array_like=True, gc=False):
+    """A request about one owner of locks."""
+
     session: int
-    owner: int  # the follower's key for it: below 0 for a transaction, above for a client's session
+    owner: int  # the follower's key for the owner: below 0 for a transaction, above for a client's session
 
 
 class Who(OfOwner, array_like=True, gc=False):
@@ -52,7 +56,7 @@ class Strong(Struct, array_like=True, gc=False):
 
 class Weak(Struct, array_like=True, gc=False):
     session: int
-    relations: dict[int, int]  # how many of their STRONG this takes back
+    relations: dict[int, int]  # by relation: how many STRONG requests this takes back
 
 
 BEGIN = Method("locks.begin", int, Begun, timeout_s=1.0)

@@ -22,18 +22,18 @@ if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions
     from phantomdb.cluster.transactions.tasks import Future
 
-LOOK_S = 0.04  # between two looks whether the leader is still the same; less than a tick
+LOOK_S = 0.04  # between two looks whether the leader is still the same; less than a tick of the node
 
 
 class RemoteTerm(Term):
-    """Any thread may call any method."""
+    """A follower's term, which lasts as long as its session with the leader. Thread-safe."""
 
     is_remote = True
 
     def __init__(self, transactions: Transactions, leader: int) -> None:
         super().__init__()
         self._transactions = transactions
-        self.number = 0  # the leader's term of consensus
+        self.number = 0  # the leader's Raft term
         self.link = Link(transactions, self, leader, int.from_bytes(os.urandom(7)))
         self.locks = self.table = RemoteTable(self.link)
 
@@ -45,8 +45,8 @@ class RemoteTerm(Term):
         self._transactions.catch_up()
 
 
-class Following:
-    """Gives a follower's store its remote terms."""
+class LockClient:
+    """Opens sessions with the leader, and gives the follower's store a RemoteTerm for each."""
 
     def __init__(self, transactions: Transactions, root: LocalReplica) -> None:
         self._transactions, self._root = transactions, root
@@ -57,7 +57,8 @@ class Following:
         transactions.serve(messages.WEAK, self._weak)
 
     def term(self) -> Term:
-        """The store's term, with a fresh lease if it is remote. Any thread may call this. Raises NotLeader."""
+        """Return the store's term, with a fresh lease if it is remote. Thread-safe. Raises NotLeader if no
+        leader answers."""
         try:
             if not self._is_current(self._root.store.term):
                 self._transactions.wait(self._opened())
@@ -68,6 +69,7 @@ class Following:
         return term
 
     def _is_current(self, term: Term) -> bool:
+        """Return whether the term is still running, and belongs to the present leader."""
         raft = self._root.raft
         return not term.is_over and (
             not isinstance(term, RemoteTerm) or ((node_of(raft.leader), raft.term) == (term.link.leader, term.number))
@@ -96,7 +98,7 @@ class Following:
         except InvalidArgument:
             term.number = await agent.requests.ask(leader, older.OPEN, term.link.session)
             term.locks = OlderRemoteTable(term.link)
-        await agent.ticks.take()  # no transaction of this term may miss an earlier term's
+        await agent.grants.take()  # no transaction of this term may miss an earlier term's
         if store is self._root.store and store.term.is_over and self._is_current(term):
             store.term = term
             agent.tasks.start(self._watch(term))
@@ -111,13 +113,16 @@ class Following:
             term.end()
 
     async def _strong(self, _node: int, strong: Strong) -> list[tuple[Who, Mode]]:
-        """A session that this node has given up has no transactions left."""
+        """Hand this node's weak locks on a relation to the leader. A session that this node has given up has no
+        transactions, and so no locks."""
         if self._newest is None or self._newest.link.session != strong.session:
             return []
         return self._newest.table.lend(strong.relation)
 
     async def _weak(self, _node: int, weak: Weak) -> bool:
         if (term := self._newest) is not None and term.link.session == weak.session:
-            await self._transactions.agent.ticks.take()  # who no longer asks must see what the strong lock was for
+            await (
+                self._transactions.agent.grants.take()
+            )  # first: a statement that no longer asks must see the changed definition
             term.table.count_strong(weak.relations, -1)
         return True

@@ -20,7 +20,7 @@ from phantomdb.core.support import stopping
 Lock = tuple[Target, Mode]
 WEAK_MODES = Mode.ACCESS_SHARE, Mode.ROW_SHARE, Mode.ROW_EXCLUSIVE
 _QUEUES = "transaction", "turn"  # kinds of targets that others only wait for, and never try
-_GUARDS = "relation", "catalog", "advisory"  # kinds whose holder must see what the one before has committed
+_GUARDS = "relation", "catalog", "advisory"  # kinds whose holder must see the previous holder's commits
 
 
 class _Record:
@@ -62,11 +62,12 @@ class RemoteTable:
         self._unsent[owner.number] = owner
 
     def entered(self) -> list[Owner]:
-        """Those of this node."""
+        """Return this node's open transactions that have a number."""
         return [owner for owner in self._records.copy() if owner.number]
 
     def announce(self, number: int) -> None:
-        """Called before a transaction's number goes to any group."""
+        """Tell the leader a transaction's number. Called before the number goes to any group, where others may learn it
+        and wait for it."""
         if (owner := self._unsent.pop(number, None)) is not None:
             record = self._record(owner)
             record.sent.add((("transaction", number), Mode.EXCLUSIVE))
@@ -154,7 +155,7 @@ class RemoteTable:
             self._send_release(record, None, waits=False)
 
     def _end(self, owner: Owner) -> _Record | None:
-        """The owner's record, if the leader has to be told."""
+        """Forget an owner. Return its record if the leader has to be told."""
         if (record := self._records.pop(owner, None)) is None:
             return None
         owner.held.clear()
@@ -166,13 +167,14 @@ class RemoteTable:
         send(messages.RELEASE, Release(self._link.session, record.key, locks))
 
     def _forget_if_idle(self, owner: Owner) -> None:
-        """The leader does the same by itself. It is for sessions, and for transactions that wait after their end."""
+        """Forget an owner that holds nothing; the leader does the same by itself. This is needed for sessions, and for
+        transactions that wait after their end."""
         record = self._records.get(owner)
         if record and not (owner.held or record.sent or record.lent or owner.number in self._unsent):
             del self._records[owner]
 
     def close(self) -> None:
-        """Waits end with the term."""
+        """Do nothing: waits end with the term."""
 
     # ---------------------------------------------------------------- for the node's loop, and for reports
 
@@ -184,7 +186,7 @@ class RemoteTable:
                 del self.strong[relation]
 
     def lend(self, relation: int) -> list[tuple[Who, Mode]]:
-        """The weak locks on a relation, which the leader holds for their owners from now on."""
+        """Return this node's weak locks on a relation. From now on the leader holds them for their owners."""
         self.count_strong({relation: 1}, 1)
         found = []
         for owner, record in self._records.copy().items():
@@ -198,7 +200,7 @@ class RemoteTable:
         return found
 
     def listed(self) -> list[Entry]:
-        """The locks that the leader does not know."""
+        """Return the locks that the leader does not know."""
         found = [
             Entry(("transaction", number), one, Mode.EXCLUSIVE, True) for number, one in self._unsent.copy().items()
         ]
@@ -214,7 +216,7 @@ def _noted(owner: Owner) -> Iterator[Lock]:
 
 
 def _holds(owner: Owner, lock: Lock) -> bool:
-    """For a weak lock."""
+    """Return whether the owner holds a weak lock."""
     (_, relation), mode = lock
     return (
         lock in owner.held
@@ -224,5 +226,6 @@ def _holds(owner: Owner, lock: Lock) -> bool:
 
 
 def _may_be_tried(locks: Iterable[Lock]) -> bool:
-    """Whether NOWAIT at another node could find one of the locks, after their holder has said that they are free."""
+    """Return whether a NOWAIT request at another node could meet one of the locks. Their release must then be awaited,
+    or the request could fail after their holder has said that they are free."""
     return any(target[0] not in _QUEUES for target, _ in locks)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class StandIn(Owner, eq=False, weakref=True):
-    """A follower's transaction or client."""
+    """Represents a follower's transaction or client in the leader's lock table."""
 
     is_cancelled: bool = False
     numbers: set[int] = set()
@@ -40,7 +40,7 @@ class StandIn(Owner, eq=False, weakref=True):
 
 
 class Session:
-    """`is_older`: its node has version 0.2.0."""
+    """The locks of one follower. `is_older` says that its node runs version 0.2.0."""
 
     def __init__(self, transactions: Transactions, node: int, number: int, *, is_older: bool) -> None:
         agent = transactions.agent
@@ -50,8 +50,8 @@ class Session:
             raise NotLeader
         self.table, self._post = self.term.locks, transactions.post
         self.node, self.number, self.is_older = node, number, is_older
-        self.owners: dict[int, StandIn] = {}  # by the follower's key: those that hold or wait
-        self._alive: WeakValueDictionary[int, StandIn] = WeakValueDictionary()  # and the parties of these
+        self.owners: dict[int, StandIn] = {}  # by the follower's key: the owners that hold or wait
+        self._alive: WeakValueDictionary[int, StandIn] = WeakValueDictionary()  # these, and their sessions
         self.told: Counter[int] = Counter()  # the relations that the follower takes for strong
         self.is_lost = False  # its locks only wait for the end of its lease
         self.closed: Future[None] = Future()
@@ -61,6 +61,7 @@ class Session:
         return owner
 
     def described(self, who: Who) -> StandIn:
+        """Return the stand-in for an owner, updated with what the request says about the owner."""
         owner = self.owner(who.owner)
         owner.age, owner.pid = who.age, who.pid
         if who.party and owner.session is None:
@@ -68,7 +69,10 @@ class Session:
         return owner
 
     async def take(self, key: int, target: Target, mode: Mode, timeout_s: float, *, keeps: bool) -> bool:
-        """LockTable.acquire(), or wait_for() unless it `keeps` the lock. Without time to wait it is try_acquire()."""
+        """Acquire a lock, and return whether it was granted.
+
+        Unless the request `keeps` the lock, this is LockTable.wait_for(). With a timeout of 0 it is
+        LockTable.try_acquire()."""
         owner, table = self.owners[key], self.table
 
         def take(timeout_s: float) -> bool:
@@ -86,7 +90,7 @@ class Session:
         return await self.in_thread(key, partial(take, timeout_s))
 
     async def in_thread(self, key: int, wait: Callable[[], bool]) -> bool:
-        """Runs a call of the table that may wait."""
+        """Run a call of the lock table that may wait, in a thread of its own."""
         future: Future[bool] = Future()
         owner = self.owners[key]
         owner.is_cancelled = False
@@ -131,7 +135,8 @@ class Session:
 
 
 class Sessions:
-    """`ended` is called in the loop whenever a session has been closed, whose node may have left work unfinished."""
+    """The sessions of all followers. `ended` is called in the loop whenever a session has been closed, since its node
+    may have left work unfinished."""
 
     def __init__(self, transactions: Transactions, ended: Callable[[], object]) -> None:
         self._transactions, self._ended = transactions, ended
@@ -141,7 +146,7 @@ class Sessions:
         transactions.serve(messages.CANCEL, self._cancel)
 
     def all(self) -> list[Session]:
-        """Those that may hold locks. Any thread may call this."""
+        """Return the sessions that may hold locks. Thread-safe."""
         return [one for one in self._by_node.copy().values() if not (one.closed.is_done or one.term.is_over)]
 
     def open(self, node: int, number: int, *, is_older: bool = False) -> Session:
@@ -158,13 +163,16 @@ class Sessions:
         return session
 
     def lose(self, node: int) -> None:
+        """Refuse further requests of a node whose connection has ended, and free its locks when its lease is over."""
         if (session := self._by_node.get(node)) and not session.is_lost:
             session.is_lost = True
             self._transactions.agent.tasks.sleep(LEASE_S).then(lambda _: self._close(session))
 
     def _close(self, session: Session) -> None:
-        """Its node's claims in the root end too. So a commit that is still on its way fails: nothing keeps the
-        definitions of its tables from changing any more."""
+        """Free a session's locks, and end its node's intents in the root.
+
+        A commit of that node that is still on its way then fails, as it must: nothing keeps the definitions of its
+        tables from changing any more."""
         if not session.closed.is_done:
             self._transactions.agent.serving.release_node(ROOT, session.node)
             session.close()

@@ -23,14 +23,16 @@ if TYPE_CHECKING:
 LOOK_S = 0.1  # between two looks whether a relation is still strong
 
 
-class Collecting:
+class WeakLockCollector:
+    """Asks the followers for their weak locks before the leader grants a strong lock."""
+
     def __init__(self, transactions: Transactions, sessions: Sessions) -> None:
         self._transactions, self._agent, self._sessions = transactions, transactions.agent, sessions
         self._watched: set[Session] = set()
 
     def collect(self, relation: int, timeout_s: float) -> bool:
-        """Has the followers' weak locks on the relation entered. False: one of them has not answered in time. Any
-        thread but the node's loop may call this."""
+        """Enter the followers' weak locks on the relation into the lock table. Return False if a follower has not
+        answered in time. Any thread but the node's loop may call this."""
         try:
             self._transactions.wait(self._collect(relation), timeout_s)
         except NoAnswer:
@@ -38,7 +40,7 @@ class Collecting:
         return True
 
     def begin(self, session: Session) -> dict[int, int]:
-        """What a new session has to ask for."""
+        """Return the relations on which a new session has to ask for weak locks."""
         session.table.collect = self.collect  # first, so that no request passes unseen
         session.told.update(session.table.strong_relations())
         self._watch(session)
@@ -50,7 +52,8 @@ class Collecting:
             await answer
 
     async def _ask(self, session: Session, relation: int) -> None:
-        """The locks of a follower that cannot be asked last as long as its lease."""
+        """Enter one follower's weak locks. If the follower cannot be asked, wait for the end of its lease, since its
+        locks last that long."""
         for who, mode in await self._weak_locks(session, relation):
             if not session.closed.is_done:
                 session.table.grant(session.described(who), ("relation", relation), mode)
@@ -75,6 +78,7 @@ class Collecting:
             self._agent.tasks.start(self._take_back(session)).then(report)
 
     async def _take_back(self, session: Session) -> None:
+        """Tell the follower of each relation that no longer has a strong lock."""
         while session.told and not (session.is_lost or session.term.is_over):
             await self._agent.tasks.sleep(LOOK_S)
             over = session.told.keys() - session.table.strong_relations()

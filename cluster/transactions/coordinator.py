@@ -1,10 +1,11 @@
 """The coordinator: the node on which a transaction runs takes it through its groups.
 
-    prepare   in all groups but the anchor, at once       any failure aborts
-    commit    at the anchor, above all prepares           this decides; the caller is answered
-    finish    in the prepared groups                      nobody waits for it
+    prepare           in all groups but the primary, at once       any failure aborts
+    commit            at the primary, above all prepares           this decides; the caller is answered
+    resolve intents   in the prepared groups                       nobody waits for this step
 
-Prepare and commit are sent once. Without an answer to the commit the coordinator never assumes one: it asks the anchor.
+The *primary* is the participant whose log entry decides the transaction. Prepare and commit are sent once. If the
+answer to the commit is lost, the coordinator assumes no outcome: it asks the primary.
 """
 
 from __future__ import annotations
@@ -15,27 +16,27 @@ from typing import TypeVar
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions import messages
-from phantomdb.cluster.transactions.clock import Clock
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.messages import (
-    Claims,
+    CheckOutcome,
     Commit,
-    Finish,
     GiveBack,
+    Intents,
+    LockAnswer,
+    LockRequest,
     Moved,
     Open,
     Prepare,
     Read,
     Release,
-    Resolve,
-    Settle,
-    Settled,
+    ResolveIntents,
     Stamp,
-    Tick,
+    TimestampGrant,
 )
 from phantomdb.cluster.transactions.requests import Method, NoAnswer, Requests, report
 from phantomdb.cluster.transactions.tasks import Future, Tasks
-from phantomdb.cluster.transactions.ticks import Ticks
+from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
+from phantomdb.cluster.transactions.timestamp_oracle import TimestampOracle
 from phantomdb.core.errors import (
     CommitUnknown,
     GroupUnavailable,
@@ -46,43 +47,53 @@ from phantomdb.core.errors import (
     RetryableConflict,
 )
 from phantomdb.core.storage.sharding.messages import decode_part
-from phantomdb.core.storage.sharding.router import OlderLeader, Return, Step, Work
+from phantomdb.core.storage.sharding.router import OlderLeader, Return, Step, WorkByGroup
 
 T = TypeVar("T")
-ABORTED = Stamp(0, Tick())
+ABORTED = Stamp(0, TimestampGrant())
 REFUSALS = RetryableConflict, GroupUnavailable, NotLeader, LimitExceeded, Moved  # of a commit that did nothing
 INTERRUPTED = "a node of the cluster was lost during the commit, and nothing of it was applied; run it again"
 
 
 class Attempt:
-    """One attempt to commit. `term`: the root's, in which its transaction took its locks."""
+    """One attempt to commit. `term` is the root's term in which the transaction took its locks."""
 
     __slots__ = ("asked", "is_large", "name", "term", "work")
 
-    def __init__(self, name: bytes, work: Work, term: int) -> None:
+    def __init__(self, name: bytes, work: WorkByGroup, term: int) -> None:
         self.name, self.work, self.term = name, work, term
         self.asked: set[int] = set()  # the groups in which it may be prepared
         self.is_large = False
 
 
 class Coordinator:
+    """Sends the reads, locks and commits of this node's transactions to the leaders of their groups."""
+
     def __init__(
-        self, tasks: Tasks, requests: Requests, leaders: Leaders, ticks: Ticks, clock: Clock, numbers: Iterator[int]
+        self,
+        tasks: Tasks,
+        requests: Requests,
+        leaders: Leaders,
+        grants: TimestampGrants,
+        oracle: TimestampOracle,
+        numbers: Iterator[int],
     ) -> None:
-        self._tasks, self._leaders, self._ticks, self._clock = tasks, leaders, ticks, clock
+        self._tasks, self._leaders, self._grants, self._oracle = tasks, leaders, grants, oracle
         self._node, self._numbers = requests.node, numbers
         self._open: set[bytes] = set()  # attempts with prepares, whose outcome is not known
-        self._tokens: dict[int, dict[int, int]] = {}  # of the transactions with claims: by holder, by group
-        self.bound: set[int] = set()  # the holders that cannot give claims back; any thread may read it
+        self._tokens: dict[int, dict[int, int]] = {}  # of the transactions with intents: by holder, by group
+        self.bound: set[int] = set()  # the holders that cannot give intents back; any thread may read it
         requests.serve(messages.OPEN, self._still_open)
 
     async def _still_open(self, _node: int, asked: Open) -> Open:
+        """Return those of the transactions that this node still works on."""
         return Open(
             [name for name in asked.names if name in self._open],
             [holder for holder in asked.holders if holder in self._tokens],
         )
 
     async def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
+        """Send each (group, request) to its leader, all at once, and return the answers in the same order."""
         if len(requests) == 1:
             group, request = requests[0]
             return [await self._leaders.ask(group, messages.READ, Read(group, request))]
@@ -92,25 +103,30 @@ class Coordinator:
         ]
         return [await answer for answer in answers]
 
-    # ---- claims ----------------------------------------------------------------------------------
+    # ---- intents ----------------------------------------------------------------------------------
 
-    async def settle(self, work: Work, step: Step) -> int:
-        """One group after the other, so that two statements cannot each take some and wait for the rest."""
+    async def validate_and_lock(self, work: WorkByGroup, step: Step) -> int:
+        """Validate a statement and take its intents; see Router.validate_and_lock().
+
+        The groups are asked one after the other, so that two statements cannot each lock some groups and wait for the
+        rest."""
         tokens = self._renewed_tokens(work.holder)
         for group in sorted(work.parts):
-            if outcome := await self._claim(messages.SETTLE, work, group, tokens, step):
-                await self._ticks.take()
+            if outcome := await self._take_intents(messages.VALIDATE_AND_LOCK, work, group, tokens, step):
+                await self._grants.take()
                 return outcome
         return 0
 
-    async def lock(self, work: Work, granted: set[int]) -> int:
-        """The first group decides between two transactions that want a lock in several, so the others are asked at
-        once. See Router.lock()."""
+    async def lock(self, work: WorkByGroup, granted: set[int]) -> int:
+        """Take explicit locks in several groups; see Router.lock().
+
+        The first group decides between two transactions that want the same lock, so the other groups are then asked at
+        once."""
         tokens, (first, *others) = self._renewed_tokens(work.holder), sorted(work.parts)
 
         async def lock_in(group: int) -> int:
             try:
-                outcome = await self._claim(messages.LOCK, work, group, tokens, Step())
+                outcome = await self._take_intents(messages.LOCK, work, group, tokens, Step())
             except InvalidArgument:
                 raise OlderLeader from None
             if outcome <= 0:
@@ -127,26 +143,28 @@ class Coordinator:
         if max(outcomes) > 0:
             return max(outcomes)
         if min(outcomes) < 0:
-            await self._ticks.take()
+            await self._grants.take()
         return min(outcomes)
 
     def _renewed_tokens(self, holder: int) -> dict[int, int]:
-        """A copy, since the requests of a cancelled statement may still go on, and their tokens must not count."""
+        """Replace the transaction's tokens by a copy, and return the copy. The requests of a cancelled statement may
+        still be running, and the tokens that they get must not count."""
         tokens = self._tokens[holder] = dict(self._tokens.get(holder, ()))
         return tokens
 
-    async def _claim(
-        self, method: Method[Settle, Settled], work: Work, group: int, tokens: dict[int, int], step: Step
+    async def _take_intents(
+        self, method: Method[LockRequest, LockAnswer], work: WorkByGroup, group: int, tokens: dict[int, int], step: Step
     ) -> int:
-        request = Settle(group, work.parts[group], Claims(work.holder, tokens.get(group, 0)), step)
-        settled = await self._leaders.ask(group, method, request)
-        tokens[group] = settled.token
-        if not settled.can_give_back and work.holder in self._tokens:
+        request = LockRequest(group, work.parts[group], Intents(work.holder, tokens.get(group, 0)), step)
+        answer = await self._leaders.ask(group, method, request)
+        tokens[group] = answer.token
+        if not answer.can_give_back and work.holder in self._tokens:
             self.bound.add(work.holder)
-        return settled.outcome
+        return answer.outcome
 
     async def give_back(self, given: Return, groups: Iterable[int]) -> None:
-        """Meanwhile this node vouches for both numbers."""
+        """Release some of a transaction's intents, and give it a new number. Meanwhile this node vouches for both
+        numbers."""
         self._tokens[given.successor] = dict(self._tokens.get(given.holder, ()))
         await _all(
             [self._tasks.start(self._leaders.ask(one, messages.GIVE_BACK, GiveBack(one, given))) for one in groups]
@@ -154,8 +172,10 @@ class Coordinator:
         self._forget(given.holder)
 
     async def release(self, holder: int, groups: Iterable[int], *, waits: bool = False) -> bool:
-        """A release that is lost does no lasting harm: the group asks for claims that it has held for a while. If it
-        `waits`, it returns whether all claims have lasted until now."""
+        """Release all intents of a transaction. If the call `waits`, return whether all of them have lasted until now.
+
+        A release that is lost does no lasting harm: a group asks the coordinator about intents that it has held for a
+        while."""
         tokens = self._tokens.get(holder)
         if tokens is None:
             return True
@@ -176,84 +196,90 @@ class Coordinator:
         self._tokens.pop(holder, None)
         self.bound.discard(holder)
 
-    def _claims(self, work: Work, group: int) -> Claims | None:
-        return Claims(work.holder, self._tokens.get(work.holder, {}).get(group, 0)) if work.holder else None
+    def _intents(self, work: WorkByGroup, group: int) -> Intents | None:
+        return Intents(work.holder, self._tokens.get(work.holder, {}).get(group, 0)) if work.holder else None
 
     # ---- commit ----------------------------------------------------------------------------------
 
-    def begin(self, work: Work, term: int) -> Attempt:
-        """Any thread may call this. Then come stage() for each of the work's pieces, and commit() or abort()."""
+    def begin(self, work: WorkByGroup, term: int) -> Attempt:
+        """Begin an attempt to commit. Thread-safe. Then call stage() for each of the work's pieces, and
+        commit() or abort()."""
         return Attempt(messages.name_of(work.snapshot, self._node, next(self._numbers)), work, term)
 
     async def stage(self, attempt: Attempt, piece: Mapping[int, bytes]) -> None:
+        """Send one piece of a large transaction to its groups."""
         attempt.is_large = True
         await self._prepare(attempt, piece, ROOT, is_piece=True)
 
     async def abort(self, attempt: Attempt) -> None:
-        self._finish(attempt, ABORTED)
+        self._resolve_intents(attempt, ABORTED)
 
     async def commit(self, attempt: Attempt) -> int:
-        """Returns the timestamp, which snapshots on this node then include. CommitUnknown: it may be committed. After
-        any other error it is not, and never will be."""
+        """Commit the transaction, and return its timestamp, which snapshots on this node then include.
+
+        Raises CommitUnknown if the transaction may be committed. After any other error it is not committed, and never
+        will be."""
         try:
             outcome = await self._decide(attempt)
         except CommitUnknown:
-            self._open.discard(attempt.name)  # the prepared groups go on asking the anchor
+            self._open.discard(attempt.name)  # the prepared groups go on asking the primary
             raise
         except PhantomError as error:
-            aborts = self._finish(attempt, ABORTED)
+            aborts = self._resolve_intents(attempt, ABORTED)
             if isinstance(error, RetryableConflict | Moved):
                 await self._refresh()
-            if isinstance(error, Moved):  # or the next attempt would conflict with this one
+            if isinstance(error, Moved):  # otherwise the next attempt would conflict with this one
                 await _all(aborts)
             raise
-        finishes = self._finish(attempt, outcome)
+        resolutions = self._resolve_intents(attempt, outcome)
         try:
-            await self._ticks.adopt(outcome.tick)
-            self._ticks.advance(outcome.ts)
+            await self._grants.adopt(outcome.grant)
+            self._grants.advance(outcome.ts)
         except NotLeader:
-            self._ticks.is_behind = True
-        if attempt.is_large:  # or the program's next write would find its claims
-            await _all(finishes)
+            self._grants.is_behind = True
+        if attempt.is_large:  # otherwise the program's next write would find its intents
+            await _all(resolutions)
         return outcome.ts
 
     async def _refresh(self) -> None:
-        """The next attempt must see what this one has missed."""
+        """Take a new timestamp grant, so that the next attempt sees what this attempt has missed."""
         try:
-            await self._ticks.take()
+            await self._grants.take()
         except NotLeader:
-            self._ticks.is_behind = True
+            self._grants.is_behind = True
 
     async def _decide(self, attempt: Attempt) -> Stamp:
-        work, parts, ticks = attempt.work, attempt.work.parts, self._ticks
-        anchor, above = _anchor_of(work), 0
-        others = {group: part for group, part in parts.items() if group not in (anchor, ROOT)}
-        if (others or anchor != ROOT) and ticks.newest.ts < work.snapshot and self._clock.is_running:
-            await ticks.take()  # it is free here, and a group would need one
+        """Prepare all other participants, commit at the primary, and return the outcome."""
+        work, parts, grants = attempt.work, attempt.work.parts, self._grants
+        primary, above = _primary_of(work), 0
+        others = {group: part for group, part in parts.items() if group not in (primary, ROOT)}
+        if (others or primary != ROOT) and grants.newest.ts < work.snapshot and self._oracle.is_running:
+            await grants.take()  # costs nothing at the root's leader, and saves the group a request
         if others:
-            above = await self._prepare(attempt, others, anchor)
+            above = await self._prepare(attempt, others, primary)
         commit = Commit(
-            anchor,
+            primary,
             attempt.name,
-            parts[anchor],
-            ticks.newest,
-            self._claims(work, anchor),
+            parts[primary],
+            grants.newest,
+            self._intents(work, primary),
             above,
-            None if anchor == ROOT else parts.get(ROOT),
+            None if primary == ROOT else parts.get(ROOT),
             attempt.term,
         )
         try:
-            return await self._leaders.ask(anchor, messages.COMMIT, commit)
+            return await self._leaders.ask(primary, messages.COMMIT, commit)
         except REFUSALS:
             raise
         except PhantomError as error:
-            outcome = await self._resolve(anchor, attempt.name)
+            outcome = await self._check_outcome(primary, attempt.name)
             if outcome.ts:
                 return outcome
             raise RetryableConflict(INTERRUPTED) if isinstance(error, NoAnswer) else error from None
 
-    async def _prepare(self, attempt: Attempt, parts: Mapping[int, bytes], anchor: int, is_piece: bool = False) -> int:
-        """Returns the newest stamp. It waits for all answers even after a refusal, so that no abort overtakes one."""
+    async def _prepare(self, attempt: Attempt, parts: Mapping[int, bytes], primary: int, is_piece: bool = False) -> int:
+        """Prepare the parts in their groups, and return the newest timestamp of the prepares. It waits for all answers
+        even after a refusal, so that no abort overtakes a prepare."""
         self._open.add(attempt.name)
         attempt.asked.update(parts)
         answers = [
@@ -265,9 +291,9 @@ class Coordinator:
                         group,
                         attempt.name,
                         part,
-                        self._ticks.newest,
-                        self._claims(attempt.work, group),
-                        anchor,
+                        self._grants.newest,
+                        self._intents(attempt.work, group),
+                        primary,
                         is_piece,
                     ),
                 )
@@ -282,38 +308,46 @@ class Coordinator:
         except NoAnswer:
             raise RetryableConflict(INTERRUPTED) from None
         newest = max(stamps, key=lambda stamp: stamp.ts)
-        await self._ticks.adopt(newest.tick)
+        await self._grants.adopt(newest.grant)
         return newest.ts
 
-    async def _resolve(self, anchor: int, name: bytes) -> Stamp:
+    async def _check_outcome(self, primary: int, name: bytes) -> Stamp:
+        """Ask the primary for the final outcome of a commit whose answer was lost. Raises CommitUnknown if the primary
+        cannot tell."""
         try:
-            resolved = await self._leaders.ask(anchor, messages.RESOLVE, Resolve(anchor, name))
+            checked = await self._leaders.ask(primary, messages.CHECK_OUTCOME, CheckOutcome(primary, name))
         except PhantomError as error:
             raise CommitUnknown(f"the commit may take effect yet, or not at all: {error}") from None
-        if not resolved.is_certain:
+        if not checked.is_certain:
             raise CommitUnknown("the commit may have taken effect: its answer was lost too long ago")
-        return resolved.outcome
+        return checked.outcome
 
-    def _finish(self, attempt: Attempt, outcome: Stamp) -> list[Future[bool]]:
+    def _resolve_intents(self, attempt: Attempt, outcome: Stamp) -> list[Future[bool]]:
+        """Send the outcome to all groups that may be prepared, without waiting for them."""
         self._open.discard(attempt.name)
-        finishes = [
-            self._tasks.start(self._leaders.ask(group, messages.FINISH, Finish(group, attempt.name, outcome)))
+        resolutions = [
+            self._tasks.start(
+                self._leaders.ask(group, messages.RESOLVE_INTENTS, ResolveIntents(group, attempt.name, outcome))
+            )
             for group in sorted(attempt.asked)
         ]
-        for finish in finishes:
-            finish.then(report)
-        return finishes
+        for resolution in resolutions:
+            resolution.then(report)
+        return resolutions
 
 
 async def _all(answers: Iterable[Future[T]]) -> None:
+    """Wait for all answers, whether they succeed or fail."""
     for answer in answers:
         with suppress(PhantomError):
             await answer
 
 
-def _anchor_of(work: Work) -> int:
-    """The root is never prepared, so it decides whatever writes or holds claims there. Otherwise the group with the
-    most to write does, as a prepared one writes it twice."""
+def _primary_of(work: WorkByGroup) -> int:
+    """Choose the primary participant.
+
+    The root is never prepared, so it is the primary of any transaction that writes or holds intents there. Otherwise
+    the group with the most to write is chosen, since a prepared group writes everything twice."""
     if ROOT in work.written or (work.holder and ROOT in work.parts and decode_part(work.parts[ROOT]).holder):
         return ROOT
     return work.written[0] if len(work.written) == 1 else max(work.written, key=lambda group: len(work.parts[group]))

@@ -1,9 +1,9 @@
-"""A moment at which no transaction holds anything in a group: for a split, or a planned change of its leader.
+"""Drains a group of transactions, for a split or a planned change of its leader.
 
-A busy group has no such moment by itself, so newcomers wait briefly. That is tried only once all who held something at
-the last look have ended: a transaction that stays open delays the step, and nobody else. A node tries it in one group
-at a time, or two transactions could each hold one group and wait for the other.
-"""
+A busy group always has some transaction that holds intents in it, so new transactions are made to wait briefly. That is
+tried only once all transactions that held something at the last look have ended: a transaction that stays open delays
+the step, and no other transaction. A node drains one group at a time, or two transactions could each hold one group and
+wait for the other."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from typing import TypeVar
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.raft import Raft
-from phantomdb.cluster.transactions.host import Host
+from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
-from phantomdb.cluster.transactions.tasks import Tasks, Work
+from phantomdb.cluster.transactions.tasks import Coro, Tasks
 from phantomdb.core.errors import PhantomError
 
 T = TypeVar("T")
@@ -29,18 +29,18 @@ PATIENCE_S = 30.0  # after which a leader leaves anyway: an idle client must not
 
 
 def drain_times() -> Iterator[float]:
-    """How long newcomers wait in each attempt. The time grows, or transactions that overlap and each take a second
-    would never all have ended."""
+    """Yield how long new transactions wait in each attempt. The time grows, or transactions that overlap and each take
+    a second would never all have ended."""
     drain_s = DRAIN_S
     while True:
         yield drain_s
         drain_s = min(2 * drain_s, LONGEST_DRAIN_S)
 
 
-class Draining:
-    def __init__(self, host: Host, tasks: Tasks, leaderships: Leaderships) -> None:
+class Drainer:
+    def __init__(self, host: AgentHost, tasks: Tasks, leaderships: Leaderships) -> None:
         self._host, self._tasks, self._leaderships = host, tasks, leaderships
-        self._is_waiting = False  # in some group, for the last who hold something there
+        self._is_waiting = False  # whether some group of this node is being drained
         self._leaving: set[Leadership] = set()
         self.deadline: float | None = None  # of all hand-overs, while this node has to leave; any thread may set it
 
@@ -48,11 +48,11 @@ class Draining:
         self,
         leadership: Leadership,
         held: Callable[[], Set[object]],
-        step: Callable[[], Work[T]],
+        step: Callable[[], Coro[T]],
         is_overdue: Callable[[], bool] = lambda: False,
     ) -> T:
-        """Take the step when nothing is `held`, or else when it is overdue. Newcomers wait until it has ended. Raises
-        Elsewhere."""
+        """Run `step` once `held` is empty, or once the step is overdue. New transactions wait until the step has ended.
+        Raises Elsewhere if the term ends first."""
         participant, longer = leadership.ready.value, drain_times()
         while True:
             before = held()
@@ -77,8 +77,8 @@ class Draining:
             await self._tasks.within(left_s, leadership.change())
 
     async def leave(self, group: int, begin: Leave) -> None:
-        """Stop leading when that fails no transaction: claims at "read committed" are in the leader's memory alone. The
-        call does nothing if this node does not lead, or is leaving already."""
+        """Give up the group's leadership at a time when that fails no transaction: the intents of "read committed" are
+        only in the leader's memory. The call does nothing if this node does not lead, or is leaving already."""
         with suppress(PhantomError, ChangeRefused, LogFull):
             leadership = self._leaderships.of(group, is_upkeep=True)
             participant = await leadership.participant()

@@ -1,4 +1,5 @@
-"""Old versions. A snapshot on one node reads in any group, so all stores keep what the oldest one in the cluster needs.
+"""The horizon of garbage collection. A snapshot on one node reads in any group, so all stores keep the versions that
+the oldest snapshot in the cluster needs.
 
 Each node tells the root's leader its oldest snapshot, and gets the oldest of all. Nothing but availability depends on
 this: a store refuses to read or validate at a snapshot whose versions it has dropped.
@@ -10,14 +11,14 @@ from contextlib import suppress
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions import messages
-from phantomdb.cluster.transactions.host import Host
+from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.messages import Horizon
 from phantomdb.cluster.transactions.requests import Requests, report
 from phantomdb.cluster.transactions.tasks import Tasks
-from phantomdb.cluster.transactions.ticks import Ticks
-from phantomdb.core._ext.spread.state import keep_versions, oldest_snapshot
+from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
+from phantomdb.core._ext.sharding.state import keep_versions, oldest_snapshot
 from phantomdb.core.errors import NotLeader, PhantomError
 
 REPORT_S = 2.0
@@ -26,17 +27,23 @@ SILENT_S = 10.0  # after that, a node's snapshots no longer count
 
 class Horizons:
     def __init__(
-        self, host: Host, tasks: Tasks, requests: Requests, leaders: Leaders, leaderships: Leaderships, ticks: Ticks
+        self,
+        host: AgentHost,
+        tasks: Tasks,
+        requests: Requests,
+        leaders: Leaders,
+        leaderships: Leaderships,
+        grants: TimestampGrants,
     ) -> None:
-        self._host, self._tasks, self._leaders, self._leaderships, self._ticks = (
+        self._host, self._tasks, self._leaders, self._leaderships, self._grants = (
             host,
             tasks,
             leaders,
             leaderships,
-            ticks,
+            grants,
         )
-        self.oldest = 0  # as this node was last told; 0: it was not
-        self._unadopted = 0  # the last tick that this node's replica of the root did not reach in time
+        self.oldest = 0  # the cluster's oldest snapshot, as this node was last told; 0: not known
+        self._unadopted = 0  # the last grant that this node's replica of the root did not reach in time
         self._reports: dict[int, tuple[int, float]] = {}  # at the root's leader, by node: (snapshot, when)
         requests.serve(messages.HORIZON, self._answer)
         leaderships.on_begin.append(self._begin)
@@ -50,7 +57,7 @@ class Horizons:
         self._leaderships.of(ROOT, is_upkeep=True)
         now = self._host.now()
         self._reports[node] = snapshot, now
-        return Horizon(min(its for its, when in self._reports.values() if now < when + SILENT_S), self._ticks.newest)
+        return Horizon(min(its for its, when in self._reports.values() if now < when + SILENT_S), self._grants.newest)
 
     async def _keep(self) -> None:
         while True:
@@ -60,14 +67,15 @@ class Horizons:
                     await self._report()
 
     async def _report(self) -> None:
+        """Tell the root's leader this node's oldest snapshot, and pass the cluster's oldest on to all local stores."""
         engine = self._host.replicas[ROOT].store.engine
         # First: no later snapshot is older. A node that cannot catch up begins none, and must not hold the others back.
-        present = max(self._ticks.now, engine.visible_timestamp, self._unadopted)
+        present = max(self._grants.now, engine.visible_timestamp, self._unadopted)
         horizon = await self._leaders.ask(ROOT, messages.HORIZON, min(oldest_snapshot(engine) or present, present))
         self.oldest = horizon.oldest or self.oldest
         for replica in self._host.replicas.values() if self.oldest else ():
             keep_versions(replica.store.engine, self.oldest)
         try:
-            await self._ticks.adopt(horizon.tick)  # or an idle node would hold all others back
+            await self._grants.adopt(horizon.grant)  # otherwise an idle node would hold all others back
         except NotLeader:
-            self._unadopted = horizon.tick.ts
+            self._unadopted = horizon.grant.ts

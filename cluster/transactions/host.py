@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 
 class Replica(Protocol):
-    """See LocalReplica."""
+    """What the protocol needs of a LocalReplica."""
 
     group: int
     raft: Raft
@@ -29,33 +29,36 @@ class Replica(Protocol):
     def confirm(self, confirmed: Callable[[bool], object]) -> None: ...
 
 
-class Host(Protocol):
+class AgentHost(Protocol):
+    """The node, as the protocol sees it."""
+
     number: int
 
     @property
     def replicas(self) -> Mapping[int, Replica]:
-        """This node's, by group; always one of the root."""
+        """This node's replicas, by group. The root is always among them."""
 
     def groups(self) -> Sequence[int]:
-        """All groups, without the root, as this node's replica of the root has them."""
+        """Return all groups but the root, by the map in this node's replica of the root."""
 
     def nodes(self, group: int) -> Sequence[int]:
-        """Those that hold a replica of the group."""
+        """Return the nodes that hold a replica of the group."""
 
-    def trees(self, group: int) -> int:
-        """How many trees this node's replica of the group began with; splits may have left it fewer."""
+    def hash_slot_count(self, group: int) -> int:
+        """Return how many hash slots this node's replica of the group began with; splits may have left it fewer."""
 
     def leader(self, group: int) -> int:
-        """The node that probably leads the group; 0: none is known."""
+        """Return the node that probably leads the group, or 0 if none is known."""
 
     def has_requests(self) -> bool:
-        """Whether all nodes understand requests; after an upgrade that waits for `cluster finalize`."""
+        """Return whether all nodes understand requests. After an upgrade that waits for `cluster finalize`."""
 
     def send(self, node: int, frame: bytes) -> bool:
-        """False: it was not sent. A frame may be lost, delayed or overtaken, but is never repeated."""
+        """Send a frame, and return False if it was not sent. A frame may be lost, delayed or overtaken, but is never
+        repeated."""
 
     def in_store(self, replica: Replica, work: Callable[[bool], T], /, is_large: bool = False) -> Future[T]:
         """Call work(may_block): at once if it need not wait for a disk, and otherwise in a thread."""
 
     def now(self) -> float:
-        """Monotonic seconds: the time of Raft."""
+        """Return the monotonic time in seconds, by the clock that Raft uses."""

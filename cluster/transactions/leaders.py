@@ -7,7 +7,7 @@ from math import inf
 from typing import TypeVar
 
 from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.transactions.host import Host
+from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.requests import Elsewhere, Later, Method, NoAnswer, Requests
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError
@@ -19,13 +19,16 @@ PAUSE_S = 0.01  # after all its nodes have refused
 
 
 class Leaders:
-    def __init__(self, host: Host, tasks: Tasks, requests: Requests) -> None:
+    def __init__(self, host: AgentHost, tasks: Tasks, requests: Requests) -> None:
         self._host, self._tasks, self._requests = host, tasks, requests
         self._found: dict[int, int] = {}  # by group: the node that answered last
 
     async def ask(self, group: int, method: Method[Q, A], request: Q) -> A:
-        """A handler says by NotLeader that it has done nothing, and another node is asked. If none leads in time, this
-        raises GroupUnavailable, or NotLeader for the root. Only a method that is not repeatable raises NoAnswer."""
+        """Send a request to the group's leader, and return the answer.
+
+        A handler that raises NotLeader has done nothing, so another node is asked. Raises GroupUnavailable if no node
+        leads in time, or NotLeader if the group is the root. Raises NoAnswer only for a method that is not
+        repeatable."""
         host = self._host
         node = self._found.get(group) or host.leader(group)
         refused: set[int] = set()
@@ -62,25 +65,26 @@ class Leaders:
                 node = host.leader(group)
 
     def forget(self, group: int, node: int) -> None:
-        """The node has said that it does not lead the group. It may be about to stop, and a commit that it left without
-        an answer would fail."""
+        """Stop sending a group's requests to a node that has reported that it does not lead. That node may be about to
+        stop, and a commit that it left without an answer would fail."""
         if self._found.get(group) == node:
             del self._found[group]
 
     def _has_no_majority(self, group: int) -> bool:
-        """Whether too many of its nodes have been away for so long that a caller should not wait for them."""
+        """Return whether most of the group's nodes have been away for so long that a caller should not wait for
+        them."""
         requests, nodes, before = self._requests, self._host.nodes(group), self._host.now() - PATIENCE_S
-        return 2 * sum(node not in requests.there and requests.lost_at.get(node, inf) < before for node in nodes) > len(
-            nodes
-        )
+        away = sum(node not in requests.connected and requests.lost_at.get(node, inf) < before for node in nodes)
+        return 2 * away > len(nodes)
 
     def unavailable(self, group: int) -> PhantomError:
+        """Return the error for a group without a leader."""
         if group == ROOT:
             return NotLeader(
                 "the nodes that can reach each other are not a majority of this cluster, or are just electing a leader"
             )
         nodes = self._host.nodes(group)
-        silent = [node for node in nodes if node != self._host.number and node not in self._requests.there]
+        silent = [node for node in nodes if node != self._host.number and node not in self._requests.connected]
         return GroupUnavailable(
             f"group {group} has no leader that answers, so its rows cannot be used now: it needs a majority of the "
             f"nodes {_listed(nodes)}"

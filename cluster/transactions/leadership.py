@@ -8,7 +8,7 @@ from itertools import count
 from typing import TypeVar
 
 from phantomdb.cluster.members import node_of
-from phantomdb.cluster.transactions.host import Host, Replica
+from phantomdb.cluster.transactions.host import AgentHost, Replica
 from phantomdb.cluster.transactions.requests import Elsewhere, NoAnswer
 from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.storage.sharding.participant import Participant
@@ -20,12 +20,12 @@ READY_S = 1.0  # how long a request waits for a new leader to get ready
 class Leadership:
     """One term of one replica, from the commit of its first entry on."""
 
-    def __init__(self, replica: Replica, host: Host, tasks: Tasks) -> None:
+    def __init__(self, replica: Replica, host: AgentHost, tasks: Tasks) -> None:
         self.replica, self.group, self.term = replica, replica.group, replica.raft.term
         self._leader, self._host, self._tasks = replica.raft.leading, host, tasks
         self.ready: Future[Participant] = Future()  # any thread may use it once it is done
-        self.claims: dict[int, tuple[int, int]] = {}  # by holder: (its coordinator, its token)
-        self.stuck: dict[bytes, str] = {}  # prepared transactions whose anchor is down, and why
+        self.intents: dict[int, tuple[int, int]] = {}  # by holder: (its coordinator, its token)
+        self.stuck: dict[bytes, str] = {}  # prepared transactions whose primary is down, and why
         self._visible = replica.visible
         self._change: Future[None] | None = None
         self._waiting: list[tuple[int, int, Future[None]]] = []  # for an entry's commit; a heap
@@ -36,11 +36,13 @@ class Leadership:
         return self.replica.raft.leading is not self._leader or not self.replica.is_leading
 
     def require(self) -> None:
+        """Raise Elsewhere if the term is over."""
         if self.is_over:
             raise Elsewhere(node_of(self.replica.raft.leader))
 
     async def confirm(self) -> None:
-        """Return if no other replica led at some moment after the call began. Raises Elsewhere."""
+        """Make sure that no other replica led at some time after the call began. Raises Elsewhere if that cannot be
+        confirmed."""
         if self._host.now() >= self.replica.raft.lease_until and not self.is_over:
             answer: Future[bool] = Future()
             self.replica.confirm(answer.set)
@@ -49,18 +51,18 @@ class Leadership:
         self.require()
 
     async def participant(self) -> Participant:
-        """Raises Elsewhere."""
+        """Return the term's participant once it is ready. Raises Elsewhere if that takes too long, or the term ends."""
         if not (self.ready.is_done or await self._tasks.within(READY_S, self.ready)):
             raise Elsewhere(0)
         return self.ready.result()
 
     def in_store(self, work: Callable[[bool], T], is_large: bool = False) -> Future[T]:
-        """See Host."""
+        """Run work(may_block) for this replica's store; see AgentHost.in_store()."""
         self.replica.is_due = True
         return self._host.in_store(self.replica, work, is_large)
 
     def change(self) -> Future[None]:
-        """Done when more entries are committed, claims have ended, or the term is over."""
+        """Return a future that is done when more entries are committed, intents have ended, or the term is over."""
         if self._change is None:
             self._change = Future()
         return self._change
@@ -71,8 +73,9 @@ class Leadership:
             change.set(None)
 
     def committed(self, index: int) -> Future[None]:
-        """Done when an entry of this term's log has a majority, and is visible. NoAnswer: the term has ended first, and
-        only the next leader knows what became of it."""
+        """Return a future that is done when an entry of this term's log has a majority, and is visible.
+
+        The future fails with NoAnswer if the term ends first: only the next leader knows what became of the entry."""
         future: Future[None] = Future()
         if self.is_over:
             future.fail(self._lost())
@@ -103,13 +106,16 @@ class Leadership:
 
 
 class Leaderships:
-    def __init__(self, host: Host, tasks: Tasks) -> None:
+    """The current terms of all groups that this node leads."""
+
+    def __init__(self, host: AgentHost, tasks: Tasks) -> None:
         self._host, self._tasks = host, tasks
         self.by_group: dict[int, Leadership] = {}
         self.on_begin: list[Callable[[Leadership], object]] = []
 
     def of(self, group: int, *, is_upkeep: bool = False) -> Leadership:
-        """For a request. Raises Elsewhere if this node does not lead the group. Upkeep lets an idle group be quiet."""
+        """Return the group's leadership for a request. Raises Elsewhere if this node does not lead the group. A request
+        that `is_upkeep` is not counted, so that an idle group stays quiet."""
         leadership = self.by_group.get(group)
         if leadership is None or leadership.is_over:
             replica = self._host.replicas.get(group)

@@ -1,12 +1,12 @@
 """Commits that need no coordinator: they write one group, which this node leads, and read nothing else but the root.
 
-    statements --> the group's queue --> one tick --> validated and appended together --> a majority --> answers
-                          ^                                                                   |
-                          '---------------------- the next batch -----------------------------'
+    statements --> the group's queue --> one grant --> validated and appended together --> a majority --> answers
+                          ^                                                                    |
+                          '---------------------- the next batch ------------------------------'
 
 A round of consensus costs as much as dozens of statements. So under load a group has one batch on its way, and the next
-grows meanwhile. Rounds that take longer than they can have queued for a processor or a disk, and fewer of them relieve
-that: the next batch waits once more as long as the last has queued.
+grows meanwhile. A round that takes longer than the quickest recent round has queued for a processor or a disk, and
+fewer rounds shorten that queue. So the next batch waits for as long as the last round has queued.
 
 Such a commit leaves no outcome behind, which saves a row and its later removal. So if the group's term ends first,
 only the transaction's own rows can tell what became of it.
@@ -23,15 +23,15 @@ from math import inf
 from phantomdb.cluster.faults import STORE_ERRORS
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.agent import Agent
-from phantomdb.cluster.transactions.tasks import Future, Work
-from phantomdb.core._ext.spread.placer import SmallCommit
+from phantomdb.cluster.transactions.tasks import Coro, Future
+from phantomdb.core._ext.sharding.placer import SmallCommit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.storage.sharding.router import NeedsTick, NotNow
+from phantomdb.core.storage.sharding.router import NeedsGrant, NotNow
 
 Done = Callable[[PhantomError | None], object]  # None: it is committed; CommitUnknown: it may be
-_Waiting = tuple[SmallCommit, int, bool, Done]  # with the root's term in which it ran, and `needs_tick`
+_Waiting = tuple[SmallCommit, int, bool, Done]  # with the root's term in which it ran, and `needs_grant`
 REFUSALS = NotNow, NotLeader, RetryableConflict, *STORE_ERRORS  # after these nothing was appended
-FEW = 4  # commits in a batch that the next does not wait for
+FEW = 4  # the next batch does not wait for a batch of at most this many commits
 LINGER_MIN_S, LINGER_MAX_S = 0.001, 0.05
 QUICKEST_GROWTH = 1.01  # in each round, so that a lasting change of the network or the disks is learned
 
@@ -43,37 +43,41 @@ class _Queue:
         self._quickest_s = inf  # of its recent rounds
 
     def queued_s(self, round_s: float) -> float:
-        """Notes the time of a round, and returns how much of it was avoidable."""
+        """Record the duration of a round, and return by how much it exceeded the quickest recent round."""
         self._quickest_s = min(round_s, self._quickest_s * QUICKEST_GROWTH)
         return round_s - self._quickest_s
 
 
 class LocalCommits:
-    """`submit` has the node's loop begin a coroutine."""
+    """Commits small transactions in batches, with one queue for each group. `submit` has the node's loop begin a
+    coroutine."""
 
-    def __init__(self, agent: Agent, submit: Callable[[Work[None]], object]) -> None:
-        self._ticks, self._leaderships, self._submit = agent.ticks, agent.leaderships.by_group, submit
+    def __init__(self, agent: Agent, submit: Callable[[Coro[None]], object]) -> None:
+        self._grants, self._leaderships, self._submit = agent.grants, agent.leaderships.by_group, submit
         self._root, self._tasks = agent.host.replicas[ROOT], agent.tasks
-        self._lingering: Future[None] | None = None  # groups end it together, and so share ticks and frames
+        self._lingering: Future[None] | None = None  # groups end it together, and so share grants and frames
         self._queues: dict[int, _Queue] = {}
         self._unserved: list[int] = []
 
     # ---- for one other thread --------------------------------------------------------------------
 
-    def add(self, commit: SmallCommit, done: Done, needs_tick: bool) -> bool:
-        """Call hand_over() soon. The node's loop calls `done`, perhaps before that. `needs_tick`: the transaction has
-        run without one. False: this node does not lead the group."""
+    def add(self, commit: SmallCommit, done: Done, needs_grant: bool) -> bool:
+        """Queue a commit, and return True; return False if this node does not lead the group.
+
+        Call hand_over() soon. The node's loop calls `done`, perhaps even before that. `needs_grant` says that the
+        transaction has run without a timestamp grant."""
         group = commit.group
         if group not in self._leaderships:
             return False
         queue = self._queues.get(group) or self._queues.setdefault(group, _Queue())
-        queue.waiting.append((commit, self._root.raft.term, needs_tick, done))
+        queue.waiting.append((commit, self._root.raft.term, needs_grant, done))
         if not queue.is_served:
             queue.is_served = True
             self._unserved.append(group)
         return True
 
     def hand_over(self) -> None:
+        """Have the node's loop serve the queues that add() has filled."""
         while self._unserved:
             self._submit(self._serve(self._unserved.pop()))
 
@@ -107,35 +111,37 @@ class LocalCommits:
                 await self._lingering
 
     async def _begin(self, group: int, batch: deque[_Waiting]) -> Future[None] | None:
-        """Returns the majority of the last commit, if it has appended any."""
-        needs_tick, majority = any(needs_tick for _, _, needs_tick, _ in batch), None
+        """Append a batch, with as many timestamp grants as it needs. Return the future for the majority of its last
+        commit, or None if nothing was appended."""
+        needs_grant, majority = any(needs_grant for _, _, needs_grant, _ in batch), None
         try:
             while batch:
-                if needs_tick:
-                    await self._ticks.take(needs_room=True)
-                majority, needs_tick = self._append(group, batch) or majority, True
+                if needs_grant:
+                    await self._grants.take(needs_range=True)
+                majority, needs_grant = self._append(group, batch) or majority, True
         except PhantomError:
             for _, _, _, done in batch:
                 done(NotLeader())
         return majority
 
     def _append(self, group: int, batch: deque[_Waiting]) -> Future[None] | None:
-        """Takes commits from the batch until the tick's room is full. Returns their majority, if there are any."""
-        leadership, tick = self._leaderships.get(group), self._ticks.newest
+        """Append commits from the batch until the grant's range is used up. Return the future for their majority, or
+        None if there are none."""
+        leadership, grant = self._leaderships.get(group), self._grants.newest
         if leadership is None or leadership.is_over or not leadership.ready.is_done or leadership.ready.error:
             raise NotLeader
         participant, root = leadership.ready.value, self._root.store.engine
-        participant.adopt(tick.ts)
+        participant.adopt(grant.ts)
         begun: list[Done] = []
         stamp = 0
         while batch:
             commit, term, _, done = batch[0]
             try:
-                if tick.term > term:
+                if grant.term > term:
                     raise NotLeader
                 stamp = participant.commit_small(commit, root)
                 begun.append(done)
-            except NeedsTick:
+            except NeedsGrant:
                 break
             except REFUSALS:  # a coordinator knows which of these are worth a wait
                 done(RetryableConflict())
@@ -151,7 +157,7 @@ class LocalCommits:
 
     def _answer(self, begun: list[Done], stamp: int, majority: Future[None]) -> None:
         if majority.error is None:
-            self._ticks.advance(stamp)  # a client's next statement may run before its tick
+            self._grants.advance(stamp)  # a client's next statement may run before its grant
         for done in begun:
             done(None if majority.error is None else _unknown(majority.error))
 

@@ -1,5 +1,7 @@
 """The requests of the protocol. Parts of transactions and requests for rows are the storage's bytes
-(core/storage/sharding/messages.py)."""
+(core/storage/sharding/messages.py).
+
+A Method's name is sent, and nodes of earlier releases must know it. So some names differ from those in the code."""
 
 from __future__ import annotations
 
@@ -32,7 +34,7 @@ def coordinator_of(name: bytes) -> int:
 
 
 class Moved(PhantomError):
-    """TreesMoved on its way to the coordinator."""
+    """HashSlotsMoved on its way to the coordinator."""
 
     code, advice = "trees_moved", "the group no longer has these rows"
 
@@ -41,19 +43,19 @@ class _Message(Struct, frozen=True, array_like=True, gc=False):
     pass
 
 
-class Tick(_Message, frozen=True):
-    """A moment, and a room of timestamps after it in which only groups stamp."""
+class TimestampGrant(_Message, frozen=True):
+    """A timestamp from the root's leader, and the range of timestamps after it, which only groups may use."""
 
-    ts: Number = 0  # 0: it has no room, as nothing is spread
-    index: Number = 0  # an entry of the root that is committed; the next one comes after the room
+    ts: Number = 0  # 0: the grant has no range, since nothing is sharded
+    index: Number = 0  # an entry of the root that is committed; the next entry comes after the range
     term: Number = 0  # of the root's leader
 
 
-class Claims(_Message, frozen=True):
-    """What a transaction holds in one group before its commit."""
+class Intents(_Message, frozen=True):
+    """Identifies the intents that a transaction holds in one group before its commit."""
 
     holder: Number
-    token: Number  # from the answer to its last Settle there; 0: none
+    token: Number  # from the answer to its last LockRequest there; 0: none
 
 
 class Read(_Message, frozen=True):
@@ -61,16 +63,18 @@ class Read(_Message, frozen=True):
     request: bytes
 
 
-class Settle(_Message, frozen=True):
+class LockRequest(_Message, frozen=True):
+    """Asks a group to validate and lock a statement's part, or to take explicit locks."""
+
     group: int
     part: bytes
-    claims: Claims
+    intents: Intents
     step: Step = Step()
 
 
-class Settled(_Message, frozen=True):
-    outcome: int  # as of TransactionCore.settle()
-    token: Number  # differs each time that a group begins to hold claims for the transaction
+class LockAnswer(_Message, frozen=True):
+    outcome: int  # the result of TransactionCore.validate_and_lock()
+    token: Number  # differs each time that a group begins to hold intents for the transaction
     can_give_back: bool = False  # not so in version 0.2.0
 
 
@@ -82,16 +86,16 @@ class GiveBack(_Message, frozen=True):
 class Release(_Message, frozen=True):
     group: int
     holder: Number
-    token: Number = 0  # the answer says whether these claims were still there; 0: it need not
+    token: Number = 0  # the answer says whether these intents were still there; 0: it need not
 
 
 class Prepare(_Message, frozen=True):
     group: int
     name: Name
     part: bytes
-    tick: Tick
-    claims: Claims | None
-    anchor: int
+    grant: TimestampGrant
+    intents: Intents | None
+    primary: int
     is_piece: bool  # of a large transaction: more will come
 
 
@@ -99,63 +103,71 @@ class Commit(_Message, frozen=True):
     group: int
     name: Name
     part: bytes
-    tick: Tick
-    claims: Claims | None
+    grant: TimestampGrant
+    intents: Intents | None
     above: Number  # the newest of its prepares
-    root_part: bytes | None  # what it has read in the root, unless that is the anchor
+    root_part: bytes | None  # what it has read in the root, unless that is the primary
     term: Number  # of the root, which must not have ended
 
 
 class Stamp(_Message, frozen=True):
-    """The timestamp of an entry, and a tick with which a node's replica of the root is complete up to it."""
+    """The timestamp of an entry, and a grant with which a node's replica of the root is complete up to it."""
 
     ts: Number
-    tick: Tick
+    grant: TimestampGrant
 
 
-class Finish(_Message, frozen=True):
+class ResolveIntents(_Message, frozen=True):
+    """Tells a prepared group the outcome, so that it turns the intents into versions or discards them."""
+
     group: int
     name: Name
     outcome: Stamp  # timestamp 0: it is aborted
 
 
-class Resolve(_Message, frozen=True):
+class CheckOutcome(_Message, frozen=True):
+    """Asks the primary for a transaction's outcome. A transaction that is not committed by then is aborted."""
+
     group: int
     name: Name
 
 
-class Resolved(_Message, frozen=True):
+class CheckedOutcome(_Message, frozen=True):
     outcome: Stamp
     is_certain: bool  # False: it is so old that its commit may have been swept away
 
 
-class Trees(_Message, frozen=True):
+class ListPrepared(_Message, frozen=True):
+    """Asks a group for the names of its prepared transactions."""
+
     group: int
-    count: Number  # as the asker's map has it
+    count: Number  # of its hash slots, by the asker's map
 
 
 class Open(_Message, frozen=True):
-    """Transactions of one coordinator; the answer has those that it still works on."""
+    """Asks a coordinator about its transactions. The answer has those that it still works on."""
 
     names: list[Name]
     holders: list[Number]
 
 
 class Horizon(_Message, frozen=True):
-    oldest: Number  # snapshot in the cluster; 0: not known yet
-    tick: Tick  # the newest
+    oldest: Number  # the oldest snapshot in the cluster; 0: not known yet
+    grant: TimestampGrant  # the newest
 
 
-TICK = Method("tick", bool, Tick, timeout_s=1.0, is_repeatable=True)  # (whether it needs a room)
+GRANT = Method(
+    "tick", bool, TimestampGrant, timeout_s=1.0, is_repeatable=True
+)  # the request: whether a range is needed
 READ = Method("read", Read, bytes, is_repeatable=True)
-SETTLE = Method("settle", Settle, Settled, is_repeatable=True)
-LOCK = Method("lock", Settle, Settled, is_repeatable=True)
+VALIDATE_AND_LOCK = Method("settle", LockRequest, LockAnswer, is_repeatable=True)
+LOCK = Method("lock", LockRequest, LockAnswer, is_repeatable=True)
 GIVE_BACK = Method("give_back", GiveBack, bool, is_repeatable=True)
 RELEASE = Method("release", Release, bool, is_repeatable=True)
 PREPARE = Method("prepare", Prepare, Stamp, timeout_s=COMMIT_S)
 COMMIT = Method("commit", Commit, Stamp, timeout_s=COMMIT_S)
-FINISH = Method("finish", Finish, bool, timeout_s=COMMIT_S, is_repeatable=True)
-RESOLVE = Method("resolve", Resolve, Resolved, is_repeatable=True)
-PREPARED = Method("prepared", Trees, list[Name], is_repeatable=True)
+RESOLVE_INTENTS = Method("finish", ResolveIntents, bool, timeout_s=COMMIT_S, is_repeatable=True)
+CHECK_OUTCOME = Method("resolve", CheckOutcome, CheckedOutcome, is_repeatable=True)
+PREPARED = Method("prepared", ListPrepared, list[Name], is_repeatable=True)
 OPEN = Method("open", Open, Open, timeout_s=HELD_UP_S)
-HORIZON = Method("horizon", int, Horizon, is_repeatable=True)  # (the node's oldest snapshot)
+HORIZON = Method("horizon", int, Horizon, is_repeatable=True)  # the request: the node's oldest snapshot

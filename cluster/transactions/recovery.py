@@ -1,8 +1,8 @@
-"""Ends what coordinators have left behind in a group: prepared transactions, and claims of "read committed".
+"""Ends what coordinators have left behind in a group: prepared transactions, and intents of "read committed".
 
-The leader asks the coordinator about all that it has held for a while. Claims that the coordinator does not vouch for
-are released. For such a prepared transaction the leader asks the anchor, which makes its answer final. So a wrong
-suspicion costs a transaction one attempt, and nothing else.
+The leader asks the coordinator about each transaction that has held something for a while. Intents that the coordinator
+does not vouch for are released. If the coordinator does not vouch for a prepared transaction, the leader asks the
+primary, whose answer is final. So a wrong suspicion costs a transaction one attempt, and nothing else.
 """
 
 from __future__ import annotations
@@ -13,20 +13,20 @@ from contextlib import suppress
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.leadership import Leadership
-from phantomdb.cluster.transactions.messages import Open, Resolve, coordinator_of
+from phantomdb.cluster.transactions.messages import CheckOutcome, Open, coordinator_of
 from phantomdb.cluster.transactions.requests import Requests, report
-from phantomdb.cluster.transactions.serving import Serving
+from phantomdb.cluster.transactions.serving import ParticipantServer
 from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.errors import PhantomError
 
-LOOK_S = 0.4  # what is there at two looks is asked about
+LOOK_S = 0.4  # a transaction that is seen at two looks in a row is asked about
 
 
 class Recovery:
-    def __init__(self, tasks: Tasks, requests: Requests, leaders: Leaders, serving: Serving) -> None:
+    def __init__(self, tasks: Tasks, requests: Requests, leaders: Leaders, serving: ParticipantServer) -> None:
         self._tasks, self._requests, self._leaders, self._serving = tasks, requests, leaders, serving
         self._watched: set[Leadership] = set()
-        self.resolved = 0  # prepared transactions that this node has ended so
+        self.resolved = 0  # prepared transactions that this node has resolved without their coordinator
         serving.on_held = self._note
 
     def _note(self, leadership: Leadership) -> None:
@@ -35,13 +35,14 @@ class Recovery:
             self._tasks.start(self._watch(leadership)).then(report)
 
     async def _watch(self, leadership: Leadership) -> None:
-        """It runs only while the group holds something, so an idle node sleeps."""
+        """Ask the coordinators about old intents and prepares. It runs only while the group holds some, so an idle node
+        sleeps."""
         participant = leadership.ready.value
         asking: dict[int, Future[None]] = {}  # by coordinator
         resolving: dict[bytes, Future[None]] = {}
         try:
             while not leadership.is_over:
-                names, holders = list(participant.prepared), {*leadership.claims, *participant.holders()}
+                names, holders = list(participant.prepared), {*leadership.intents, *participant.holders()}
                 if not names and not holders:
                     return
                 await self._tasks.sleep(LOOK_S)
@@ -52,8 +53,8 @@ class Recovery:
                     if name in participant.prepared and name not in resolving:
                         held[coordinator_of(name)].names.append(name)
                 for holder in sorted(holders):
-                    if holder in leadership.claims:
-                        held[leadership.claims[holder][0]].holders.append(holder)
+                    if holder in leadership.intents:
+                        held[leadership.intents[holder][0]].holders.append(holder)
                     else:
                         participant.release(holder)
                 for node, its in held.items():
@@ -64,6 +65,7 @@ class Recovery:
             self._watched.discard(leadership)
 
     async def _ask(self, leadership: Leadership, node: int, held: Open, resolving: dict[bytes, Future[None]]) -> None:
+        """Ask one coordinator, and end the transactions that it does not vouch for."""
         still = Open([], [])
         with suppress(PhantomError):
             still = await self._requests.ask(node, messages.OPEN, held)
@@ -74,15 +76,16 @@ class Recovery:
             resolving[name].then(report)
 
     async def _resolve(self, leadership: Leadership, name: bytes) -> None:
+        """Resolve the intents of a prepared transaction by its primary's outcome."""
         prepared = leadership.ready.value.prepared
-        if (anchor := prepared[name].anchor if name in prepared else None) is None:
+        if (primary := prepared[name].primary if name in prepared else None) is None:
             return
         try:
-            resolved = await self._leaders.ask(anchor, messages.RESOLVE, Resolve(anchor, name))
+            resolved = await self._leaders.ask(primary, messages.CHECK_OUTCOME, CheckOutcome(primary, name))
         except PhantomError as error:
             if name in prepared:
                 leadership.stuck[name] = str(error)
             return
         # An outcome is not swept while a group is prepared for it, so even an old one that is absent is an abort.
-        await self._serving.finish(leadership, name, resolved.outcome)
+        await self._serving.resolve_intents(leadership, name, resolved.outcome)
         self.resolved += 1

@@ -22,7 +22,7 @@ import msgspec
 from msgspec import Raw, Struct
 
 from phantomdb.cluster.pieces import PIECE_BYTES
-from phantomdb.cluster.transactions.tasks import Future, Tasks, Work
+from phantomdb.cluster.transactions.tasks import Coro, Future, Tasks
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError
 
 Q = TypeVar("Q")
@@ -53,7 +53,7 @@ class Later(PhantomError):
 
 
 class Elsewhere(NotLeader):
-    """A handler's refusal that names the node to ask instead; 0: it knows none."""
+    """A handler's refusal that names the node to ask instead, or 0 if it knows none."""
 
     def __init__(self, node: int) -> None:
         super().__init__()
@@ -61,8 +61,10 @@ class Elsewhere(NotLeader):
 
 
 class Method(Generic[Q, A]):
-    """A kind of request. Both types are checked on arrival; new fields come last and have a default, so that
-    neighbouring versions understand each other. `is_repeatable`: sending it again after NoAnswer does no harm."""
+    """A kind of request, with the types of request and answer.
+
+    Both types are checked on arrival. New fields come last and have a default, so that neighbouring versions understand
+    each other. `is_repeatable` says that sending the request again after NoAnswer does no harm."""
 
     def __init__(
         self, name: str, request: type[Q], answer: type[A], *, timeout_s: float = 10.0, is_repeatable: bool = False
@@ -92,7 +94,7 @@ class Failure(Struct, array_like=True, tag=3, gc=False):
     node: int = 0  # of Elsewhere
 
 
-Handler = Callable[[int, Q], Work[A]]  # (the node that asks, its request)
+Handler = Callable[[int, Q], Coro[A]]  # (the node that asks, its request)
 _Message = Request | Answer | Failure
 _decode = msgspec.msgpack.Decoder(list[_Message]).decode
 
@@ -101,19 +103,21 @@ class _Peer:
     """What is under way between this node and another."""
 
     def __init__(self) -> None:
-        self.waiting: dict[int, tuple[Future[Any], Method[Any, Any], float]] = {}  # number: (.., .., deadline)
+        self.waiting: dict[int, tuple[Future[Any], Method[Any, Any], float]] = {}  # by number; the last is the deadline
         self.frames: list[list[_Message]] = []  # to be sent
-        self.room = 0  # in the last of them
+        self.room = 0  # the bytes that still fit into the last frame
         self.unsent: list[tuple[float, list[_Message]]] = []  # answers, with the time to give up on them
 
 
 class Requests:
-    """For one thread. `send` hands a frame to the transport; False: it was dropped. `first_number` must differ widely
+    """Sends and serves the requests of one node. For one thread.
+
+    `send` hands a frame to the transport, and returns False if it was dropped. `first_number` must differ widely
     between two starts of a node."""
 
     def __init__(self, node: int, tasks: Tasks, send: Callable[[int, bytes], bool], first_number: int) -> None:
         self.node, self._tasks, self._send, self._number = node, tasks, send, first_number
-        self.there: set[int] = set()  # the other nodes that are connected both ways
+        self.connected: set[int] = set()  # the other nodes that are connected both ways
         self.lost_at: dict[int, float] = {}  # when the connections of others have ended
         self.on_lost: list[Callable[[int], object]] = []  # called with a node whose connection has ended
         self._handlers: dict[str, tuple[Method[Any, Any], Handler[Any, Any]]] = {}
@@ -121,17 +125,19 @@ class Requests:
         self._due: dict[int, _Peer] = {}  # those with frames
 
     def serve(self, method: Method[Q, A], handler: Handler[Q, A]) -> None:
-        """Handlers begin in the order in which their requests arrive. They must not block."""
+        """Register the handler of a method. Handlers begin in the order in which their requests arrive, and must not
+        block."""
         self._handlers[method.name] = method, handler
 
     # ---- asking ----------------------------------------------------------------------------------
 
     def ask(self, node: int, method: Method[Q, A], request: Q) -> Future[A]:
-        """A request to this node itself is not encoded, and has no time limit."""
+        """Send a request, and return the future for its answer. A request to this node itself is not encoded, and has
+        no time limit."""
         if node == self.node:
             return self._tasks.start(self._handlers[method.name][1](node, request))
         future: Future[A] = Future()
-        if node in self.there:
+        if node in self.connected:
             self._number += 1
             body = encode(request)
             deadline = self._tasks.now() + method.timeout_s + len(body) / SLOWEST_BYTES_PER_S
@@ -142,10 +148,10 @@ class Requests:
         return future
 
     def tell(self, node: int, method: Method[Q, A], request: Q) -> None:
-        """A request whose answer is not needed, and which may be lost."""
+        """Send a request whose answer is not needed, and which may be lost."""
         if node == self.node:
             self.ask(node, method, request)
-        elif node in self.there:
+        elif node in self.connected:
             body = encode(request)
             self._queue(node, Request(0, method.name, Raw(body)), len(body))
 
@@ -182,7 +188,7 @@ class Requests:
             peer.unsent.append((self._tasks.now() + RESEND_S, list(answers)))
 
     def receive(self, node: int, frame: bytes | bytearray | memoryview) -> None:
-        """Raises ValueError if the frame is malformed."""
+        """Handle the requests and answers in a frame. Raises ValueError if the frame is malformed."""
         for message in _decode(frame):
             if isinstance(message, Request):
                 self._tasks.start(self._answer(node, message))
@@ -223,8 +229,9 @@ class Requests:
             for peer in self._peers.values()
         )
 
-    def tick(self, there: set[int]) -> None:
-        lost, self.there, now = self.there - there, there, self._tasks.now()
+    def tick(self, connected: set[int]) -> None:
+        """Send dropped answers again, fail overdue requests, and report the nodes whose connections have ended."""
+        lost, self.connected, now = self.connected - connected, connected, self._tasks.now()
         for node, peer in self._peers.items():
             if peer.unsent:
                 peer.unsent = [
@@ -233,7 +240,7 @@ class Requests:
                     if now < until and not self._send(node, encode(frame))
                 ]
             if peer.waiting:
-                self._expire(node, peer, now if node in there else inf)
+                self._expire(node, peer, now if node in connected else inf)
         for node in sorted(lost):
             self.lost_at[node] = now
             for callback in self.on_lost:
@@ -274,7 +281,7 @@ def _error_of(failure: Failure) -> PhantomError:
     return PhantomError(failure.message)
 
 
-def report(future: Future[Any]) -> None:
-    """For the end of a task that nobody awaits: an error of the program must not go unseen."""
+def report(future: Future[A]) -> None:
+    """Log a task's error unless it is a PhantomError. For tasks that nobody awaits, so that no bug goes unseen."""
     if future.error is not None and not isinstance(future.error, PhantomError):
         logger.error("work between nodes has failed", exc_info=future.error)

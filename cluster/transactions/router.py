@@ -17,7 +17,7 @@ from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding import routing
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.core.storage.sharding.router import NOT_HERE, Return, Step, TreesMoved, Work, WouldBlock
+from phantomdb.core.storage.sharding.router import NOT_HERE, HashSlotsMoved, Return, Step, WorkByGroup, WouldBlock
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.support import stopping
 
@@ -33,13 +33,13 @@ class ClusterRouter:
         self.has_older_nodes = has_older_nodes
         self._transactions, self._groups, self._root = transactions, groups, groups.node.root
         agent = transactions.agent
-        self._ticks, self._coordinator, self._leaderships = agent.ticks, agent.coordinator, agent.leaderships.by_group
+        self._grants, self._coordinator, self._leaderships = agent.grants, agent.coordinator, agent.leaderships.by_group
         self._owners = GroupMap(), b""
         self._attaching = threading.Lock()
 
     def attach(self, root: LocalStore) -> bool:
-        """Make this the router of the root's store, unless the cluster waits for `cluster finalize`. Return whether it
-        is. Calling it again is harmless."""
+        """Make this the router of the root's store, unless the cluster waits for `cluster finalize`. Return whether the
+        store has a router now. Calling it again is harmless."""
         if root.engine.routing is None and self._transactions.agent.host.has_requests():
             with self._attaching:
                 if root.engine.routing is None:
@@ -47,18 +47,18 @@ class ClusterRouter:
         return root.engine.routing is not None
 
     def owners(self) -> bytes:
-        current, (known, owners) = self._groups.map, self._owners
+        current, (cached, owners) = self._groups.map, self._owners
         if not current.groups and self._root.store.engine.has_rules:
             current = self._groups.refresh()
-        if current is not known:
+        if current is not cached:
             self._owners = current, (owners := bytes(current.owners))
         return owners
 
     def now(self) -> int:
-        if self._ticks.is_behind and stopping.thread.may_wait and not self._transactions.is_in_loop():
+        if self._grants.is_behind and stopping.thread.may_wait and not self._transactions.is_in_loop():
             with suppress(NotLeader):  # the next call of a client is refused
                 self._transactions.catch_up()
-        return self._ticks.now
+        return self._grants.now
 
     def led(self, group: int) -> Participant | None:
         leadership = self._leaderships.get(group)
@@ -77,16 +77,17 @@ class ClusterRouter:
     def watch(self, after: int, changed: threading.Event) -> None:
         self._transactions.submit(self._transactions.agent.watching.watch(after, changed))
 
-    def settle(self, work: Work, step: Step) -> int:
+    def validate_and_lock(self, work: WorkByGroup, step: Step) -> int:
         self._announce(work.holder)
-        return self._wait(self._coordinator.settle(work, step))
+        return self._wait(self._coordinator.validate_and_lock(work, step))
 
-    def lock(self, work: Work, granted: set[int]) -> int:
+    def lock(self, work: WorkByGroup, granted: set[int]) -> int:
         self._announce(work.holder)
         return self._wait(self._coordinator.lock(work, granted))
 
     def _announce(self, holder: int) -> None:
-        """Whoever meets the transaction's claims will wait for this number at the root's leader."""
+        """Tell the root's leader the transaction's number: whoever meets its intents will wait for that number
+        there."""
         if isinstance(term := self._root.store.term, RemoteTerm):
             term.table.announce(holder)
 
@@ -100,8 +101,9 @@ class ClusterRouter:
     def release_now(self, holder: int, groups: Sequence[int]) -> bool:
         return bool(self._wait_briefly(self._coordinator.release(holder, groups, waits=True)))
 
-    def _wait_briefly(self, work: tasks.Work[T]) -> T | None:
-        """For work that goes on whatever becomes of the caller's statement. None: it has not ended yet."""
+    def _wait_briefly(self, work: tasks.Coro[T]) -> T | None:
+        """Run work that must go on whatever becomes of the caller's statement. Return its result, or None if it has not
+        ended in time."""
         if not stopping.thread.may_wait or self._transactions.is_in_loop():
             self._transactions.submit(work)
             return None
@@ -113,8 +115,9 @@ class ClusterRouter:
     def release(self, holder: int, groups: Sequence[int]) -> None:
         self._transactions.submit(self._coordinator.release(holder, groups))
 
-    def commit(self, work: Work) -> int:
-        """Once the commit is on its way, a cancellation does not stop it, and the program should learn its outcome."""
+    def commit(self, work: WorkByGroup) -> int:
+        """Commit, and return the timestamp. Once the commit is on its way, a cancellation does not stop it, so the call
+        waits GRACE_S more for the program to learn the outcome."""
         coordinator = self._coordinator
         attempt = coordinator.begin(work, self._root.raft.term)
         try:
@@ -129,25 +132,25 @@ class ClusterRouter:
             return self._transactions.wait(coordinator.commit(attempt), grace_s=GRACE_S)
         except Moved:
             self._groups.refresh()
-            raise TreesMoved from None
+            raise HashSlotsMoved from None
         except (NoAnswer, DatabaseClosed):
             raise CommitUnknown(
                 "the statement was stopped before its commit had an outcome; it may take effect yet, or not at all"
             ) from None
 
-    async def committing(self, work: Work, needs_tick: bool) -> int:
-        """commit() for Transactions.submit(), of work without pieces. Its snapshot should stay open meanwhile.
-        `needs_tick`: it has run without one."""
+    async def committing(self, work: WorkByGroup, needs_grant: bool) -> int:
+        """Commit work without pieces, as a coroutine for Transactions.submit(). The work's snapshot should stay open
+        meanwhile. `needs_grant` says that the transaction has run without a timestamp grant."""
         attempt = self._coordinator.begin(work, self._root.raft.term)
-        if needs_tick:
-            await self._ticks.take()
+        if needs_grant:
+            await self._grants.take()
         try:
             return await self._coordinator.commit(attempt)
         except Moved:
             self._groups.refresh()
             raise RetryableConflict("a group was split while the transaction committed; run it again") from None
 
-    def _wait(self, work: tasks.Work[T]) -> T:
+    def _wait(self, work: tasks.Coro[T]) -> T:
         if not stopping.thread.may_wait:
             work.close()
             raise WouldBlock
@@ -158,4 +161,4 @@ class ClusterRouter:
         except Moved:
             self._transactions.catch_up()
             self._groups.refresh()
-            raise TreesMoved from None
+            raise HashSlotsMoved from None

@@ -20,7 +20,7 @@ from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.transactions.agent import Agent
 from phantomdb.cluster.transactions.host import Replica
 from phantomdb.cluster.transactions.requests import Handler, Method, NoAnswer, report
-from phantomdb.cluster.transactions.tasks import Future, Work
+from phantomdb.cluster.transactions.tasks import Coro, Future
 from phantomdb.core.errors import NotLeader, PhantomError
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support import stopping
@@ -33,7 +33,7 @@ THREADS_MAX = 32  # for work that waits for a disk; more of it waits in line
 
 
 class _NodeHost:
-    """Implements Host."""
+    """Implements AgentHost."""
 
     def __init__(self, groups: GroupManager) -> None:
         self._node, self._groups, self.number = groups.node, groups, groups.node.number
@@ -47,8 +47,8 @@ class _NodeHost:
     def groups(self) -> Sequence[int]:
         return list(self._groups.refresh().by_number)
 
-    def trees(self, group: int) -> int:
-        return self._groups.folders.made[group].trees
+    def hash_slot_count(self, group: int) -> int:
+        return self._groups.folders.made[group].hash_slot_count
 
     def has_requests(self) -> bool:
         return self._node.raft.members.format >= FORMAT_OF_GROUPS
@@ -86,17 +86,19 @@ def _note_error(groups: GroupManager, group: int, error: Exception) -> bool:
 
 
 class Transactions:
-    """Create it before the node starts, and close it after the node has stopped. Any thread may call the methods of the
-    first part; `agent` and all that it has are for the loop."""
+    """Runs the Agent as the node's Service.
+
+    Create it before the node starts, and close it after the node has stopped. Any thread may call the methods of the
+    first part; `agent` and its parts are for the loop."""
 
     def __init__(self, groups: GroupManager) -> None:
         self._node = node = groups.node
         self._host = _NodeHost(groups)
         self.agent = Agent(self._host, int.from_bytes(os.urandom(7)))
-        self._submitted: deque[tuple[Work[Any], Callable[[Future[Any]], object]]] = deque()
+        self._submitted: deque[tuple[Coro[object], Callable[[Future[Any]], object]]] = deque()
         self._is_awake = self._is_closed = False
         self._loop = 0  # its thread
-        node.log.before_leading = self.agent.clock.before_leading
+        node.log.before_leading = self.agent.oracle.before_leading
         node.attach(self)
         groups.on_report = self._forget_leaders
         self.agent.serving.on_error = partial(_note_error, groups)
@@ -118,7 +120,7 @@ class Transactions:
     def _take_split_step(self, group: Group, is_last: bool, done: Callable[[], object]) -> None:
         async def step() -> None:
             splitting = self.agent.splitting
-            if await (splitting.hand_over if is_last else splitting.split)(group.number, group.trees):
+            if await (splitting.hand_over if is_last else splitting.split)(group.number, group.hash_slot_count):
                 done()
 
         self.submit(step())
@@ -126,11 +128,12 @@ class Transactions:
     # ---- for any thread --------------------------------------------------------------------------
 
     def serve(self, method: Method[Q, A], handler: Handler[Q, A]) -> None:
-        """The handler runs in the loop. To answer later it awaits a Future, which other threads complete by post()."""
+        """Register a handler that runs in the loop. To answer later it awaits a Future, which other threads complete by
+        post()."""
         self.agent.requests.serve(method, handler)
 
     def serve_blocking(self, method: Method[Q, A], handler: Callable[[int, Q], A]) -> None:
-        """The handler runs in one of a few threads. It may wait for a disk, but not for other clients."""
+        """Register a handler that runs in one of a few threads. It may wait for a disk, but not for other clients."""
 
         async def in_thread(node: int, request: Q) -> A:
             return await self._host.in_thread(lambda: handler(node, request))
@@ -138,14 +141,14 @@ class Transactions:
         self.serve(method, in_thread)
 
     def on_lost(self, lost: Callable[[int], object]) -> None:
-        """Have the loop call this with each node whose connection has ended."""
+        """Have the loop call `lost` with each node whose connection has ended."""
         self.agent.requests.on_lost.append(lost)
 
     def post(self, call: Callable[[], object]) -> None:
-        """Have the loop call this. It must neither block nor raise."""
+        """Have the loop run `call`, which must neither block nor raise."""
         self._node.post(call)
 
-    def submit(self, work: Work[T], done: Callable[[Future[T]], object] = report) -> None:
+    def submit(self, work: Coro[T], done: Callable[[Future[T]], object] = report) -> None:
         """Have the loop begin the coroutine, after all that were submitted before, and call `done` at its end. This
         takes no lock, so a finalizer may call it. `done` is not called if the node stops first."""
         if self._is_closed:
@@ -156,10 +159,12 @@ class Transactions:
             self._is_awake = True
             self._node.wake()
 
-    def wait(self, work: Work[T], timeout_s: float = inf, *, grace_s: float = 0) -> T:
-        """Run the coroutine in the loop, and return its result. Raises NoAnswer if the time is up or the node stops,
-        and whatever cancels the calling thread's statement; the coroutine then goes on. With `grace_s` a cancellation
-        only leaves it so much more time."""
+    def wait(self, work: Coro[T], timeout_s: float = inf, *, grace_s: float = 0) -> T:
+        """Run the coroutine in the loop, and return its result.
+
+        Raises NoAnswer if the time is up or the node stops, and the error that cancels the calling thread's statement;
+        the coroutine then goes on. With `grace_s`, a cancellation raises nothing, and only limits the wait to that many
+        more seconds."""
         ends: list[Future[T]] = []
         lock = threading.Lock()
         lock.acquire()
@@ -187,19 +192,20 @@ class Transactions:
         return ends[0].result()
 
     def ask(self, node: int, method: Method[Q, A], request: Q) -> A:
-        """See Requests."""
+        """Send a request to a node, and wait for the answer; see Requests.ask()."""
         return self.wait(self.asking(node, method, request))
 
     async def asking(self, node: int, method: Method[Q, A], request: Q) -> A:
-        """ask() for submit()."""
+        """The same as ask(), as a coroutine for submit()."""
         return await self.agent.requests.ask(node, method, request)
 
     def ask_leader(self, group: int, method: Method[Q, A], request: Q) -> A:
-        """See Leaders."""
+        """Send a request to a group's leader, and wait for the answer; see Leaders.ask()."""
         return self.wait(self.agent.leaders.ask(group, method, request))
 
     def catch_up(self, timeout_s: float = inf) -> None:
-        """Take a tick: snapshots from now on see all that was acknowledged anywhere before. Raises NotLeader."""
+        """Take a timestamp grant, so that snapshots from now on see all that was acknowledged anywhere before. Raises
+        NotLeader if no leader answers in time."""
         if not self.is_current():
             try:
                 self.wait(self.catching_up(), timeout_s)
@@ -207,12 +213,12 @@ class Transactions:
                 raise NotLeader("no leader has answered") from None
 
     async def catching_up(self) -> None:
-        """catch_up() for submit()."""
-        await self.agent.ticks.take()
+        """The same as catch_up(), as a coroutine for submit()."""
+        await self.agent.grants.take()
 
     def is_current(self) -> bool:
-        """Whether catch_up() has nothing to do at this moment: this node leads the root, under its lease."""
-        return self._node.log.replica.strict_ts() != 0 and self.agent.clock.is_running
+        """Return whether catch_up() has nothing to do now, because this node leads the root under its lease."""
+        return self._node.log.replica.strict_ts() != 0 and self.agent.oracle.is_running
 
     def is_in_loop(self) -> bool:
         return threading.get_ident() == self._loop
@@ -225,9 +231,9 @@ class Transactions:
         except ValueError:
             self._node.transport.refused += 1
 
-    def tick(self, there: set[int], _now: float) -> None:
+    def tick(self, connected: set[int], _now: float) -> None:
         self._loop = threading.get_ident()
-        self.agent.tick(there)
+        self.agent.tick(connected)
 
     def due(self) -> float:
         return 0.0 if self.agent.requests.is_waiting else self.agent.tasks.due()

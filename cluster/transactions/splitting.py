@@ -1,6 +1,6 @@
 """What a group's leader does for a split: two entries of its log (core/storage/sharding/splits.py).
 
-split       when nothing is prepared or claimed (draining.py), the group gives up the upper half of its trees
+split       when no transaction has intents (draining.py), the group gives up the upper half of its hash slots
 hand over   when the new group has its majority, the replicas may drop them
 """
 
@@ -10,40 +10,40 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from phantomdb.cluster.transactions.draining import Draining
+from phantomdb.cluster.transactions.draining import Drainer
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
-from phantomdb.cluster.transactions.serving import Serving
-from phantomdb.cluster.transactions.tasks import Work
+from phantomdb.cluster.transactions.serving import ParticipantServer
+from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.participant import Participant
 
 
-class Splitting:
-    """The calls do nothing where they are not due, so they may come from an old map, and again and again. They return
-    whether they have committed an entry."""
+class Splitter:
+    """Commits the two entries of a split.
 
-    def __init__(self, leaderships: Leaderships, serving: Serving, draining: Draining) -> None:
+    A call does nothing if its step is not due, so it may come from an old map, and may be repeated. It returns whether
+    it has committed an entry."""
+
+    def __init__(self, leaderships: Leaderships, serving: ParticipantServer, draining: Drainer) -> None:
         self._leaderships, self._serving, self._draining = leaderships, serving, draining
         self._busy: set[Leadership] = set()
 
-    async def split(self, group: int, trees: int) -> bool:
-        """`trees`: how many it has before."""
-        return await self._step(group, trees, False, self._split)
+    async def split(self, group: int, hash_slot_count: int) -> bool:
+        """Give up the upper half of the group's hash slots. `hash_slot_count` is how many it has before."""
+        return await self._step(group, hash_slot_count, False, self._split)
 
-    async def hand_over(self, group: int, trees: int) -> bool:
-        """`trees`: how many it has kept."""
-        return await self._step(group, trees, True, self._hand_over)
+    async def hand_over(self, group: int, hash_slot_count: int) -> bool:
+        """Let the replicas drop the upper half. `hash_slot_count` is how many hash slots the group has kept."""
+        return await self._step(group, hash_slot_count, True, self._hand_over)
 
     async def _step(
-        self, group: int, trees: int, is_handing_over: bool, step: Callable[[Leadership], Work[int]]
+        self, group: int, hash_slot_count: int, is_handing_over: bool, step: Callable[[Leadership], Coro[int]]
     ) -> bool:
         with suppress(PhantomError):
             leadership = self._leaderships.of(group, is_upkeep=True)
             participant = await leadership.participant()
-            if leadership not in self._busy and (participant.tree_count, participant.is_handing_over) == (
-                trees,
-                is_handing_over,
-            ):
+            is_due = (participant.hash_slot_count, participant.is_handing_over) == (hash_slot_count, is_handing_over)
+            if is_due and leadership not in self._busy:
                 self._busy.add(leadership)
                 try:
                     await leadership.committed(await step(leadership))

@@ -1,8 +1,8 @@
-"""Removes the outcomes that an anchor keeps, once nobody will ask for them.
+"""Removes the outcomes that a primary keeps, once nobody will ask for them.
 
-A group asks while it is prepared, so all groups are asked first what they still have. A coordinator asks while its
-snapshot is open, so only outcomes below the horizon go. If it was cut off and asks later, the row SWEPT_KEY makes the
-answer "unknown" rather than "aborted".
+A group may ask for an outcome while it is prepared, so the sweep first collects the prepared transactions of all
+groups. A coordinator may ask while its snapshot is open, so only outcomes below the horizon go. If it was cut off and
+asks later, the row SWEPT_KEY makes the answer "unknown" rather than "aborted".
 """
 
 from __future__ import annotations
@@ -12,16 +12,16 @@ from contextlib import suppress
 from functools import partial
 from itertools import islice, pairwise
 
-from phantomdb.cluster.frames import TREES
+from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.horizon import Horizons
-from phantomdb.cluster.transactions.host import Host
+from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.leadership import Leadership
-from phantomdb.cluster.transactions.messages import Trees
+from phantomdb.cluster.transactions.messages import ListPrepared
 from phantomdb.cluster.transactions.requests import report
-from phantomdb.cluster.transactions.serving import SWEPT_KEY, Serving
+from phantomdb.cluster.transactions.serving import SWEPT_KEY, ParticipantServer
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.participant import OUTCOMES, Participant
@@ -30,8 +30,10 @@ SWEEP_S = 10.0
 ROWS = 2000  # in one entry
 
 
-class Sweeping:
-    def __init__(self, host: Host, tasks: Tasks, leaders: Leaders, serving: Serving, horizons: Horizons) -> None:
+class OutcomeSweeper:
+    def __init__(
+        self, host: AgentHost, tasks: Tasks, leaders: Leaders, serving: ParticipantServer, horizons: Horizons
+    ) -> None:
         self._host, self._tasks, self._leaders, self._serving, self._horizons = host, tasks, leaders, serving, horizons
         self._watched: set[Leadership] = set()
         serving.on_decided = self._note
@@ -42,11 +44,11 @@ class Sweeping:
             self._tasks.start(self._watch(leadership)).then(report)
 
     async def _watch(self, leadership: Leadership) -> None:
-        """It runs only while the group has outcomes, so an idle cluster writes nothing."""
+        """Sweep from time to time. It runs only while the group has outcomes, so an idle cluster writes nothing."""
         participant = leadership.ready.value
         try:
             while not leadership.is_over:
-                oldest = self._horizons.oldest  # an older one is a margin for writes without a snapshot
+                oldest = self._horizons.oldest  # read before the sleep, as a margin for writes without a snapshot
                 await self._tasks.sleep(SWEEP_S)
                 with suppress(PhantomError):
                     last = participant.last
@@ -59,11 +61,15 @@ class Sweeping:
             self._watched.discard(leadership)
 
     async def sweep(self, leadership: Leadership, oldest: int) -> None:
+        """Remove the outcomes with a snapshot below `oldest` for which no group is prepared."""
         participant = leadership.ready.value
         last = participant.last  # what is decided by now was prepared before
         asked = [
-            Trees(ROOT, 0),
-            *(Trees(group, following - group) for group, following in pairwise([*sorted(self._host.groups()), TREES])),
+            ListPrepared(ROOT, 0),
+            *(
+                ListPrepared(group, following - group)
+                for group, following in pairwise([*sorted(self._host.groups()), HASH_SLOT_COUNT])
+            ),
         ]
         answers = [self._tasks.start(self._leaders.ask(one.group, messages.PREPARED, one)) for one in asked]
         needed = {name for answer in answers for name in await answer}
@@ -78,7 +84,7 @@ class Sweeping:
 
 
 def _outcomes(participant: Participant, oldest: int) -> Iterator[tuple[bytes, int]]:
-    """(name, commit timestamp) of the transactions with a snapshot below `oldest`, oldest first."""
+    """Yield (name, commit timestamp) of the transactions with a snapshot below `oldest`, oldest first."""
     for key, value in participant.rows(OUTCOMES):
         if key != SWEPT_KEY:
             if messages.snapshot_of(key[1:]) >= oldest:

@@ -13,11 +13,11 @@ from itertools import count
 from typing import Any, Generic, TypeVar
 
 T = TypeVar("T")
-Work = Coroutine[Any, Any, T]
+Coro = Coroutine[Any, None, T]
 
 
 class Future(Generic[T]):
-    """A value or an error that comes later. The first one to come counts."""
+    """A value or an error that comes later. Only the first call of set() or fail() counts."""
 
     __slots__ = ("_callbacks", "error", "is_done", "value")
 
@@ -45,7 +45,7 @@ class Future(Generic[T]):
             callback(self)
 
     def then(self, callback: Callable[[Future[T]], object]) -> None:
-        """Have `callback` called when it is done, or at once if it is."""
+        """Have `callback` called when the future is done; at once if it is done already."""
         if self.is_done:
             callback(self)
         else:
@@ -67,7 +67,7 @@ class Future(Generic[T]):
 class _Task(Future[T]):
     __slots__ = ("ready", "work")
 
-    work: Work[T]
+    work: Coro[T]
     ready: deque[_Task[Any]]
 
     def wake(self, _awaited: object) -> None:
@@ -75,7 +75,8 @@ class _Task(Future[T]):
 
 
 class Tasks:
-    """`clock` is monotonic. Times are kept as exactly as run() is called: at least at each tick of the node."""
+    """Runs coroutines and their timers. `clock` is monotonic. Timers are only as exact as run() is frequent: it is
+    called at least at each tick of the node."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self.now = clock
@@ -85,7 +86,7 @@ class Tasks:
         self._numbers = count()
         self._is_closed = False
 
-    def start(self, work: Work[T]) -> Future[T]:
+    def start(self, work: Coro[T]) -> Future[T]:
         task: _Task[T] = _Task()
         task.work, task.ready = work, self._ready
         if self._is_closed:
@@ -95,7 +96,8 @@ class Tasks:
         return task
 
     def sleep(self, seconds: float, *, is_exact: bool = False) -> Future[None]:
-        """`is_exact`: the host wakes for it, even between two ticks."""
+        """Return a future that is done after that time. With `is_exact` the host wakes for it, even between two
+        ticks."""
         future: Future[None] = Future()
         until = self.now() + seconds
         heappush(self._timers, (until, next(self._numbers), future))
@@ -104,22 +106,22 @@ class Tasks:
         return future
 
     def within(self, seconds: float, future: Future[T]) -> Future[bool]:
-        """Whether `future` is done so soon."""
+        """Return a future that says whether `future` was done within that time."""
         is_in_time: Future[bool] = Future()
         future.then(lambda _: is_in_time.set(True))
         self.sleep(seconds).then(lambda _: is_in_time.set(False))
         return is_in_time
 
     def due(self) -> float:
-        """When the next sleep ends."""
+        """Return when the next sleep ends."""
         return self._timers[0][0] if self._timers else float("inf")
 
     def alarm(self) -> float:
-        """When the next exact sleep ends."""
+        """Return when the next exact sleep ends."""
         return self._alarms[0] if self._alarms else float("inf")
 
     def run(self) -> None:
-        """Run all that can go on, until all wait."""
+        """Run all tasks that can go on, until each of them waits."""
         timers, ready = self._timers, self._ready
         if timers:
             now = self.now()
@@ -137,7 +139,7 @@ class Tasks:
                 task.fail(error)
 
     def close(self) -> None:
-        """Drop all work, and what comes later."""
+        """Drop all tasks, and any that are started later."""
         self._is_closed = True
         while self._ready:
             self._ready.popleft().work.close()

@@ -14,19 +14,19 @@ from msgspec import Struct
 from phantomdb.cluster.frames import GroupNumber
 from phantomdb.cluster.messages import Number
 from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.transactions.host import Host
+from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.leadership import Leaderships
 from phantomdb.cluster.transactions.requests import Method, Requests, report
 from phantomdb.cluster.transactions.tasks import Tasks
-from phantomdb.cluster.transactions.ticks import Ticks
+from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core.errors import PhantomError
 
 RETRY_S = 0.2
 
 
 class Newer(Struct, frozen=True, array_like=True):
-    """Asks for the timestamp of the group's newest entry, once that is after this one."""
+    """Asks for the timestamp of the group's newest entry. The answer comes once that timestamp is above `after`."""
 
     group: GroupNumber
     after: Number
@@ -35,20 +35,26 @@ class Newer(Struct, frozen=True, array_like=True):
 NEWER = Method("newer", Newer, int, timeout_s=inf, is_repeatable=True)
 
 
-class Watching:
+class CommitWatcher:
     def __init__(
-        self, host: Host, tasks: Tasks, requests: Requests, leaders: Leaders, leaderships: Leaderships, ticks: Ticks
+        self,
+        host: AgentHost,
+        tasks: Tasks,
+        requests: Requests,
+        leaders: Leaders,
+        leaderships: Leaderships,
+        grants: TimestampGrants,
     ) -> None:
-        self._host, self._tasks, self._leaders, self._leaderships, self._ticks = (
+        self._host, self._tasks, self._leaders, self._leaderships, self._grants = (
             host,
             tasks,
             leaders,
             leaderships,
-            ticks,
+            grants,
         )
         self._waiting: dict[threading.Event, int] = {}  # with the timestamp that each has seen
         self._asking: set[int] = set()  # the groups that have a request
-        self._newest = 0  # that any group has named
+        self._newest = 0  # the newest timestamp that any group has named
         requests.serve(NEWER, self._answer)
 
     async def _answer(self, _node: int, asked: Newer) -> int:
@@ -57,7 +63,7 @@ class Watching:
         return leadership.replica.visible & ~1
 
     async def watch(self, after: int, changed: threading.Event) -> None:
-        """See Router."""
+        """Set `changed` once anything is committed after this timestamp; see Router.watch()."""
         self._waiting = {other: seen for other, seen in self._waiting.items() if not other.is_set()} | {changed: after}
         self._tell()
         for group in {*self._host.groups()} - self._asking:
@@ -88,8 +94,8 @@ class Watching:
             self._tasks.start(self._wake(due, self._newest)).then(report)
 
     async def _wake(self, due: list[threading.Event], newest: int) -> None:
-        if self._ticks.now < newest:
+        if self._grants.now < newest:
             with suppress(PhantomError):  # the feed finds nothing, and watches again
-                await self._ticks.take()
+                await self._grants.take()
         for changed in due:
             changed.set()

@@ -1,8 +1,8 @@
-"""An archive of base backups and of all commits since, from which any moment can be restored.
+"""An archive of base backups and of all commits since, from which any point in time can be restored.
 
 places.py           a folder, or a bucket of S3: whole files by name
 files.py            the names and bytes of the files
-contents.py         the chains that the files of one history form, and the moments that these can restore
+contents.py         the chains that the files of one history form, and the timestamps that these can restore
 archive.py          the histories in a place, and which of them owns it
 commits.py          the commits of a store, with catalog, rows and keys in one order
 continuation.py     whether a store may write to a place, and where it goes on

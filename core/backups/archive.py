@@ -79,22 +79,23 @@ class Archive:
             self._contents[history] = Contents(self.sizes, self.histories[history].series)
         return self._contents[history]
 
-    def newest_moment(self, history: str) -> int:
-        """The latest moment that anything here tells of, whether it can be restored or not. 0: there is none."""
+    def newest_timestamp(self, history: str) -> int:
+        """Returns the newest timestamp that any file of the history names, whether it can be restored or not; 0 if
+        there is none."""
         contents = self.contents(history)
         cut_short = [file for name, file in contents.unfinished.items() if self.place.is_atomic and name == file.name]
-        moments = [file.start if file.kind == PART else file.end for file in (*contents.files, *cut_short)]
-        return max([self.histories[history].reached, *moments])
+        timestamps = [file.start if file.kind == PART else file.end for file in (*contents.files, *cut_short)]
+        return max([self.histories[history].reached, *timestamps])
 
     def by_age(self) -> list[str]:
         """All histories, with the one that wrote last at the end."""
-        return sorted(self.histories, key=self.newest_moment)
+        return sorted(self.histories, key=self.newest_timestamp)
 
     def line(self) -> list[str]:
         """The histories that a restore may use unless it is told one: the last owner that has uploaded anything, and
         before it the former owners of the same database. Raises InvalidArgument if another history may be meant."""
-        owners = [history for history in self.owners if self.newest_moment(history)]
-        written = [history for history in self.by_age() if self.newest_moment(history)]
+        owners = [history for history in self.owners if self.newest_timestamp(history)]
+        written = [history for history in self.by_age() if self.newest_timestamp(history)]
         if not written:
             return []
         is_certain = written[-1] in owners if self.owners else not {*written[:-1]} - {UNNAMED}
@@ -120,14 +121,14 @@ class Archive:
 
 
 def _claims(names: Collection[str]) -> list[File]:
-    """Oldest first."""
+    """Returns the claims among these files, oldest first."""
     files = (file for name in names if CLAIM in name and (file := file_named(name)) and file.name == name)
     return sorted(files, key=lambda claim: (claim.number, claim.end))
 
 
 def claim(place: Place, owners: Sequence[Owner], replaced: Sequence[File]) -> File:
-    """Makes the last of `owners` the owner, in place of the claims `replaced`. FileAlreadyExists: somebody else has
-    made a claim since those were listed."""
+    """Makes the last of `owners` the owner, in place of the claims `replaced`. Raises FileAlreadyExists if somebody
+    else has made a claim since those were listed."""
     now, before = clock_ts(), max(replaced, key=lambda old: old.number, default=None)
     label = Label(owners[-1].database, owners[-1].history, before.name if before else None, stored_options.NONE)
     own, data = encoded(File(new_id(), CLAIM, now, now, before.number + 1 if before else 0), label, owners)

@@ -25,7 +25,7 @@ KEYSPACES: Final = (CATALOG_PREFIX, KV_PREFIX, ROWS_PREFIX)
 
 
 def snapshot_of(store: LocalStore, timestamp: int = 0) -> Snapshot:
-    """It keeps the versions of all keyspaces. 0: now."""
+    """Opens a snapshot, which keeps the versions of all keyspaces. Timestamp 0 is the present."""
     return KeySpace(store.engine, ROWS_PREFIX).snapshot_at(timestamp)
 
 
@@ -76,7 +76,7 @@ class Commits:
     def _of_root(self, prefix: int, until: int) -> Iterator[tuple[int, int, list[Write]]]:
         engine, reached = self._store.engine, self._position
         if engine.routing is not None and engine.has_rules:  # this waits for large transactions to arrive in the root
-            engine.routing.rules.trees_of(bytes((ROWS_PREFIX,)), bytes((ROWS_PREFIX + 1,)), until)
+            engine.routing.rules.hash_slots_of(bytes((ROWS_PREFIX,)), bytes((ROWS_PREFIX + 1,)), until)
         while reached < until:
             reached, commits = self._root[prefix].between(prefix, reached, until, engine.visible_timestamp)
             for committed, writes in commits:

@@ -18,12 +18,12 @@ from phantomdb.core.storage.timestamps import moment_of
 
 
 def shown(timestamp: int) -> str:
-    """As `restore --at` takes it."""
+    """Formats a timestamp as `restore --at` takes it."""
     return f"{moment_of(timestamp):%Y-%m-%dT%H:%M:%S.%f}Z"
 
 
 class Span(NamedTuple):
-    """All moments from `first` to `last`, both timestamps, can be restored."""
+    """A range of timestamps, `first` to `last`, all of which can be restored."""
 
     first: int
     last: int
@@ -142,7 +142,7 @@ class Contents:
                 yield name
 
     def names(self) -> list[str]:
-        """Of all files, in the order in which to remove them."""
+        """Returns the names of all files, in the order in which to remove them."""
         return [*(file.name for file in self._bases_first()), *self.unfinished]
 
     def _bases_first(self) -> list[File]:

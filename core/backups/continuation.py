@@ -33,7 +33,8 @@ class Admission(NamedTuple):
 
 
 def admit(store: LocalStore, archive: Archive) -> Admission:
-    """Raises FileAlreadyExists if the place is another history's."""
+    """Returns the history under which the store writes to the place, and the owners for its claim. Raises
+    FileAlreadyExists if the place belongs to another history."""
     history = history_of(store)
     own = archive.histories.get(history.id, Owner(history.id))
     named = {*archive.histories} - {UNNAMED}
@@ -42,7 +43,7 @@ def admit(store: LocalStore, archive: Archive) -> Admission:
         raise _refusal(archive, history, "has the backups of another database, or of another copy of this one")
     # Files of version 1 are from before an upgrade, or from a leader that is not upgraded yet.
     if UNNAMED in archive.histories and UNNAMED not in archive.owners:
-        is_older = archive.newest_moment(UNNAMED) < (archive.newest_moment(history.id) if own.series else 0)
+        is_older = archive.newest_timestamp(UNNAMED) < (archive.newest_timestamp(history.id) if own.series else 0)
         if not is_older and _accounts_for(store, history, archive, archive.contents(UNNAMED)):
             own = replace(own, series=(*own.series, *archive.histories[UNNAMED].series))
         elif history.id not in archive.histories:
@@ -51,7 +52,7 @@ def admit(store: LocalStore, archive: Archive) -> Admission:
     if not _accounts_for(store, history, archive, contents):
         raise _refusal(archive, branch(store, history), "has commits that this database lacks, so it is an older copy")
     present = {file.series for file in (*contents.files, *contents.unfinished.values())}
-    reached = archive.newest_moment(history.id) if history.id in archive.histories else 0
+    reached = archive.newest_timestamp(history.id) if history.id in archive.histories else 0
     own = Owner(history.id, history.database, tuple(sorted(present)), reached)
     return Admission(history, [*(archive.histories[name] for name in archive.owners[:-1]), own])
 
@@ -96,7 +97,8 @@ def _accounts_for(store: LocalStore, history: History, archive: Archive, content
 
 
 def _has_commit(store: LocalStore, timestamp: int) -> bool | None:
-    """No other history has a commit in the same microsecond. None: the store does not remember that far back."""
+    """Returns whether the store has a commit at this timestamp, or None if it does not remember that far back. No other
+    history has a commit in the same microsecond."""
     with snapshot_of(store) as now:
         if timestamp >> LOGICAL_BITS == 0:  # every database begins so
             return None

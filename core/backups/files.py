@@ -66,7 +66,7 @@ class Owner(msgspec.Struct, frozen=True):
     history: str
     database: str = ""  # empty until a history that was assigned the place has written there
     series: tuple[str, ...] = ()
-    reached: int = 0  # it has uploaded at least up to this moment
+    reached: int = 0  # it has uploaded at least up to this timestamp
 
 
 class File(NamedTuple):
@@ -94,7 +94,8 @@ class File(NamedTuple):
 
 
 def file_named(name: str) -> File | None:
-    """None: the name is not one of ours. `NAME.tmp` gives the file that is being written."""
+    """Returns the file with this name, or None if the name is not one of ours. `NAME.tmp` gives the file that is being
+    written."""
     found = _NAME.fullmatch(name)
     return None if found is None else File(found[1], found[2], *map(int, found.group(3, 4, 5, 6)))
 
@@ -111,7 +112,8 @@ def _checksum(file: File, body: bytes) -> bytes:
 
 
 def read(place: Place, file: File, kind: type[T]) -> tuple[Label | None, T]:
-    """A file of version 1 has no label. Raises CorruptionError, NewerFormat, FileMissing, StorageError."""
+    """Returns a file's label and content; a file of version 1 has no label. Raises CorruptionError, NewerFormat,
+    FileMissing or StorageError."""
     data, path = place.read(file.name), f"{place.name}/{file.name}"
     if data[:4] == MAGIC and data[5:9] == _checksum(file, body := data[9:]):
         if data[4] > VERSION:

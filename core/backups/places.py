@@ -37,17 +37,18 @@ class Place(Protocol):
         """The size of each file, by name."""
 
     def read(self, name: str) -> bytes:
-        """FileMissing: there is no such file."""
+        """Returns a file's content. Raises FileMissing if there is no such file."""
 
     def write(self, name: str, data: bytes) -> None:
-        """When it returns, the file survives a loss of power. DiskFull: the place has no room."""
+        """Writes a file so that it survives a loss of power. Raises DiskFull if the place has no room."""
 
     def remove(self, name: str) -> None:
-        """The file need not exist."""
+        """Removes a file, which need not exist."""
 
 
 def place_at(text: str) -> Place:
-    """Touches neither disk nor network. Raises InvalidArgument."""
+    """Returns the folder or bucket that the text names, without touching disk or network. Raises InvalidArgument if the
+    text names neither."""
     if text.lower().startswith("s3://"):
         return Bucket(text)
     if "://" in text or not text:

@@ -1,4 +1,4 @@
-"""Restores a database to an earlier moment, from a source that still has the versions of that moment."""
+"""Restores a database to an earlier point in time, from a source that still has the versions of that time."""
 
 from __future__ import annotations
 
@@ -35,7 +35,8 @@ def everything_at(store: LocalStore, timestamp: int) -> Iterator[list[tuple[int,
 
 def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -> None:
     """Creates a database at `path` with what `source` held at `as_of`. `path` must not exist, or be an empty folder.
-    SnapshotTooOld: those versions are gone. InvalidArgument: `as_of` is later than the newest commit."""
+
+    Raises SnapshotTooOld if those versions are gone, and InvalidArgument if `as_of` is later than the newest commit."""
     moment, target = timestamp_of(as_of), os.path.abspath(os.fspath(path))
     if source.store.engine.has_rules:
         raise InvalidArgument("a node has only a share of the spread tables: restore a backup of the running cluster")

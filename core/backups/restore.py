@@ -1,4 +1,4 @@
-"""Makes a database from an archive: the last base before a moment, and the commits from there to the moment."""
+"""Makes a database from an archive: the last base before a timestamp, and the commits from there to that timestamp."""
 
 from __future__ import annotations
 
@@ -76,8 +76,10 @@ def restore(
     progress: Progress | None = None,
     history: str | None = None,
 ) -> Restored:
-    """Creates a database in a new or empty folder; without `as_of`, as of the newest moment that the place tells of.
-    Raises InvalidArgument or SnapshotTooOld if the archive lacks the moment, CorruptionError, StorageError."""
+    """Creates a database in a new or empty folder; without `as_of`, as of the newest timestamp that the place names.
+
+    Raises InvalidArgument or SnapshotTooOld if the archive lacks that timestamp, and CorruptionError or StorageError if
+    files cannot be read."""
     files, target = PosixFileSystem(), os.path.abspath(path)
     unusable: dict[File, str] = {}
 
@@ -85,7 +87,7 @@ def restore(
         histories = histories_to_restore(archive, history)
         if as_of is None:
             histories = histories[-1:]
-        moment = archive.newest_moment(histories[-1]) if as_of is None else timestamp_of(as_of)
+        moment = archive.newest_timestamp(histories[-1]) if as_of is None else timestamp_of(as_of)
         return _Restore(archive, *_source(archive, histories, moment, unusable), moment, progress)
 
     attempt = planned(archive := Archive(place))
@@ -110,13 +112,14 @@ def _is_superseded(file: File, attempt: _Restore, listed: Archive) -> bool:
     """Whether a running server has removed the file, and a new listing reaches at least as far as the attempt."""
     if file.name in listed.sizes or attempt.history not in listed.histories:
         return False
-    return listed.newest_moment(attempt.history) >= attempt.moment
+    return listed.newest_timestamp(attempt.history) >= attempt.moment
 
 
 def _source(
     archive: Archive, histories: list[str], moment: int, unusable: dict[File, str]
 ) -> tuple[str, Contents, File]:
-    """The history and the base from which to restore the moment. The error says what could be restored instead."""
+    """Returns the history and the base from which to restore the timestamp. If there are none, the error says what
+    could be restored instead."""
     listed = {history: archive.contents(history, unusable) for history in histories}
     for history, contents in reversed(listed.items()):
         for base in reversed(contents.whole_bases):
@@ -124,10 +127,10 @@ def _source(
             # A time that a user names stands for a whole microsecond.
             if first <= moment and (moment <= last or shown(moment) == shown(last)):
                 return history, contents, base
-        if contents.bases and contents.bases[0].end <= moment <= archive.newest_moment(history):
-            break  # the moment is this history's, and a former owner's state must not pass for it
+        if contents.bases and contents.bases[0].end <= moment <= archive.newest_timestamp(history):
+            break  # the timestamp is this history's, and a former owner's state must not pass for it
     spans = sorted(span for contents in listed.values() for span in contents.spans())
-    there, newest = "; ".join(map(str, spans)) or "none", max(map(archive.newest_moment, histories))
+    there, newest = "; ".join(map(str, spans)) or "none", max(map(archive.newest_timestamp, histories))
     if unusable:
         faults = "; ".join(unusable.values())
         raise CorruptionError(f"in {archive.place.name}, {faults}. Without that, --at can restore: {there}")
@@ -168,7 +171,8 @@ class _Restore:
             _apply(store, self._writes(store))
 
     def _options(self, head: Head) -> dict[str, StoredValue]:
-        """The stored options of the moment. Any file that was written at that moment or later has them."""
+        """Returns the stored options as of the timestamp to restore. Each file that was written then or later has
+        them."""
         witnesses = [self._changes[-1] if self._changes else self._base]
         if witnesses[0].end < self.moment:
             later = [base for base in self._contents.later_bases(self._base) if base.end >= self.moment]

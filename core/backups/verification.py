@@ -1,4 +1,4 @@
-"""Proves an archive: reads every file, follows every chain, and restores the newest moment."""
+"""Proves an archive: reads every file, follows every chain, and restores the newest timestamp."""
 
 from __future__ import annotations
 

@@ -76,7 +76,7 @@ class Writer:
         self._sizes, self._earlier_claims = archive.sizes, archive.claims
         self._claim: File | None = None
         self.history, self._owners = admit(store, archive)
-        self._lost_until = self._owners[-1].reached  # the place once had this moment
+        self._lost_until = self._owners[-1].reached  # the place once had this timestamp
         self.base: File | None = None  # the newest of its series
         self._base_options: object = None
         self._running: File | None = None  # the base whose parts are being written
@@ -129,8 +129,8 @@ class Writer:
 
     @property
     def needs_base(self) -> bool:
-        """A change of the stored options is no commit, so only a base brings it into the archive at once. Nor can
-        commits make up for a newer base that was lost."""
+        """Whether the next upload must be a base. A change of the stored options is no commit, so only a base brings it
+        into the archive at once. Nor can commits make up for a newer base that was lost."""
         if self.base is None or self._base_options != self._store.stored.known:
             return True
         return max(self._position, self.base.end) < self._lost_until
@@ -197,7 +197,8 @@ class Writer:
         return file
 
     def _patiently(self, write: Callable[[], T], *, is_of_base: bool = False) -> T:
-        """In a full place, outdated files go first, and then the running base: commits must not wait behind it."""
+        """Repeats a write that fails, as long as `again` allows. In a full place it removes outdated files first, and
+        then the running base: commits must not wait behind a base."""
         began_s = time.monotonic()
         while True:
             try:
@@ -218,7 +219,7 @@ class Writer:
                     raise
 
     def add_changes(self) -> None:
-        """Afterwards the archive has all that was committed before the call."""
+        """Uploads all that was committed before the call."""
         with snapshot_of(self._store) as now:
             self._add_changes(now.timestamp)
 
@@ -234,7 +235,7 @@ class Writer:
                 if size >= FILE_BYTES:
                     self._write_changes(commits)
                     commits, size = [], 0
-        except FeedLost:  # the moments before a commit that is too large stay
+        except FeedLost:  # the commits before one that is too large stay restorable
             self._write_changes(commits)
             raise
         self._write_changes(commits)
@@ -248,7 +249,8 @@ class Writer:
             self._position = file.end
 
     def add_base(self, between: Callable[[], object] = lambda: None) -> None:
-        """`between` is called after each part. It may add changes, so that a long base does not hold them up."""
+        """Uploads a base. `between` is called after each part. It may add changes, so that a long base does not hold
+        them up."""
         store, taken = self._store, clock_ts()
         with snapshot_of(store) as now:
             self._add_changes(now.timestamp)

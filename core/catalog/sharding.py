@@ -1,4 +1,4 @@
-"""PARTITION BY HASH: the columns by which a cluster spreads a table over its groups. core/tables/sharding.py does."""
+"""PARTITION BY HASH: the columns by which a cluster shards a table over its groups. core/tables/sharding.py does."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from phantomdb.core.errors.statements import DuplicateColumn, FeatureNotSupporte
 
 
 def set_shard_columns(catalog: Catalog, table: int, columns: Sequence[str]) -> Change:
-    """No columns: the table is not spread. May raise UndefinedColumn or DuplicateColumn. Raises FeatureNotSupported if
-    the table has a primary key that lacks one of them."""
+    """No columns: the table is not sharded. May raise UndefinedColumn or DuplicateColumn. Raises FeatureNotSupported
+    if the table has a primary key that lacks one of them."""
     of = catalog.table(table)
     numbers: list[int] = []
     for name in columns:

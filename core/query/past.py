@@ -24,7 +24,7 @@ def past_timestamp(value: object, now: datetime.datetime, store: LocalStore) -> 
     trusted."""
     timestamp = timestamp_from(value, now)
     if not isinstance(value, int) and not (isinstance(value, str) and value.strip().isdigit()):
-        store.check_moment(timestamp)
+        store.check_timestamp(timestamp)
     return timestamp
 
 

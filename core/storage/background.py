@@ -17,7 +17,7 @@ import contextlib
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
@@ -35,6 +35,7 @@ from phantomdb.core.support import clock
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
+    from phantomdb.core._ext.storage.sstable.table import TableHandle
     from phantomdb.core._ext.storage.tree.compaction import CompactionResult
     from phantomdb.core.options import Options
     from phantomdb.core.storage.shared_threads import SharedThreads
@@ -104,7 +105,7 @@ class Background:
 
     @property
     def options(self) -> Options:
-        """Those of a node change while it runs."""
+        """The store's options. Those of a node change while it runs."""
         return self.store.options
 
     def _thread(self, name: str, kind: int, timeout_ms: int) -> threading.Thread:
@@ -155,7 +156,8 @@ class Background:
             self._tell_writers()
 
     def _tell_writers(self) -> None:
-        """Writers with a full memtable wait for a flush, and while level 0 is full for a compaction."""
+        """Passes a failure on to the writers that would wait for the failing work: for a flush when their memtable is
+        full, and for a compaction when level 0 is full."""
         error = self._errors.get("flush") or (self._errors.get("compact") if self._is_stopped else None)
         self.control.set_background_failure(0 if error is None else _status_of(error))
 
@@ -232,7 +234,8 @@ class Background:
         return self.control.collectable(round(retention_s * 1000), old_ts, self._now_ms())
 
     def _now_ms(self) -> int:
-        """A node that does not know its cluster's time yet knows only that its newest commit has happened."""
+        """Returns the time by which versions expire. A node that does not know its cluster's time yet knows only that
+        its newest commit has happened."""
         if self.store.replica is not None and not clock.follows_cluster():
             return min(self.engine.visible_timestamp >> LOGICAL_BITS, clock.unix_ns() // 1_000_000) or 1
         return clock.unix_ns() // 1_000_000
@@ -285,11 +288,11 @@ class Background:
     def cut(self) -> Iterator[None]:
         """Inside the block, the tables hold every commit made before it and none made later."""
         with self._flush_mutex:
-            moment = self.control.cut_memtables()
-            if self.store.replica is not None and not self.control.wait_until_decided(moment, MAJORITY_WAIT_MS):
+            until_ts = self.control.cut_memtables()
+            if self.store.replica is not None and not self.control.wait_until_decided(until_ts, MAJORITY_WAIT_MS):
                 raise CommitUnknown
             for partition in range(self.store.manifest.partitions):
-                self._flush_memtables(partition, self.control.immutable_memtables(partition, moment))
+                self._flush_memtables(partition, self.control.immutable_memtables(partition, until_ts))
             yield
 
     def flush_last(self) -> bool:
@@ -324,14 +327,14 @@ class Background:
         return picker.value_files_to_collect(self.store.tree.value_files, self.control.oldest_value_file(), parts)
 
     def _pick(self) -> Compaction | None:
-        """Requires store.mutex."""
+        """Returns the most urgent compaction of all partitions, or None. Requires store.mutex."""
         tree = self.store.tree
         collect = self._value_files_to_collect()
         snapshots, horizon = self._collectable()
         horizon_ts, is_idle = min([horizon, *snapshots]), self.store.is_resting and not self._busy
         best: Compaction | None = None
         for partition, levels in enumerate(tree.partitions):
-            if not any(levels):  # as most trees of a group
+            if not any(levels):  # like most partitions of a group
                 continue
             choice = picker.pick(
                 partition,
@@ -418,7 +421,13 @@ class Background:
             hand_over(replaced, handles)
 
     def _write(
-        self, partition: int, sources: list[Any], target_bytes: int, snapshots: list[int], horizon: int, **more: Any
+        self,
+        partition: int,
+        sources: list[MemtableHandle | list[TableHandle]] | list[list[TableHandle]],
+        target_bytes: int,
+        snapshots: list[int],
+        horizon: int,
+        **more: Any,
     ) -> CompactionResult:
         # Every partition stores each range delete, and readers apply those of all partitions. So timestamps must be
         # kept while another partition has any: they tell newer entries from deleted ones. Check the memtables first,
@@ -470,8 +479,8 @@ class Background:
         with self.cut(), self.store.mutex:
             tables = [table for table in self.store.tree.tables() if table.partition in partitions]
             if self._busy.isdisjoint(table.number for table in tables):
-                moment = max(self.store.tree.flushed_ts)
-                self.store.change(removed=tables, flushed_ts=[(partition, moment) for partition in partitions])
+                until_ts = max(self.store.tree.flushed_ts)
+                self.store.change(removed=tables, flushed_ts=[(partition, until_ts) for partition in partitions])
         self.store.drop_unused()
         self.set_pressure()
 
@@ -526,8 +535,10 @@ class Background:
         return False
 
     def _flush_what_keeps_space(self, value_bytes_max: int) -> None:
-        """A node's root may take days to fill a memtable. Until then one pointer in it keeps all later value files, and
-        a range delete keeps the rows of a table that has been spread."""
+        """Flushes a replica's memtables early if they keep much disk space in use.
+
+        A node's root may take days to fill a memtable. Until then one pointer in it keeps all later value files, and a
+        range delete keeps the rows of a table that has been sharded."""
         is_due = time.monotonic() > self._cut_s + RANGE_DELETES_S
         has_range_deletes = is_due and self.control.has_range_tombstones(NO_PARTITION)
         if has_range_deletes or self.store.unflushed_value_bytes() > value_bytes_max:
@@ -542,7 +553,8 @@ class Background:
             self.control.rotate_memtable(partition)
 
     def _rest(self) -> None:
-        """Exchanges the log for one short segment. Memtables keep older ones until they are flushed."""
+        """Truncates the log of an idle replica to one short segment. Memtables keep older segments until they are
+        flushed."""
         control, store = self.control, self.store
         if control.current_log_segment() != self._resting_segment:
             control.remove_unused_log()  # or the prepared segment would be taken
@@ -557,10 +569,10 @@ class Background:
 
     @property
     def error(self) -> Exception | None:
-        """Of work that has failed, and is being tried again."""
+        """The error of work that has failed and is being tried again, or None."""
         return next(iter(list(self._errors.values())), None)
 
-    def figures(self) -> dict[str, Any]:
+    def statistics(self) -> dict[str, int | float | str | None]:
         return {
             "flushes": self.flush_count,
             "flushed_bytes": self.flushed_bytes,
@@ -571,7 +583,7 @@ class Background:
         }
 
 
-def _ranges(tables: Any) -> list[tuple[bytes, bytes]]:
+def _ranges(tables: Iterable[TableMeta]) -> list[tuple[bytes, bytes]]:
     """The sorted, disjoint hulls of the tables' key ranges."""
     ranges: list[tuple[bytes, bytes]] = []
     for table in sorted(tables, key=lambda table: table.smallest):

@@ -74,8 +74,8 @@ class _UnfinishedStore(LocalStore):
 
 @contextmanager
 def new_store(target: str, options: Options) -> Iterator[LocalStore]:
-    """Inside building(): an empty store for the block to fill. Afterwards the store refuses reads at earlier moments,
-    which would show it half filled."""
+    """Inside building(): an empty store for the block to fill. Afterwards the store refuses reads at earlier
+    timestamps, which would show it half filled."""
     with closing(_UnfinishedStore(target, options)) as store:
         yield store
         store.flush()

@@ -58,16 +58,16 @@ def link_files(
     *,
     since: str | os.PathLike[str] | None = None,
     part: Callable[[Tree], Tree] | None = None,
-    moment: int | None = None,
+    as_of_ts: int | None = None,
 ) -> None:
     """The work of checkpoint(), for a caller that is inside store.use() and building(). `target` is a folder of
-    `files`. `since`: an earlier copy, with which this one shares files. `moment`: the timestamp of a snapshot that the
-    caller holds; later commits are left out."""
+    `files`. `since`: an earlier copy, with which this one shares files. `as_of_ts`: the timestamp of a snapshot that
+    the caller holds; later commits are left out."""
     with store.pinned(flushed=True) as (whole, handles):
         tree = whole if part is None else part(whole)
         store.control.roll_value_file()  # later values go to files that the copy does not share
-        if moment is not None:
-            tree = _without_later(store, tree, handles, moment, files, target)
+        if as_of_ts is not None:
+            tree = _without_later(store, tree, handles, as_of_ts, files, target)
         alive = tuple(file for file in tree.value_files if file.garbage_bytes < file.total_bytes)
         names = [table_name(table.number) for table in tree.tables() if table.number in handles]
         _share(store, [*names, *(values_name(file.number) for file in alive)], files, target, since)
@@ -76,7 +76,7 @@ def link_files(
 
             tree = copied(store, tree)
             store.follow_options()
-    stored = store.stored if moment is None else store.stored.at(moment)
+    stored = store.stored if as_of_ts is None else store.stored.at(as_of_ts)
     if stored.version:
         stored_options.write(files, target, stored)
     write_format(files, target, max(format_of(tree), store.format if store.format > FORMAT_REPLICATED else 0))
@@ -84,15 +84,15 @@ def link_files(
 
 
 def _without_later(
-    store: LocalStore, tree: Tree, handles: Mapping[int, TableHandle], moment: int, files: FileSystem, target: str
+    store: LocalStore, tree: Tree, handles: Mapping[int, TableHandle], as_of_ts: int, files: FileSystem, target: str
 ) -> Tree:
-    """The tree without the commits after `moment`. Only a table with versions from both sides of the moment is written
-    anew, in `target`."""
-    later = [table for table in tree.tables() if table.max_ts > moment]
+    """The tree without the commits after `as_of_ts`. Only a table with versions from both sides of that timestamp is
+    written anew, in `target`."""
+    later = [table for table in tree.tables() if table.max_ts > as_of_ts]
     numbers = count(max(tree.next_file_number, store.control.next_file_number()))
     added: list[TableMeta] = []
     for table in later:
-        if table.min_ts > moment:
+        if table.min_ts > as_of_ts:
             continue
         store.check_usable()
         written = write_tables(
@@ -106,7 +106,7 @@ def _without_later(
             snapshots=[],
             horizon=0,
             forget_ts=False,
-            until_ts=moment,
+            until_ts=as_of_ts,
         )
         added += [table_meta(properties, table.partition, table.level) for properties in written.tables]
     garbage = Counter(value_references(later)) - Counter(value_references(added))

@@ -1,4 +1,5 @@
-"""A copy of a store that is a database of its own: whole, with a history of its own, as of now or of a moment."""
+"""A copy of a store that is a database of its own: whole, with a history of its own, as of now or of an earlier
+time."""
 
 from __future__ import annotations
 
@@ -41,14 +42,14 @@ def copy_to_memory(store: LocalStore, folder: str, as_of: AsOf = None) -> Memory
 
 
 def _held(store: LocalStore, as_of: AsOf) -> Snapshot | nullcontext[None]:
-    """A snapshot that keeps the versions of that moment until the copy has them."""
+    """Returns a snapshot that keeps the versions of that time until the copy has them."""
     if as_of is None:
         return nullcontext()
-    moment = timestamp_of(as_of)
+    as_of_ts = timestamp_of(as_of)
     if not isinstance(as_of, int):
-        store.check_moment(moment)
+        store.check_timestamp(as_of_ts)
     try:
-        return KeySpace(store.engine, stored_options.PREFIX).snapshot_at(moment)
+        return KeySpace(store.engine, stored_options.PREFIX).snapshot_at(as_of_ts)
     except SnapshotTooOld:
         oldest = moment_of(store.control.gc_floor_ts())
         raise SnapshotTooOld(
@@ -59,10 +60,10 @@ def _held(store: LocalStore, as_of: AsOf) -> Snapshot | nullcontext[None]:
 def _copy(
     store: LocalStore, files: FileSystem, target: str, since: str | os.PathLike[str] | None, snapshot: Snapshot | None
 ) -> None:
-    moment = None if snapshot is None else snapshot.timestamp
+    as_of_ts = None if snapshot is None else snapshot.timestamp
     if not store.engine.has_rules:
-        link_files(store, files, target, since=since, moment=moment)
+        link_files(store, files, target, since=since, as_of_ts=as_of_ts)
     if store.engine.has_rules:  # tables may have begun to move meanwhile
         discard(files, target)
-        copy_rows(store, files, target, moment)
+        copy_rows(store, files, target, as_of_ts)
     begin_history(files, target, database_of(store))

@@ -43,13 +43,14 @@ class Feed(Protocol):
         """All batches up to here were returned."""
 
     def next_batch(self) -> tuple[int, list[tuple[bytes, bytes | None, bytes | None]]] | None:
-        """None: all up to any snapshot that was taken before the call were returned."""
+        """Returns the next batch, or None if all batches up to any snapshot that was taken before the call have been
+        returned."""
 
     def wait(self, timeout_ms: int) -> None:
-        """Until there may be another batch, or the time is up."""
+        """Waits until there may be another batch, or the time is up."""
 
     def hurry(self) -> None:
-        """Any thread: makes wait() return if this node has a snapshot beyond the position."""
+        """Makes wait() return if this node has a snapshot beyond the position. Thread-safe."""
 
     def close(self) -> None: ...
 

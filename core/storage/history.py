@@ -87,7 +87,7 @@ def history_of(store: StoreFiles) -> History:
 
 def note_home(store: StoreFiles) -> None:
     """From now on the folder counts as an original. A node calls this once it follows a leader: the folder may have
-    been copied, but the node is then part of a cluster whose history the leader has settled."""
+    been copied, but the node is then part of a cluster whose history the leader has decided."""
     own, here = _read(store.file_system, store.directory), _home(store.file_system, store.home)
     if own is None or own.home != here:
         store.file_system.write_file_atomically(store.path(HISTORY), _encode(replace(own or _first(store), home=here)))
@@ -107,14 +107,15 @@ def save(store: StoreFiles, history: History) -> History:
 
 
 def share_history(store: StoreFiles) -> None:
-    """Called before a standalone database becomes the first node of a cluster, which goes on with its history. The
-    copy of a node still has the key of its former cluster, which must not count in the new one."""
+    """Stores the history under its key, before a standalone database becomes the first node of a cluster that goes on
+    with that history. The copy of a node still has the key of its former cluster, which must not count in the new
+    one."""
     if store.file_system.exists(store.path(HISTORY)) or _shared(store) is not None:
         KeySpace(store.engine, PREFIX).put(KEY, _encode(history_of(store)))
 
 
 def leave_cluster(store: StoreFiles) -> None:
-    """Called when a node's folder, or a copy of one, is first opened outside its cluster."""
+    """Begins a history for a node's folder, or a copy of one, that is opened outside its cluster for the first time."""
     shared, own = _shared(store), _read(store.file_system, store.directory)
     has_begun_one = own is not None and own.began > (0 if shared is None else shared.began)
     if not has_begun_one:
@@ -122,8 +123,10 @@ def leave_cluster(store: StoreFiles) -> None:
 
 
 def _is_copy(files: FileSystem, history: History, here: Home) -> bool:
-    """A rename keeps the inode. A move to another disk does not, but unlike a copy it leaves no original behind. On
-    another machine nobody can tell whether there is an original."""
+    """Returns whether the folder is a copy of the one for which its history was written.
+
+    A rename keeps the inode. A move to another disk does not, but unlike a copy it leaves no original behind. On
+    another machine nobody can tell whether there is an original, so the folder counts as a copy."""
     before = history.home
     if here.inode in (before.inode, 0):
         return False
@@ -139,7 +142,8 @@ def _is_copy(files: FileSystem, history: History, here: Home) -> bool:
 
 
 def _first(store: StoreFiles) -> History:
-    """The ids follow from the folder, so a store that cannot write has the same ones at each opening."""
+    """Returns the history of a store that has none yet. Its ids follow from the folder, so a store that cannot write
+    has the same ids at each opening."""
     home = _home(store.file_system, store.home)
     derived = blake2b(f"{store.manifest.database_id} {home.inode}".encode(), digest_size=2 * ID_BYTES).digest()
     return History(derived[:ID_BYTES].hex(), derived[ID_BYTES:].hex(), home=home)
@@ -169,7 +173,8 @@ def _encode(history: History) -> bytes:
 
 
 def _decode(data: bytes) -> History | None:
-    """None if the bytes are damaged. The worst that follows is a history that has to be assigned its place again."""
+    """Decodes a history, or returns None if the bytes are damaged. The worst that follows is a history that has to be
+    assigned its place again."""
     line, _, rest = data.partition(b"\n")
     if rest == b"%08x\n" % crc32c_of(line):
         with suppress(msgspec.DecodeError):

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.background import Background
     from phantomdb.core.storage.store_files import StoreFiles
+    from phantomdb.core.storage.tree import TableProperties
 
 FLUSHES_BEFORE = 2  # each leaves the writes made during it; the second far fewer than the first
 
@@ -45,9 +46,9 @@ def ingest(
     pairs: Iterable[tuple[bytes, bytes]] | Mapping[bytes, bytes],
     check: Callable[[], None] | None = None,
 ) -> int:
-    """Adds the pairs, sorted by key and distinct, to the keyspace of `prefix`; returns their number. InvalidArgument
-    names the first key that is out of order; then nothing is added. `check` is called at the last moment, while commits
-    wait; it raises if the pairs may no longer be added."""
+    """Adds the pairs, sorted by key and distinct, to the keyspace of `prefix`; returns their number. Raises
+    InvalidArgument, and adds nothing, if a key is out of order. `check` is called last, while commits wait; it raises
+    if the pairs may no longer be added."""
     store = background.store
     with store.use():
         options = store.options
@@ -176,7 +177,7 @@ def _install(
     return timestamp
 
 
-def _meta(properties: Mapping[str, Any], timestamp: int) -> TableMeta:
+def _meta(properties: TableProperties, timestamp: int) -> TableMeta:
     table = table_meta(properties, properties["partition"], 0)
     return replace(table, base_ts=timestamp, min_ts=timestamp, max_ts=timestamp)
 

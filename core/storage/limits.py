@@ -26,7 +26,7 @@ MAX_VALUE_BYTES: Final = constants.MAX_VALUE_BYTES
 MAX_INLINE_VALUE_BYTES: Final = 32_768
 
 # ---- partitions
-# The top 16 bits of the key's hash. A partition owns a range of slots. Part of the cluster's contract.
+# A partition owns a range of hash prefixes, which are the top 16 bits of keys' hashes. Part of the cluster's contract.
 # Each partition has its own memtables, which become too small to be useful if there are more.
 MAX_PARTITIONS: Final = constants.MAX_PARTITIONS
 

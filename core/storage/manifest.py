@@ -139,16 +139,16 @@ def _base64(value: bytes) -> str:
     return b2a_base64(value, newline=False).decode()
 
 
-def _encode_table(table: TableMeta) -> dict[str, Any]:
-    encoded: dict[str, Any] = to_builtins(table)  # with the keys in base64
+def _encode_table(table: TableMeta) -> dict[str, object]:
+    encoded: dict[str, object] = to_builtins(table)  # with the keys in base64
     if not table.base_ts:
         del encoded["base_ts"]
     return encoded
 
 
-def encode_edit(edit: Edit) -> dict[str, Any]:
+def encode_edit(edit: Edit) -> dict[str, object]:
     """The edit as JSON data, without the fields that it leaves unchanged."""
-    result: dict[str, Any] = {name: value for name in _COUNTERS if (value := getattr(edit, name)) is not None}
+    result: dict[str, object] = {name: value for name in _COUNTERS if (value := getattr(edit, name)) is not None}
     if edit.added:
         result["added"] = [_encode_table(table) for table in edit.added]
     if edit.added_value_files:
@@ -165,7 +165,7 @@ def encode_edit(edit: Edit) -> dict[str, Any]:
     return result
 
 
-def _object(value: Any, field_names: Collection[str], what: str) -> dict[str, Any]:
+def _object(value: object, field_names: Collection[str], what: str) -> dict[str, object]:
     if type(value) is not dict:
         raise _Invalid(f"{what} is not an object")
     if unknown := value.keys() - set(field_names):
@@ -173,38 +173,38 @@ def _object(value: Any, field_names: Collection[str], what: str) -> dict[str, An
     return value
 
 
-def _unsigned(value: Any, what: str) -> int:
+def _unsigned(value: object, what: str) -> int:
     if type(value) is not int or not 0 <= value <= limits.MAX_U64:
         raise _Invalid(f"{what} is not an unsigned number of 64 bits")
     return value
 
 
-def _list(value: Any, decode: Callable[[Any, str], T], what: str) -> tuple[T, ...]:
+def _list(value: object, decode: Callable[[object, str], T], what: str) -> tuple[T, ...]:
     if type(value) is not list:
         raise _Invalid(f"{what} is not a list")
     return tuple(decode(item, what) for item in value)
 
 
-def _numbers(value: Any, count: int, what: str) -> tuple[int, ...]:
+def _numbers(value: object, count: int, what: str) -> tuple[int, ...]:
     numbers = _list(value, _unsigned, what)
     if len(numbers) != count:
         raise _Invalid(f"{what} does not consist of {count} numbers each")
     return numbers
 
 
-def _pair(value: Any, what: str) -> tuple[int, int]:
+def _pair(value: object, what: str) -> tuple[int, int]:
     first, second = _numbers(value, 2, what)
     return first, second
 
 
-def _bytes(value: Any) -> bytes | None:
+def _bytes(value: object) -> bytes | None:
     try:
         return a2b_base64(value, strict_mode=True) if type(value) is str else None
     except (Base64Error, ValueError):
         return None
 
 
-def _log_start(value: Any) -> LogStart:
+def _log_start(value: object) -> LogStart:
     if type(value) is not list or len(value) != 3 or (mark := _bytes(value[2])) is None:
         raise _Invalid("log_start does not consist of two numbers and a mark")
     return LogStart(_unsigned(value[0], "log_start"), _unsigned(value[1], "log_start"), mark)
@@ -226,7 +226,7 @@ def _decode_table(value: Any, _what: str) -> TableMeta:
     return table
 
 
-def decode_edit(value: Any) -> Edit:
+def decode_edit(value: object) -> Edit:
     """The inverse of encode_edit, for untrusted data."""
     data = _object(value, Edit.__struct_fields__, "an edit")
     result: dict[str, Any] = {name: _unsigned(data[name], name) for name in _COUNTERS if name in data}
@@ -264,7 +264,7 @@ def _header(version: int) -> bytes:
     return start + struct.pack("<I", crc32c_of(start))
 
 
-def _record(content: dict[str, Any]) -> bytes:
+def _record(content: dict[str, object]) -> bytes:
     payload = json.dumps(content, separators=(",", ":")).encode()
     if len(payload) > limits.MAX_MANIFEST_RECORD_BYTES:
         raise LimitExceeded(f"a manifest record of {len(payload)} bytes is over {limits.MAX_MANIFEST_RECORD_BYTES}")
@@ -380,7 +380,7 @@ def _levels_in_use(tree: Tree) -> int:
     return 1 + max((table.level for table in tree.tables()), default=0)
 
 
-def _snapshot_head(content: Any) -> tuple[str, int, int]:
+def _snapshot_head(content: object) -> tuple[str, int, int]:
     """(database_id, partitions, levels) of the first record."""
     snapshot = _object(
         _object(content, ["snapshot"], "the first record").get("snapshot"),

@@ -27,7 +27,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.constants import KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.disk.files import WRITE, FileSystem
-from phantomdb.core._ext.storage.hashing import slot_of
+from phantomdb.core._ext.storage.hashing import hash_prefix_of
 from phantomdb.core._ext.storage.log.salvage import salvage_segment
 from phantomdb.core._ext.storage.sstable.file import TableFile
 from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
@@ -62,7 +62,7 @@ if TYPE_CHECKING:
 
 LOST = "lost"
 LARGE_TABLE_BYTES = 256 << 20  # larger ones get larger blocks: a table can number only so many
-PREFIX_BYTES = 1  # of an internal key; slots are computed from the rest
+PREFIX_BYTES = 1  # of an internal key; hash prefixes are computed from the rest
 
 
 def repair(
@@ -354,7 +354,7 @@ class _Repair:
         if partitions == 1:
             return 0
         key = next(iter(TableFile(self.files, self.path(table_name(meta.number)))))[0]
-        return slot_of(key[PREFIX_BYTES:]) * partitions >> 16
+        return hash_prefix_of(key[PREFIX_BYTES:]) * partitions >> 16
 
     # ---------------------------------------------------------------- tables and values
 
@@ -480,12 +480,12 @@ class _Repair:
                 report.entries_kept = sum(1 for _, ts, payload in records for _ in operations_of(ts, payload))
             self.moves.append((name, report))
             for _, ts, payload in records:
-                for position, (kind, slot, key, value) in enumerate(operations_of(ts, payload)):
+                for position, (kind, hash_prefix, key, value) in enumerate(operations_of(ts, payload)):
                     if kind == KIND_RANGE_DELETE:
                         for partition in range(count):
                             if ts > tree.flushed_ts[partition]:
                                 tombstones[partition].append((key, value, ts))
-                    elif ts > tree.flushed_ts[partition := slot * count >> 16]:
+                    elif ts > tree.flushed_ts[partition := hash_prefix * count >> 16]:
                         entries[partition][key, -ts] = (ts, position, kind, value)  # the last one of a batch counts
         for partition in range(count):
             if not entries[partition] and not tombstones[partition]:

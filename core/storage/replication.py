@@ -23,8 +23,8 @@ COMMIT_WAIT_MS = 30_000  # a commit that comes no closer to a majority then ends
 
 
 def replicate(store: StoreFiles) -> Replica:
-    """Called before anybody reads or writes. Everything in a database that was not replicated is committed; its log
-    begins now."""
+    """Makes the store a replica, before anybody reads or writes. Everything in a database that was not replicated is
+    committed; its log begins now."""
     if store.file_system.exists(marker := store.path(REPLACE)):  # a replacement that had not begun:
         store.file_system.unlink(marker)  # the old database continues
     store.term.end()  # it follows until it is elected
@@ -38,8 +38,8 @@ def replicate(store: StoreFiles) -> Replica:
 
 
 def copied(store: StoreFiles, tree: Tree) -> Tree:
-    """The tree of a copy that has all commits up to some moment in tables, so that another node's log can continue from
-    there."""
+    """The tree of a copy that has all commits up to some timestamp in tables, so that another node's log can continue
+    from there."""
     index = tree.newest_in_tables
     return replace(
         tree, log_start=store.log_after(index), node_state=b"", last_ts=index, gc_floor_ts=min(tree.gc_floor_ts, index)

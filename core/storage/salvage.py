@@ -83,7 +83,7 @@ class RepairReport:
         """Nothing was damaged, and nothing was changed."""
         return not self.files and not self.notes
 
-    def as_dict(self) -> dict[str, Any]:
+    def as_dict(self) -> dict[str, object]:
         return {
             "directory": self.directory,
             "is_clean": self.is_clean,

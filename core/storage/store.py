@@ -87,7 +87,7 @@ class LocalStore(StoreFiles):
             remove_copies(self.file_system, self.directory)
         self._before_background()
         self.background = Background(self, self.shared_threads)
-        opened_ts = commit_clock_ts()  # earlier moments match commit timestamps
+        opened_ts = commit_clock_ts()  # earlier times match commit timestamps
         self._certain_ts = opened_ts if self.engine.visible_timestamp <= opened_ts + _SECOND else 0
 
     def _before_background(self) -> None:
@@ -164,8 +164,9 @@ class LocalStore(StoreFiles):
         routing = self.engine.routing
         return routing.present() if routing is not None and self.engine.has_rules else self.engine.visible_timestamp
 
-    def check_moment(self, timestamp: int) -> None:
-        """ClockWasAhead: commits were stamped later than they happened, so the state at this time is uncertain."""
+    def check_timestamp(self, timestamp: int) -> None:
+        """Raises ClockWasAhead if commits were stamped later than they happened, so that the state at this time is
+        uncertain."""
         soon_ts = commit_clock_ts() + _SECOND
         certain_ts = self._certain_ts if self._certain_ts <= soon_ts else 0  # else it was ahead at the opening, too
         if timestamp >= certain_ts and self.engine.visible_timestamp > soon_ts:
@@ -200,12 +201,12 @@ class LocalStore(StoreFiles):
             self.control.sync_commits()
 
     def stats(self) -> dict[str, Any]:
-        """Current figures: sizes by level, amplification, memory, counters."""
+        """Returns the current statistics: sizes by level, amplification, memory, counters."""
         with self.use(), self.mutex:
             tree = self.tree
             result: dict[str, Any] = self.control.statistics()
             result["oldest_readable_ts"] = self.control.gc_floor_ts()  # the tree has it only after its next edit
-        result.update(self.background.figures())
+        result.update(self.background.statistics())
         levels = [
             {"level": depth, "tables": 0, "bytes": 0, "entries": 0, "raw_bytes": 0}
             for depth in range(len(tree.partitions[0]))

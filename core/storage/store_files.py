@@ -11,12 +11,12 @@ import contextlib
 import os
 import threading
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.control import EngineControl
-from phantomdb.core._ext.storage.disk.files import BridgedFileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.disk.files import BridgedFileSystem, FileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.disk.folders import FolderLock
 from phantomdb.core._ext.storage.engine import DURABILITIES, Engine
 from phantomdb.core._ext.storage.log.replay import recover
@@ -62,8 +62,9 @@ if TYPE_CHECKING:
 VALUE_HEADER_BYTES = 32  # of a value file
 
 
-def as_file_system(value: Any) -> Any:
-    """None stands for the disk; a Python object with the methods of core/filesystems.py is bridged."""
+def as_file_system(value: object) -> FileSystem:
+    """Returns the engine's file system for an option's value. None stands for the disk; a Python object with the
+    methods of core/filesystems.py is bridged."""
     if value is None or isinstance(value, PosixFileSystem):  # a new one, since it is tied to the folder it locks
         return PosixFileSystem()
     if isinstance(value, BridgedFileSystem):
@@ -313,7 +314,7 @@ class StoreFiles:
                 self.control.remove_value_file(number)
 
     def _uncounted_bytes(self, number: int, counted_bytes: int) -> int:
-        """Of a value file, beyond those that have entered tables."""
+        """Returns the bytes of a value file beyond those that have entered tables."""
         try:
             return max(0, self.file_system.size(self.path(values_name(number))) - VALUE_HEADER_BYTES - counted_bytes)
         except StorageError:  # it has been removed
@@ -369,7 +370,8 @@ class StoreFiles:
 
     @property
     def is_resting(self) -> bool:
-        """Whether no other node needs its log, and nothing has been written since that was found."""
+        """Whether the replica is idle: no other node needs its log, and nothing has been written since that was found
+        (cluster/groups/log_truncation.py)."""
         return self.replica is not None and self.replica.last == self.rests_at
 
     def release_log(self) -> None:

@@ -38,11 +38,11 @@ class StoredOptions(NamedTuple):
         return _known(self.values)
 
     def known_at(self, timestamp: int) -> dict[str, StoredValue]:
-        """What a restore to that moment stores."""
+        """Returns the options that were in force at the timestamp, for a restore."""
         return _known(next((values for until, values in self.earlier if timestamp < until), self.values))
 
     def at(self, timestamp: int) -> StoredOptions:
-        """What a copy as of that moment stores."""
+        """Returns the options for a copy as of the timestamp."""
         return StoredOptions(self.version, self.known_at(timestamp))
 
     def changed(self, named: Mapping[str, StoredValue]) -> StoredOptions:

@@ -5,7 +5,7 @@
 The next leader knows nothing of these, and grants the same locks and numbers again. So none of them may outlive the
 term, not even if this node is elected again. A database that stands alone has one term for life. A follower that runs
 statements has a remote term, which asks the leader for locks and ends with the leader's (cluster/locks/); any other
-follower has one that is over. The engine keeps its own count of terms, and so loses open transactions and their claims
+follower has one that is over. The engine keeps its own count of terms, and so loses open transactions and their intents
 under its commit lock (_ext/storage/replicas/replication.pyx).
 """
 
@@ -30,7 +30,7 @@ P = TypeVar("P", bound=Part)
 
 
 class Term:
-    """Any thread may call any method. `first_ts`: all commits up to this timestamp are of earlier terms."""
+    """Thread-safe. `first_ts`: all commits up to this timestamp are of earlier terms."""
 
     is_remote = False  # another node grants its locks
 
@@ -53,7 +53,7 @@ class Term:
             raise NotLeader
 
     def catch_up(self) -> None:
-        """After it, a new snapshot sees all that was committed before. A leader has nothing to do for that."""
+        """Waits until a new snapshot sees all that was committed before. A leader has nothing to do for that."""
 
     def part(self, kind: Callable[[], P]) -> P:
         """The term's one object of this kind, created on first use. Raises NotLeader if the term is over."""
@@ -77,7 +77,7 @@ class Term:
         return lambda: self._watchers.pop(key, None)
 
     def end(self) -> None:
-        """Calling it again is harmless."""
+        """Ends the term: calls its watchers, and closes its lock table and parts. Calling it again is harmless."""
         with self._mutex:
             self.is_over = True
             watchers, self._watchers = self._watchers, {}

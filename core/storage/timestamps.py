@@ -1,4 +1,4 @@
-"""Commit timestamps, and the moments that they represent.
+"""Commit timestamps, and the times of day that they represent.
 
 unix milliseconds | microseconds (10 bits) | counter (8 bits)
 """
@@ -19,7 +19,7 @@ AsOf = int | datetime | timedelta | None
 
 
 def timestamp_of(as_of: AsOf) -> int:
-    """A commit timestamp from a timestamp (int), a moment (datetime; naive ones are UTC), or an age (timedelta)."""
+    """A commit timestamp from a timestamp (int), a time (datetime; naive ones are UTC), or an age (timedelta)."""
     if as_of is None:
         return 0
     if isinstance(as_of, timedelta):
@@ -27,7 +27,7 @@ def timestamp_of(as_of: AsOf) -> int:
     if isinstance(as_of, datetime):
         moment = as_of if as_of.tzinfo else as_of.replace(tzinfo=UTC)
         milliseconds, microseconds = divmod((moment - EPOCH) // timedelta(microseconds=1), 1000)
-        # include the whole microsecond: a commit in it may precede the moment
+        # include the whole microsecond: a commit in it may precede that time
         as_of = milliseconds << LOGICAL_BITS | microseconds << COUNTER_BITS | (1 << COUNTER_BITS) - 2
     if isinstance(as_of, bool) or not isinstance(as_of, int):
         raise TypeError(f"as_of must be a timestamp, datetime or timedelta, not {type(as_of).__name__}")
@@ -42,6 +42,6 @@ def clock_ts() -> int:
 
 
 def moment_of(timestamp: int) -> datetime:
-    """The moment at which a commit timestamp was assigned, in UTC."""
+    """Returns the time at which a commit timestamp was assigned, in UTC."""
     microseconds = timestamp >> COUNTER_BITS & (1 << LOGICAL_BITS - COUNTER_BITS) - 1
     return EPOCH + timedelta(milliseconds=timestamp >> LOGICAL_BITS, microseconds=min(microseconds, 999))

@@ -4,10 +4,10 @@ query languages.
 Transactions are optimistic: nothing waits until commit, which may fail with RetryableConflict; `run` then starts again.
 Locks that a transaction asks for are the exception (locks/).
 
-At "read committed", and at "snapshot" after SQL's BEGIN, the statements of a transaction wait instead:
+At "read committed", and at "snapshot" after SQL's BEGIN, a transaction is *pessimistic*, and its statements wait:
 
-    statement    runs -> settle()                  claims what it has written, once no other transaction holds that
-    commit       has nothing left to validate      the claims protect what settled statements depend on
+    statement    runs -> validate_and_lock()     takes intents on its writes, once no other transaction holds those
+    commit       has nothing left to validate    the intents protect what the statements depend on
 
 At "read committed" each statement takes a new snapshot, and is repeated if others have changed what it has seen.
 """
@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, get_args
+from typing import TYPE_CHECKING, Literal, Self, TypeVar, get_args
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace, set_closed_error
 from phantomdb.core.errors import InvalidArgument, RetryableConflict, TransactionClosed
@@ -73,7 +73,7 @@ class KeyTransaction(Resource):
     _changes_catalog = False  # core/catalog/storage.py has saved one in it
     is_programs = False  # of db.transaction(): its thread may hold another, so FOR SHARE must not wait
     is_passing = False  # at "read committed", it has gone on past the lock of a neighbour (locks/holder.py)
-    _passed: Sequence[Owner] = ()  # the neighbours whose locks on tables it must not hinder by claims
+    _passed: Sequence[Owner] = ()  # the neighbours whose locks on tables it must not hinder by intents
     _draft_key = b""  # where that keeps its version until the commit; empty: in the version row
 
     def __init__(
@@ -95,15 +95,15 @@ class KeyTransaction(Resource):
         )
         if prefix is not None:
             self.kv = TransactionKeyValue(self.core, prefix, self.term, self.holder)
-        self.is_pessimistic = False  # each statement ends with settle()
+        self.is_pessimistic = False  # each statement ends with validate_and_lock()
         self.renews = isolation == "read committed"  # each statement sees what is committed by then
         self.is_holding = False  # also locks what it has read
         if self.renews:
-            self._claim()
+            self._make_pessimistic()
 
-    def _claim(self) -> None:
+    def _make_pessimistic(self) -> None:
         self.is_pessimistic = True
-        self.core.claim(self.holder.enter())
+        self.core.make_pessimistic(self.holder.enter())
 
     def begin_waiting(self) -> None:
         """Makes a new transaction lock the tables and rows that its statements use, and wait for those of others. A
@@ -111,9 +111,9 @@ class KeyTransaction(Resource):
         if self.isolation != "serializable":
             self.holder.locks_tables = True
             if not self.is_pessimistic:
-                self._claim()
+                self._make_pessimistic()
 
-    def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
+    def _begin_holding(self, function: Callable[..., object] | None = None) -> None:
         """From now until the transaction ends, nobody else can change what its statements have read: others wait. Meant
         for a transaction that failed before, as long ones often do. Transactions of the same `function` take turns,
         since they read the same keys. RetryableConflict: a wait was too long, or a deadlock."""
@@ -122,7 +122,7 @@ class KeyTransaction(Resource):
             if function is not None:
                 self.holder.lock(("row", f"the turn of {name_of(function)}".encode()), Mode.EXCLUSIVE)
                 self.refresh()
-            self._claim()
+            self._make_pessimistic()
             self.renews = True
 
     def commit(self) -> int:
@@ -180,13 +180,13 @@ class KeyTransaction(Resource):
         holder = self.holder
         timeout_s = holder.patience_s if timeout_s is None else timeout_s
         holder.check_turn()
-        number = self.core.settle()
+        number = self.core.validate_and_lock()
         if number > 0 and not self.is_holding and holder.can_pass(number):
             self._pass()
             return True
         while number > 0 and not self.renews:  # the statement stands, unless that transaction commits a change
             holder.wait_for_writer(number, timeout_s)
-            number = self.core.settle()
+            number = self.core.validate_and_lock()
         if number == 0:
             holder.turn = None  # it keeps the turn as long as the row
         elif not self.renews:
@@ -201,40 +201,41 @@ class KeyTransaction(Resource):
     settle = validate_and_lock  # its name in 0.2.0
 
     def _pass(self) -> None:
-        """The statement stands without its claims. Until it has them, the snapshot stays and the commit validates."""
-        self.holder.stop_settling()
+        """The statement stands without its intents. Until it has them, the snapshot stays and the commit validates."""
+        self.holder.make_optimistic()
         self.is_passing, self.renews = True, False
 
     def pass_table_lock(self) -> None:
         """Called when a statement goes on without a lock on a table, because a neighbour is in its way. What it reads
-        instead is not claimed while that neighbour is open, which must stay free to change it."""
+        instead is not locked while that neighbour is open, which must stay free to change it."""
         if self.is_pessimistic and not self.is_holding:
             self._passed = self.holder.neighbours()
             self._pass()
 
     def end_passing(self) -> None:
         """Called before a statement of a transaction that `is_passing`. Returns to "read committed" if the neighbour's
-        lock is gone, and nothing that the unsettled statements rely on has changed."""
+        lock is gone, and nothing that the unvalidated statements rely on has changed."""
         if any(owner in self._passed for owner in self.term.locks.entered()):
             return
-        self._claim()
-        if self.core.settle():
+        self._make_pessimistic()
+        if self.core.validate_and_lock():
             self._pass()
         else:
             self.is_passing, self.renews = False, True
 
     def has_read_for_good(self) -> bool:
         """Called before the rollback when the only statement has met a row that breaks a constraint. False: that row
-        has changed by now, or another transaction was changing it and has ended. Raises as settle()."""
+        has changed by now, or another transaction was changing it and has ended. Raises as validate_and_lock()."""
         if not self.core.is_open or self.is_holding:
             return True
         self.core.rollback_to(0)
-        self._claim()
+        self._make_pessimistic()
         self.renews = True
         return self.validate_and_lock()
 
     def leave_turn(self) -> None:
-        """Lets the next statement run, when the one that settle() has had repeated does not write the key after all."""
+        """Lets the next statement run, when the one that validate_and_lock() has had repeated does not write the key
+        after all."""
         self.holder.leave_turn()
 
     def note_obstacle(self, number: int) -> None:
@@ -298,7 +299,7 @@ class KeyTransaction(Resource):
             self.term.locks.abandon(self.holder)
 
 
-def name_of(function: Callable[..., Any]) -> str:
+def name_of(function: Callable[..., object]) -> str:
     """An identifier that is equal for all functions created by the same line of a program."""
     kind = function if hasattr(function, "__qualname__") else type(function)
     return f"{kind.__module__}.{kind.__qualname__}"

@@ -18,13 +18,35 @@ Two rules make reads correct, and every new Tree is checked for the second:
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, TypedDict
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core.errors import CorruptionError
+
+if TYPE_CHECKING:
+
+    class TableProperties(TypedDict, total=False):
+        """A table as the extensions describe it. Fields that TableMeta has too mean the same."""
+
+        number: int
+        path: str
+        partition: int
+        file_size: int
+        entry_count: int
+        key_count: int
+        delete_count: int
+        tombstone_count: int
+        raw_bytes: int
+        min_ts: int
+        max_ts: int
+        value_log_bytes: int
+        smallest: bytes
+        largest: bytes
+        value_files: dict[int, int]
+        base_ts: int
 
 
 class TableMeta(Struct, frozen=True):
@@ -54,7 +76,7 @@ class TableMeta(Struct, frozen=True):
         return self.smallest <= largest and smallest <= self.largest
 
 
-def table_meta(properties: Mapping[str, Any], partition: int, level: int) -> TableMeta:
+def table_meta(properties: TableProperties, partition: int, level: int) -> TableMeta:
     """Converts the table writer's report to the tree's form."""
     return TableMeta(
         number=properties["number"],
@@ -74,7 +96,7 @@ def table_meta(properties: Mapping[str, Any], partition: int, level: int) -> Tab
     )
 
 
-def table_properties(meta: TableMeta) -> dict[str, Any]:
+def table_properties(meta: TableMeta) -> TableProperties:
     """The properties from which a TableHandle is created."""
     return {
         "number": meta.number,
@@ -184,7 +206,8 @@ class Tree(Struct, frozen=True):
         )
 
     def apply(self, edit: Edit) -> Tree:
-        """The tree after `edit`. CorruptionError: the edit does not fit this tree, or breaks a rule of trees."""
+        """Returns the tree after `edit`. Raises CorruptionError if the edit does not fit this tree, or breaks a rule of
+        trees."""
         counters = {
             name: max(getattr(self, name), value) for name in _COUNTERS if (value := getattr(edit, name)) is not None
         }

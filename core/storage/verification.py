@@ -49,19 +49,19 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 Progress = Callable[[str, int, int], None]  # file, bytes done, bytes in all
-Operation = tuple[int, int, bytes, bytes]  # kind, slot, internal key, value (for a range delete: its stop)
+Operation = tuple[int, int, bytes, bytes]  # kind, hash prefix, internal key, value (for a range delete: its stop)
 
 
 def operations_of(ts: int, payload: bytes) -> Iterator[Operation]:
     """The writes in a log record's payload; see batch.pxd. The checksum guarantees that the payload is complete."""
     position = 0
     while position < len(payload) and not ts & 1:  # odd: a mark of consensus, without writes
-        kind, slot = payload[position], int.from_bytes(payload[position + 1 : position + 3], "little")
+        kind, hash_prefix = payload[position], int.from_bytes(payload[position + 1 : position + 3], "little")
         key_size, start = varint(payload, position + 3)
         value_size, middle = varint(payload, start + key_size)
         position = middle + value_size
-        if kind != KIND_RANGE_DELETE or slot == 0:  # else it only marks late versions: late.pxd
-            yield kind, slot, payload[start : start + key_size], payload[middle:position]
+        if kind != KIND_RANGE_DELETE or hash_prefix == 0:  # else it only marks late versions: late.pxd
+            yield kind, hash_prefix, payload[start : start + key_size], payload[middle:position]
 
 
 def varint(data: bytes, position: int) -> tuple[int, int]:
@@ -259,9 +259,9 @@ class Verification:
             self.counts["log_records"] += 1
             return any(
                 kind == KIND_POINTER
-                and ts > tree.flushed_ts[slot * partitions >> 16]
+                and ts > tree.flushed_ts[hash_prefix * partitions >> 16]
                 and not self.has_value(key, value)
-                for kind, slot, key, value in operations_of(ts, payload)
+                for kind, hash_prefix, key, value in operations_of(ts, payload)
             )
 
         try:

@@ -1,17 +1,17 @@
-"""Spread tables: the rules of their rows and indexes (core/storage/sharding/rules.py).
+"""Sharded tables: the rules of their rows and indexes (core/storage/sharding/rules.py).
 
     index                      hashed                                  so the entry lies
-    has the spread columns     these                                   with its row
+    has the sharded columns     these                                   with its row
     other, not unique          those in the row key at its end         with its row; a lookup asks all groups
     other, unique              its values                              anywhere; equal values meet in one key
 
-A table without a primary key is spread by its hidden row number. A database without groups has no rules: it only
+A table without a primary key is sharded by its hidden row number. A database without groups has no rules: it only
 records the clause, until shard_tables() runs (sharding.py).
 """
 
 from __future__ import annotations
 
-from phantomdb.core._ext.spread.placement import rule_bytes
+from phantomdb.core._ext.sharding.placement import rule_bytes
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import id_prefix
@@ -23,7 +23,7 @@ from phantomdb.core.tables.layout_cache import LayoutCache
 
 
 def shard_columns(table: Table) -> tuple[int, ...]:
-    """The columns of the table's key that are hashed; none if it is not declared as spread."""
+    """The columns of the table's key that are hashed; none if it is not declared as sharded."""
     return table.primary_key if table.spread_by and table.has_hidden_key else table.spread_by
 
 

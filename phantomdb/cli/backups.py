@@ -52,7 +52,7 @@ def show(where: str, *, as_json: bool) -> None:
     except InvalidArgument as error:
         warning = str(error)
     spans = sorted(span for history in line for span in contents[history].spans())
-    if line and (newest := archive.newest_moment(line[-1])) > max((span.last for span in spans), default=0):
+    if line and (newest := archive.newest_timestamp(line[-1])) > max((span.last for span in spans), default=0):
         warning = f"the backups went on until {shown(newest)}, but files are missing, or a base is not finished"
     bases = [(shown(base.end), contents[name].size(base)) for name in line for base in contents[name].whole_bases]
     histories = [

@@ -219,8 +219,8 @@ def describe_log(path: Path, limit: int) -> Facts:
     count = operation_count = 0
     for offset, lsn, commit_ts, durable_lsn, payload in segment:
         decoded = [
-            {"kind": kind_name(kind), "slot": slot, "key": key, "value": value_of(kind, value)}
-            for kind, slot, key, value in operations_of(commit_ts, payload)
+            {"kind": kind_name(kind), "slot": hash_prefix, "key": key, "value": value_of(kind, value)}
+            for kind, hash_prefix, key, value in operations_of(commit_ts, payload)
         ]
         count, operation_count = count + 1, operation_count + len(decoded)
         if len(records) < limit:

@@ -1,10 +1,10 @@
-"""Groups without a cluster: plain stores in one process behind a Router, so that any test can run over spread tables.
+"""Groups without a cluster: plain stores in one process behind a Router, so that any test can run over sharded tables.
 
     db = phantomdb.open(folder)
     groups = LocalGroups(db.store, 4)
 
-It follows the protocol of a cluster (ticks, prepare, commit at the anchor, finish), but nothing fails and no message
-is sent. The groups' folders lie in the root's.
+It follows the protocol of a cluster (timestamp grants, prepare, commit at the primary, resolve intents), but nothing
+fails and no message is sent. The groups' folders lie in the root's.
 """
 
 from __future__ import annotations
@@ -20,11 +20,20 @@ from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
-from phantomdb.core._ext.spread.state import ROOM, keep_versions, oldest_snapshot
+from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE, keep_versions, oldest_snapshot
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.indexes.sharding import answer_search
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.core.storage.sharding.router import ALL_TREES, ROOT, TREE_COUNT, MustWait, NeedsTick, Return, Step, Work
+from phantomdb.core.storage.sharding.router import (
+    ALL_HASH_SLOTS,
+    HASH_SLOT_COUNT,
+    ROOT,
+    MustWait,
+    NeedsGrant,
+    Return,
+    Step,
+    WorkByGroup,
+)
 from phantomdb.core.storage.sharding.routing import attach
 from phantomdb.core.storage.store import LocalStore
 
@@ -40,28 +49,31 @@ class LocalGroups:
     """`count` groups, a power of two, for the root `store`. `requests` counts what a cluster would send, by kind."""
 
     def __init__(self, store: LocalStore, count: int = 2) -> None:
-        size = TREE_COUNT // count
+        size = HASH_SLOT_COUNT // count
         self.requests: Counter[str] = Counter()
-        self._owners = bytes(tree - tree % size for tree in range(TREE_COUNT))
+        self._owners = bytes(hash_slot - hash_slot % size for hash_slot in range(HASH_SLOT_COUNT))
         self._control, self._root = store.control, store.engine
-        self._mutex = threading.Lock()  # guards the ticks
+        self._mutex = threading.Lock()  # guards the grants
         self._numbers = itertools.count()
         self._run = os.urandom(8)
         options = replace(
-            store.options, partitions=TREE_COUNT, memtable_bytes=size * count * (4 << 20), log_segment_bytes=1 << 20
+            store.options,
+            partitions=HASH_SLOT_COUNT,
+            memtable_bytes=size * count * (4 << 20),
+            log_segment_bytes=1 << 20,
         )
         if not store.file_system.exists(store.path(FOLDER)):
             store.file_system.make_dir(store.path(FOLDER))
         self.stores = {
-            group: LocalStore(store.path(f"{FOLDER}/{group}"), options) for group in range(0, TREE_COUNT, size)
+            group: LocalStore(store.path(f"{FOLDER}/{group}"), options) for group in range(0, HASH_SLOT_COUNT, size)
         }
         newest = max(group.engine.visible_timestamp for group in self.stores.values())
         self.participants = {ROOT: Participant(store, ROOT, newest)}
         self._now = 0
-        tick = self._tick()
+        grant_ts = self._grant()
         for group, its_store in self.stores.items():
-            trees = ALL_TREES >> TREE_COUNT - size << group
-            self.participants[group] = Participant(its_store, group, tick, trees, answer_search)
+            hash_slots = ALL_HASH_SLOTS >> HASH_SLOT_COUNT - size << group
+            self.participants[group] = Participant(its_store, group, grant_ts, hash_slots, answer_search)
         self._recover()
         self.routing = attach(store, self)
         self.routing.piece_bytes = min(self.routing.piece_bytes, 1 << 20)
@@ -73,28 +85,28 @@ class LocalGroups:
     def _recover(self) -> None:
         for group, participant in self.participants.items():
             for transaction, prepared in list(participant.prepared.items()):
-                anchor = self.participants[prepared.anchor]
-                commit_ts, _ = self._call(anchor, partial(anchor.resolve, transaction, prepared.stamp, True))
-                self._finish([group], transaction, commit_ts)
+                primary = self.participants[prepared.primary]
+                commit_ts, _ = self._call(primary, partial(primary.check_outcome, transaction, prepared.stamp, True))
+                self._resolve_intents([group], transaction, commit_ts)
 
-    def _tick(self) -> int:
+    def _grant(self) -> int:
         with self._mutex:
-            tick, index = self.participants[ROOT].reserve_room(NO_BOUND)
+            grant_ts, index = self.participants[ROOT].reserve_range(NO_BOUND)
             assert index is not None
             self._control.wait_until_decided(index, round(WAIT_S * 1000))
-            oldest = oldest_snapshot(self._root) or self._now or tick
+            oldest = oldest_snapshot(self._root) or self._now or grant_ts
             for store in self.stores.values():
                 keep_versions(store.engine, oldest)
-            self._now = tick + ROOM - 2
-        return tick
+            self._now = grant_ts + TIMESTAMP_RANGE - 2
+        return grant_ts
 
     def _call(self, participant: Participant, call: Callable[[], T]) -> T:
         deadline = time.monotonic() + WAIT_S
         while True:
             try:
                 return call()
-            except NeedsTick:
-                participant.adopt(self._tick())
+            except NeedsGrant:
+                participant.adopt(self._grant())
             except MustWait:
                 if time.monotonic() > deadline:
                     raise RetryableConflict("a prepared transaction does not end") from None
@@ -133,19 +145,19 @@ class LocalGroups:
                     self._root.check()
                     if changed.wait(WATCH_S):
                         return
-                self._tick()
+                self._grant()
             changed.set()
 
         threading.Thread(target=look, name="phantomdb-watch", daemon=True).start()
 
-    def settle(self, work: Work, step: Step) -> int:
+    def validate_and_lock(self, work: WorkByGroup, step: Step) -> int:
         outcomes = (
-            self._ask("settle", group, partial(Participant.settle, data=part, step=step, may_block=True))
+            self._ask("settle", group, partial(Participant.validate_and_lock, data=part, step=step, may_block=True))
             for group, part in sorted(work.parts.items())
         )
         return next(filter(None, outcomes), 0)
 
-    def lock(self, work: Work, granted: set[int]) -> int:
+    def lock(self, work: WorkByGroup, granted: set[int]) -> int:
         outcome = 0
         for group, part in sorted(work.parts.items()):
             if (found := self._ask("lock", group, partial(Participant.lock, data=part, may_block=True))) > 0:
@@ -169,8 +181,8 @@ class LocalGroups:
         for group in groups:
             self.participants[group].release(holder)
 
-    def commit(self, work: Work) -> int:
-        transaction, anchor = self._run + b"%d" % next(self._numbers), work.written[0]
+    def commit(self, work: WorkByGroup) -> int:
+        transaction, primary = self._run + b"%d" % next(self._numbers), work.written[0]
         asked: set[int] = set()
         commit_ts = 0
         try:
@@ -180,9 +192,9 @@ class LocalGroups:
                     self._ask(
                         "stage",
                         group,
-                        partial(Participant.stage, transaction=transaction, anchor=anchor, data=part, may_block=True),
+                        partial(Participant.stage, transaction=transaction, primary=primary, data=part, may_block=True),
                     )
-            others = [group for group in work.parts if group not in (anchor, ROOT)]
+            others = [group for group in work.parts if group not in (primary, ROOT)]
             asked.update(others)
             stamps = [
                 self._ask(
@@ -191,20 +203,20 @@ class LocalGroups:
                     partial(
                         Participant.prepare,
                         transaction=transaction,
-                        anchor=anchor,
+                        primary=primary,
                         data=work.parts[group],
                         may_block=True,
                     ),
                 )
                 for group in others
             ]
-            root = (self._root, work.parts[ROOT]) if anchor != ROOT and ROOT in work.parts else None
+            root = (self._root, work.parts[ROOT]) if primary != ROOT and ROOT in work.parts else None
             commit_ts = self._ask(
                 "commit",
-                anchor,
+                primary,
                 partial(
                     Participant.commit,
-                    data=work.parts[anchor],
+                    data=work.parts[primary],
                     above=max(stamps, default=0),
                     transaction=transaction if asked else None,
                     root=root,
@@ -212,14 +224,14 @@ class LocalGroups:
                 ),
             )
         finally:
-            self._finish(asked, transaction, commit_ts)
+            self._resolve_intents(asked, transaction, commit_ts)
         return commit_ts
 
-    def _finish(self, groups: Iterable[int], transaction: bytes, commit_ts: int) -> None:
+    def _resolve_intents(self, groups: Iterable[int], transaction: bytes, commit_ts: int) -> None:
         for group in groups:
             while transaction in self.participants[group].prepared:
                 self._ask(
                     "finish",
                     group,
-                    partial(Participant.finish, transaction=transaction, commit_ts=commit_ts, may_block=True),
+                    partial(Participant.resolve_intents, transaction=transaction, commit_ts=commit_ts, may_block=True),
                 )

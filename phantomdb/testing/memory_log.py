@@ -11,7 +11,6 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable
 from copy import deepcopy
 from random import Random
-from typing import Any
 
 import msgspec
 
@@ -75,7 +74,7 @@ class MemoryLog:
     def __init__(self, members: Members | None = None, clock: Callable[[], int] = int) -> None:
         section = Section(0, 0, members or Members(), 0)
         self._live, self._disk = Image(section, b""), Image(section, b"")
-        self._pending: list[tuple[str, tuple[Any, ...]]] = []
+        self._pending: list[tuple[str, tuple[object, ...]]] = []
         self._leads = False
         self.clock = clock
         self.written = self.synced = 0
@@ -83,7 +82,7 @@ class MemoryLog:
         # Called with each new entry, and the index and term of the one before it.
         self.observe: Callable[[int, int, int, int, bytes], None] | None = None
 
-    def _change(self, method: str, *arguments: Any, size: int = 32) -> None:
+    def _change(self, method: str, *arguments: object, size: int = 32) -> None:
         getattr(self._live, method)(*arguments)
         self._pending.append((method, arguments))
         self.written += size
@@ -237,9 +236,9 @@ class MemoryLog:
         kept = random.randint(0, len(self._pending))
         for method, arguments in self._pending[:kept]:
             getattr(self._disk, method)(*arguments)
-        states = [arguments for method, arguments in self._pending[kept:] if method == "save"]
+        states = [state for _, arguments in self._pending[kept:] for state in arguments if isinstance(state, State)]
         if states and random.random() < 0.3:
-            self._disk.save(*random.choice(states))
+            self._disk.save(random.choice(states))
         self._pending = []
         self._live = deepcopy(self._disk)
         self.synced = self.written

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import Any
 
 from phantomdb.testing.world import World
 
@@ -21,7 +20,7 @@ class Process:
         self.life = 0  # counts starts; calls planned before a restart are dropped
         self.is_up = False
         self.paused_until = 0.0
-        self._put_off: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
+        self._put_off: deque[tuple[Callable[..., None], tuple[object, ...]]] = deque()
 
     def now(self) -> float:
         return self.world.now * self.clock_rate + self.clock_offset
@@ -36,11 +35,11 @@ class Process:
         self.is_up = False
         self.life += 1
 
-    def plan(self, delay_s: float, call: Callable[..., None], *arguments: Any) -> None:
+    def plan(self, delay_s: float, call: Callable[..., None], *arguments: object) -> None:
         """Call it later, unless the machine has crashed by then; while it is paused, it waits."""
         self.world.after(delay_s, self._run, self.life, call, arguments)
 
-    def _run(self, life: int, call: Callable[..., None], arguments: tuple[Any, ...]) -> None:
+    def _run(self, life: int, call: Callable[..., None], arguments: tuple[object, ...]) -> None:
         if life != self.life:
             return
         if self.world.now < self.paused_until:

@@ -10,7 +10,6 @@ import heapq
 from collections.abc import Callable, Hashable
 from hashlib import blake2b
 from random import Random
-from typing import Any
 
 EVENTS_MAX = 300_000  # of a run; some ten thousand are usual
 
@@ -21,11 +20,11 @@ class World:
         self.now = 0.0
         self.events = 0
         self.trace: Callable[[str], None] | None = None
-        self._queue: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
+        self._queue: list[tuple[float, int, Callable[..., None], tuple[object, ...]]] = []
         self._number = 0
         self._hash = blake2b(digest_size=16)
 
-    def after(self, delay_s: float, call: Callable[..., None], *arguments: Any) -> None:
+    def after(self, delay_s: float, call: Callable[..., None], *arguments: object) -> None:
         self._number += 1
         heapq.heappush(self._queue, (self.now + delay_s, self._number, call, arguments))
 

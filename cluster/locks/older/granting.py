@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions
 
 
-class OlderGranting:
+class OlderLockServer:
     def __init__(self, transactions: Transactions, sessions: Sessions) -> None:
         self._sessions = sessions
         transactions.serve(messages.OPEN, self._open)
@@ -30,7 +30,8 @@ class OlderGranting:
         transactions.serve(messages.ADVISORY_UNLOCK_ALL, self._advisory_unlock_all)
 
     def owners(self) -> dict[int, tuple[int, int]]:
-        """By the id() of each such owner in the table: its node, and its number there. Any thread may call this."""
+        """Return the node and the number there of each owner of an older node, by the owner's id(). Any thread may call
+        this."""
         return {
             id(owner): (session.node, number)
             for session in self._sessions.all()

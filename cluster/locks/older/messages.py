@@ -1,4 +1,5 @@
-"""The requests of version 0.2.0, and how their keys stand for targets. It renews and cancels as this version does."""
+"""The lock requests of version 0.2.0, and how their keys stand for targets. That version renews leases and cancels
+waits with the same requests as this one."""
 
 from __future__ import annotations
 
@@ -13,7 +14,8 @@ _END_OF, _TURN, _ROWS = b"the end of transaction ", b"\xff turn", bytes([ROWS_PR
 
 
 def key_of(target: Target, mode: Mode) -> bytes | None:
-    """The key of a Lock, which is always exclusive. None: the leader is not asked for such a lock."""
+    """Return the key for a Lock request, which is always exclusive. Return None if an older leader is not asked for
+    this kind of lock."""
     match target:
         case "transaction", int(number):
             return _END_OF + b"%d" % number
@@ -27,6 +29,7 @@ def key_of(target: Target, mode: Mode) -> bytes | None:
 
 
 def target_of(key: bytes) -> Target:
+    """Return the target that a key stands for: the inverse of key_of()."""
     if key.startswith(_END_OF) and key[len(_END_OF) :].isdigit():
         return "transaction", int(key[len(_END_OF) :])
     if key.endswith(_TURN):

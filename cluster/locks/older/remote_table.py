@@ -17,19 +17,21 @@ from phantomdb.core.support import stopping
 
 
 class OlderRemoteTable:
-    """Implements Locks. The leader knows only advisory locks in two modes: messages.key_of() has the others."""
+    """Implements Locks. The older leader has two modes only for advisory locks; messages.key_of() maps all other locks
+    to exclusive keys."""
 
     def __init__(self, link: Link) -> None:
         self._link = link
         self._numbers = itertools.count(-1, -1)  # for Lock; as a holder of advisory locks an owner is its party's id()
         self._owners: dict[Owner, int] = {}
-        self._waiting: dict[Owner, int] = {}  # only for their turn
-        self._known: set[Owner] = set()  # those with keys that others may ask for without waiting
+        self._waiting: dict[Owner, int] = {}  # owners that wait for a lock without keeping it
+        self._known: set[Owner] = set()  # owners of keys that others may ask for without waiting
         self._advisory: set[Owner] = set()
         self.strong: dict[int, int] = {}
 
     def pids(self) -> dict[int, int]:
-        """The sessions of the owners that hold or wait for locks, by the numbers that the leader knows."""
+        """Return the session of each owner that holds or waits for locks, by the number that the leader knows for the
+        owner."""
         advisory = {id(owner.session or owner): owner.pid for owner in self._advisory.copy()}
         return {number: owner.pid for owner, number in (self._owners | self._waiting).items()} | advisory
 
@@ -91,7 +93,7 @@ class OlderRemoteTable:
         return False
 
     def release(self, owner: Owner, locks: Iterable[tuple[Target, Mode]]) -> None:
-        """The advisory locks of a transaction last until its end."""
+        """Release these locks. A transaction's advisory locks are kept until the transaction ends."""
         for target, mode in locks:
             if target[0] != "advisory":
                 if owner.held.pop((target, mode), 0) and not self._link.term.is_over:
@@ -116,4 +118,4 @@ class OlderRemoteTable:
     abandon = release_all
 
     def close(self) -> None:
-        """Waits end with the term."""
+        """Do nothing: waits end with the term."""

@@ -3,7 +3,7 @@ from .row_writer cimport RowWriter, Work
 from .write_rules cimport Operation
 
 # Whether the writer's table is spread.
-cdef bint is_spread(RowWriter writer) except -1
+cdef bint is_sharded(RowWriter writer) except -1
 # Appends the keys that must be free, or must exist, for the row in `work.now`.
 cdef int add_checked_keys(RowWriter writer, Operation operation, Work *work, list keys) except -1
 # The same source rows as for row_changes.pyx; what they need is fetched before they are given.

@@ -19,7 +19,7 @@ cdef enum:
     BATCH_ROWS = 2048
 
 
-cdef bint is_spread(RowWriter writer) except -1:
+cdef bint is_sharded(RowWriter writer) except -1:
     return routes_key(writer.core.engine, PyBytes_AS_STRING(writer.format.prefix),
                       PyBytes_GET_SIZE(writer.format.prefix))
 
@@ -93,7 +93,7 @@ cdef bint fetch_for(RowWriter real, Operation operation, list rows) except -1:
     cdef Py_ssize_t width = operation.width
     cdef Work work
     writer.start(real.rules, real.core, real.rows, real.numbers)
-    if operation.event != "INSERT" and is_spread(writer):
+    if operation.event != "INSERT" and is_sharded(writer):
         fetching.prefetch([writer.format.prefix + row[width] for row in rows if row[width + 1] is None],
                           real.core.snapshot_ts)
     try:
@@ -106,7 +106,7 @@ cdef bint fetch_for(RowWriter real, Operation operation, list rows) except -1:
     finally:
         writer.end(&work)
     fetching.prefetch(keys, real.core.snapshot_ts, ranges)
-    return bool(keys or ranges) or is_spread(writer)
+    return bool(keys or ranges) or is_sharded(writer)
 
 
 cdef bint needs_keys(Operation operation) except -1:
@@ -123,11 +123,11 @@ def _batch_by_batch(RowWriter writer, Operation operation, source):
 
 
 cpdef object with_keys_ahead(RowWriter writer, Operation operation, object source):
-    if not writer.core.engine.has_rules or not (is_spread(writer) or operation.parents or operation.children):
+    if not writer.core.engine.has_rules or not (is_sharded(writer) or operation.parents or operation.children):
         return source
     if type(source) is not list or len(<list> source) > BATCH_ROWS:
         return _batch_by_batch(writer, operation, iter(source))
-    if len(<list> source) > 1 or (operation.event == "INSERT" and is_spread(writer) and (
+    if len(<list> source) > 1 or (operation.event == "INSERT" and is_sharded(writer) and (
             operation.parents or operation.indexes)):
         fetch_for(writer, operation, source)
     return source

@@ -1,10 +1,10 @@
 """The read by which a foreign key finds its parent. It stands for FOR KEY SHARE: others may change the parent's other
-columns, but a delete or FOR UPDATE conflicts with it (storage/transactions/claims.pxd)."""
+columns, but a delete or FOR UPDATE conflicts with it (storage/transactions/intents.pxd)."""
 from libc.stddef cimport size_t
 from libc.stdint cimport uint64_t
 
 from ..storage.cursors.cursor cimport VersionRef
-from ..storage.hashing cimport key_hash, slot_of_hash
+from ..storage.hashing cimport key_hash, prefix_of_hash
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.sstable.block cimport KIND_DELETE
 from ..storage.status cimport raise_status
@@ -27,7 +27,7 @@ cdef bint has_parent(TransactionCore core, const char *key, size_t key_size) exc
     core.has_read = True
     exists = read_committed(core.engine, key, key_size, hash_value, core.snapshot_ts, NULL)
     status = read_set_flag_key(core.reads, key, key_size, hash_value,
-                               slot_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES)),
+                               prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES)),
                                READ_EXISTS if exists else READ_VALUE)
     if status < 0:
         raise_status(status)

@@ -1,7 +1,7 @@
 """ReadAhead: the outer side of a loop whose inner side reads a spread table.
 
 It takes a batch of outer rows, and rehearses the inner reads for all of them, so that the groups are asked once
-(core/storage/spread/fetching.py). Then it gives the rows one by one, and the loop finds what it needs at hand.
+(core/storage/sharding/fetching.py). Then it gives the rows one by one, and the loop finds what it needs at hand.
 """
 cimport cython
 from libc.stdint cimport uint64_t

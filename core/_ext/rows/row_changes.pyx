@@ -22,7 +22,7 @@ from ..storage.sstable.block cimport KIND_DELETE, KIND_PUT
 from ..storage.cursors.cursor cimport VersionRef
 from ..storage.hashing cimport key_hash
 from ..storage.status cimport raise_status
-from ..storage.transactions.transaction cimport TransactionCore, settles
+from ..storage.transactions.transaction cimport TransactionCore, is_pessimistic
 from ..storage.transactions.write_set cimport write_set_get, write_set_mark
 from ..values.record cimport FIELD_VALUE, Record, record_get, record_open, value_append
 from ..values.scalars cimport VALUE_BYTES, VALUE_TEXT, VALUE_UUID, Buffer, buffer_append, buffer_free, buffer_init
@@ -214,7 +214,7 @@ cdef class RowInsert(RowChange):
         whole += proposed[:writer.format.count]
         whole += tail
         if conflict.condition is not None and conflict.condition.value(whole) is not True:
-            if writer.rows is not None and settles(writer.core):
+            if writer.rows is not None and is_pessimistic(writer.core):
                 writer.rows.lock_unchanged(writer.rules.layout, row_key)
             return False
         return writer.update_row(conflict.operation, row_key, values_of(conflict.values, whole), False, work)

@@ -26,7 +26,7 @@ from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER
 from ..storage.cursors.cursor cimport VersionRef
 from ..storage.engine cimport Engine
 from ..storage.guard cimport guard_enter, guard_exit
-from ..storage.hashing cimport key_hash, slot_of_hash
+from ..storage.hashing cimport key_hash, prefix_of_hash
 from ..storage.keys cimport Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES, key_too_long
 from ..storage.platform cimport load_ptr
 from ..storage.routed cimport routes_key, routing_of
@@ -95,7 +95,7 @@ cdef int append_large_value(Engine engine, const char *value, size_t value_size,
 cdef inline uint32_t partition_for(Engine engine, const char *key, size_t key_size) noexcept nogil:
     if engine.partition_count == 1:
         return 0
-    return engine.partition_of(slot_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES)))
+    return engine.partition_of(prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES)))
 
 
 cdef int read_once(Engine engine, const char *key, size_t key_size, uint64_t hash_value, uint64_t snapshot,
@@ -173,7 +173,7 @@ cdef int remember(TransactionCore core, const char *key, size_t key_size, uint64
     cdef Key remembered
     remembered.data, remembered.size = <char *> key, key_size
     return core.remember_key(&remembered, hash_value,
-                             slot_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES)))
+                             prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES)))
 
 
 cdef bint is_current(Engine engine, uint64_t snapshot, bytes version) except -1:

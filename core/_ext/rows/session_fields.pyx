@@ -17,7 +17,7 @@ from ..storage.hashing cimport key_hash
 from ..storage.transactions.read_set cimport read_set_begin_range
 from ..storage.status cimport raise_status
 from ..storage.transactions.transaction cimport (TRANSACTION_OPEN, TransactionCore, TransactionKeySpace, is_holding,
-                                                 settles)
+                                                 is_pessimistic)
 from ..storage.transactions.write_set cimport write_set_mark
 from .row_reader cimport ROWS_PREFIX, remember
 from .writes import fence as _fence
@@ -82,17 +82,17 @@ cdef class RowsFields:
         cdef const char *data
         cdef bytes key
         cdef int status
-        cdef bint claims_fences
+        cdef bint locks_fences
         if core is None:
             raise TypeError("these rows have no transaction of their own")
-        claims_fences = settles(core) and not is_holding(core)
-        if (claims_fences and not writes) or relations <= self.fenced:
+        locks_fences = is_pessimistic(core) and not is_holding(core)
+        if (locks_fences and not writes) or relations <= self.fenced:
             return 0
-        claims_fences = claims_fences and not self.trusts_locks
+        locks_fences = locks_fences and not self.trusts_locks
         core.require_open()
         for key in keys:
             data, size = PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)
-            if claims_fences:                            # the range of this key alone: bytes end with a zero
+            if locks_fences:                            # the range of this key alone: bytes end with a zero
                 core.has_read = True
                 if (status := read_set_begin_range(core.reads, data, size, data, size + 1, &index)) < 0:
                     raise_status(status)
@@ -105,9 +105,9 @@ cdef class RowsFields:
         cdef TransactionCore core = self.core
         if core is None or self._pending is not None or core.state != TRANSACTION_OPEN:
             return False
-        if not settles(core):
+        if not is_pessimistic(core):
             return True
-        if is_holding(core) or write_set_mark(core.writes) != core.settled:
+        if is_holding(core) or write_set_mark(core.writes) != core.validated_mark:
             return False
         core.forget_reads()
         return True
@@ -169,7 +169,7 @@ cdef class SessionFields:
         state.transaction, state.is_owned, state.rows = transaction, True, rows
         holder, self.backend.transaction_started_s = transaction.holder, _time()
         holder.pid, holder.session = self.backend.number, self.advisory_holder.owner
-        if settles(rows.core):
+        if is_pessimistic(rows.core):
             rows.keeps_snapshot, rows.written_tables = not transaction.renews, holder.writes
             if holder.locks_tables:
                 rows.read_tables, rows.strong_tables = holder.reads, holder.table.strong

@@ -13,7 +13,7 @@ The children in another table that a role owns are changed with the rights of th
 """
 from contextlib import nullcontext
 
-from .keys_ahead cimport is_spread
+from .keys_ahead cimport is_sharded
 from .row_writer cimport RowWriter, Unfinished, Work
 from .write_rules cimport Operation, ReferenceRule, RowRules
 
@@ -130,7 +130,7 @@ cdef int change_children(RowWriter writer, dict rows) except -1:
     cdef Operation deleting = None, updating = None
     cdef bytes row_key
     cdef dict values
-    cdef bint is_asked = writer.core.engine.has_router and is_spread(writer)
+    cdef bint is_asked = writer.core.engine.has_router and is_sharded(writer)
     cdef list keys = list(rows) if is_asked else None
     cdef Py_ssize_t done = 0
     cdef Work work

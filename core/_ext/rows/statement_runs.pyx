@@ -18,7 +18,7 @@ from libc.stdint cimport uint64_t
 from functools import partial
 
 from ..storage.platform cimport load_u64
-from ..storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, settles
+from ..storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
 from ..storage.transactions.write_set cimport write_set_mark
 from .result_fields cimport ResultFields
 from .row_expressions cimport RowExpression
@@ -111,9 +111,9 @@ cdef class StatementRun(RunCounter):
         passing a lock or sees another catalog, or a lock is not to be had at once."""
         if session.transaction_state.is_failed or not rows.locks_at_once(self.used, written):
             return False
-        if rows.core.claims != NULL and not settles(rows.core) and rows.transaction.is_passing:
+        if rows.core.intents != NULL and not is_pessimistic(rows.core) and rows.transaction.is_passing:
             return False
-        if (rows.awaits_snapshot or settles(rows.core)) and not session.call_stack.is_enclosed:
+        if (rows.awaits_snapshot or is_pessimistic(rows.core)) and not session.call_stack.is_enclosed:
             if not self.renews(session, rows):
                 session.transaction_state.renew(rows)
         return rows.catalog is self.catalog or self.is_for(rows.catalog)
@@ -130,7 +130,7 @@ cdef class StatementRun(RunCounter):
             if not core.engine.has_router and load_u64(&core.engine.visible_ts) == core.snapshot_ts:
                 return True
             core.refresh()
-        elif not settles(core):
+        elif not is_pessimistic(core):
             return True
         elif rows.keeps_snapshot:
             core.forget_reads()
@@ -195,7 +195,7 @@ cdef class ReadRun(StatementRun):
                     return None
                 found = self.read(rows.core, parameters, None)
                 rows.fence_at(self.used, self.fences, False)
-                if is_holding(rows.core) and not rows.transaction.settle():
+                if is_holding(rows.core) and not rows.transaction.validate_and_lock():
                     return None
         except _refusals:
             return None
@@ -223,7 +223,7 @@ cdef class QueryRun(StatementRun):
             else:
                 found = self.prepared.rows(rows.core, values, rows)
                 rows.fence_at(self.used, self.fences, False)
-                if is_holding(rows.core) and not rows.transaction.settle():
+                if is_holding(rows.core) and not rows.transaction.validate_and_lock():
                     return None
         except _refusals:
             return None
@@ -311,15 +311,15 @@ cdef class ChangeRun(StatementRun):
                 changed = self._attempted(session, apply, core, parameters, rows)
             else:
                 changed = apply(core, parameters, rows)
-            if changed is not None and settles(core) and (holder := core.settle()):
+            if changed is not None and is_pessimistic(core) and (holder := core.validate_and_lock()):
                 changed = None
                 if holder > 0:
                     rows.transaction.holder.note_obstacle(holder)
                 if is_holding(core):
-                    rows.transaction.settle()                # drops the record of its reads, since it runs again
+                    rows.transaction.validate_and_lock()  # drops the record of its reads, since it runs again
         except _refusals:
             changed = None
-        except BaseException:                # settle() may have to ask other nodes
+        except BaseException:                # validate_and_lock() may have to ask other nodes
             changed = None
             raise
         finally:

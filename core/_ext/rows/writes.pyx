@@ -7,7 +7,7 @@ from libc.stdlib cimport calloc, free
 
 from ..storage.batch cimport Operation, operation_get
 from ..storage.engine cimport Engine
-from ..storage.hashing cimport key_hash, slot_of_hash
+from ..storage.hashing cimport key_hash, prefix_of_hash
 from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES, key_too_long
 from ..storage.status cimport raise_status
 from ..storage.transactions.transaction cimport TransactionCore
@@ -57,8 +57,8 @@ def write_all(Engine engine not None, uint8_t prefix, bytes operations not None,
     try:
         while p != end:
             p = operation_get(p, end, &operation)
-            status = write_set_add(core.writes, operation.kind, operation.slot, operation.key, operation.key_size,
-                                   operation.value, operation.value_size)
+            status = write_set_add(core.writes, operation.kind, operation.hash_prefix, operation.key,
+                                   operation.key_size, operation.value, operation.value_size)
             if status < 0:
                 raise_status(status)
         for key, value in pairs:
@@ -165,6 +165,6 @@ cdef int add(TransactionCore core, int kind, const char *key, size_t key_size, c
         return core.add_write(<uint8_t> key[0],
                               PyBytes_FromStringAndSize(key + PREFIX_BYTES, key_size - PREFIX_BYTES),
                               PyBytes_FromStringAndSize(value, value_size))
-    status = write_set_add(core.writes, kind, slot_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES)), key,
-                           key_size, value, value_size)
+    status = write_set_add(core.writes, kind, prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES)),
+                           key, key_size, value, value_size)
     return raise_status(status) if status < 0 else 0

@@ -1,6 +1,6 @@
 # The encoded form of a set of writes: payload of a log record and input of a commit.
 #
-#   operation := kind u8 | slot u16 | varint key_size | key | varint value_size | value
+#   operation := kind u8 | hash prefix u16 | varint key_size | key | varint value_size | value
 #   payload   := operation*          (a delete has value_size 0)
 #
 # Keys are internal keys (keyspace prefix included). KIND_POINTER carries a ValuePointer as value.
@@ -12,7 +12,7 @@ from .platform cimport get_u16, put_u16
 
 cdef struct Operation:               # borrowed from the payload
     int kind
-    uint32_t slot
+    uint32_t hash_prefix
     const char *key
     uint32_t key_size
     const char *value
@@ -53,10 +53,10 @@ cdef inline const char *varint_get(const char *p, const char *end, uint32_t *val
 cdef inline size_t operation_size(size_t key_size, size_t value_size) noexcept nogil:
     return 3 + varint_size(key_size) + key_size + varint_size(value_size) + value_size
 
-cdef inline char *operation_put(char *p, int kind, uint32_t slot, const char *key, size_t key_size,
+cdef inline char *operation_put(char *p, int kind, uint32_t hash_prefix, const char *key, size_t key_size,
                                 const char *value, size_t value_size) noexcept nogil:
     p[0] = <char> kind
-    put_u16(p + 1, <uint16_t> slot)
+    put_u16(p + 1, <uint16_t> hash_prefix)
     p = varint_put(p + 3, key_size)
     memcpy(p, key, key_size)
     p = varint_put(p + key_size, value_size)
@@ -69,7 +69,7 @@ cdef inline const char *operation_get(const char *p, const char *end, Operation 
     if end - p < 5:
         return NULL
     out.kind = <uint8_t> p[0]
-    out.slot = get_u16(p + 1)
+    out.hash_prefix = get_u16(p + 1)
     p = varint_get(p + 3, end, &out.key_size)
     if out.kind > 3 or p == NULL or <size_t> (end - p) < out.key_size:
         return NULL

@@ -47,8 +47,8 @@ class EngineControl:
     def cut_memtables(self) -> int:
         """Rotates the memtables of all partitions at the same timestamp, and returns it. A batch over several
         partitions thus precedes the cut in all of them or in none."""
-    def wait_until_decided(self, moment: int, timeout_ms: int) -> bool:
-        """Waits until every entry up to `moment` is visible or rolled back; False on timeout."""
+    def wait_until_decided(self, until_ts: int, timeout_ms: int) -> bool:
+        """Waits until every entry up to `until_ts` is visible or rolled back; False on timeout."""
     def has_range_tombstones(self, excluded: int) -> bool:
         """Whether the memtables of any other partition than `excluded` have range tombstones."""
     def allocate_file_number(self) -> int:

@@ -22,7 +22,7 @@ from .log.segments cimport (SegmentPool, segment_free, segment_grain, segments_l
 from .memtable.memtable cimport Memtable, MemtableHandle, memtable_retain
 from .platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_wait_ms, full_fence, load_u32,
                         load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64, sub_u32)
-from .spread cimport Spread, next_stamp
+from .sharding cimport Sharding, next_stamp
 from .status cimport INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
 from .sstable.table cimport Table, TableCacheHandle, TableHandle, table_retain
 from .value_log.values cimport value_log_newest, value_log_remove, value_log_roll, value_log_sync
@@ -197,13 +197,13 @@ cdef class EngineControl:
         """Rotates the memtables of all partitions at the same timestamp, and returns it. A batch over several
         partitions thus precedes the cut in all of them or in none."""
         cdef Engine engine = self.engine
-        cdef uint64_t moment
+        cdef uint64_t until_ts
         cdef Memtable *active
         cdef uint32_t i
         cdef int status = 0
         with nogil:
             mutex_lock(&engine.commit_mutex)
-            moment = engine.last_ts
+            until_ts = engine.last_ts
             for i in range(engine.partition_count):
                 active = engine.view.partitions[i].memtables[0]
                 if status == 0 and (active.entry_count or active.tombstone_count):
@@ -211,10 +211,10 @@ cdef class EngineControl:
             mutex_unlock(&engine.commit_mutex)
         if status < 0:
             raise_status(status)
-        return moment
+        return until_ts
 
-    def wait_until_decided(self, uint64_t moment, uint64_t timeout_ms):
-        """Waits until every entry up to `moment` is visible or rolled back; False on timeout."""
+    def wait_until_decided(self, uint64_t until_ts, uint64_t timeout_ms):
+        """Waits until every entry up to `until_ts` is visible or rolled back; False on timeout."""
         cdef Engine engine = self.engine
         cdef uint64_t deadline = monotonic_ns() + timeout_ms * 1000000
         cdef uint64_t now = 0
@@ -222,7 +222,7 @@ cdef class EngineControl:
         with nogil:
             add_u32(&engine.watchers, 1)                    # so that commits wake this thread
             mutex_lock(&engine.work_mutex)
-            while (load_u64(&engine.visible_ts) < min(moment, load_u64(&engine.last_ts)) and now < deadline
+            while (load_u64(&engine.visible_ts) < min(until_ts, load_u64(&engine.last_ts)) and now < deadline
                    and status == 0):
                 condition_wait_ms(&engine.work_condition, &engine.work_mutex, 100)
                 now = monotonic_ns()
@@ -231,7 +231,7 @@ cdef class EngineControl:
             sub_u32(&engine.watchers, 1)
         if status < 0:
             raise_status(status)
-        return load_u64(&engine.visible_ts) >= min(moment, load_u64(&engine.last_ts))
+        return load_u64(&engine.visible_ts) >= min(until_ts, load_u64(&engine.last_ts))
 
     def has_range_tombstones(self, uint32_t excluded):
         """Whether the memtables of any other partition than `excluded` have range tombstones."""
@@ -333,7 +333,7 @@ cdef class EngineControl:
             horizon = load_u64(&engine.visible_ts)
             if retention_ms and keep_ms << TIMESTAMP_LOGICAL_BITS < horizon:    # 0: commits of this millisecond too
                 horizon = max(keep_ms << TIMESTAMP_LOGICAL_BITS, old_ts)
-            horizon = min(horizon, (<Spread *> engine.spread).kept_ts or horizon)
+            horizon = min(horizon, (<Sharding *> engine.sharding).kept_ts or horizon)
             if copy != NULL:
                 if count:
                     memcpy(copy, engine.snapshots, count * sizeof(uint64_t))
@@ -390,7 +390,7 @@ cdef class EngineControl:
         cdef uint64_t ts
         with nogil:
             mutex_lock(&engine.commit_mutex)
-            ts = next_stamp(<Spread *> engine.spread, engine.last_ts)
+            ts = next_stamp(<Sharding *> engine.sharding, engine.last_ts)
             engine.last_ts = ts
             mutex_unlock(&engine.commit_mutex)
         return ts

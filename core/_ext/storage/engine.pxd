@@ -11,7 +11,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from .sstable.cache cimport Cache
-from .transactions.claims cimport Claims
+from .transactions.intents cimport Intents
 from .disk.files cimport FileSystem
 from .cursors.gaps cimport DeadKeys, Gaps
 from .guard cimport Guard
@@ -68,9 +68,9 @@ cdef class Engine:
     cdef uint64_t batch_bytes_max                # of one commit in one partition's memtable
     cdef uint32_t used_partition_count           # a group uses only some of its partitions
     cdef int work_fd                             # an eventfd that wake() signals, for shared threads; -1: none
-    # spread tables
-    cdef void *spread                            # a Spread (spread.pxd), which few modules need to know; never NULL
-    cdef readonly object routing                 # core/storage/spread/routing.py; None: all work is done here
+    # sharded tables
+    cdef void *sharding  # a Sharding (sharding.pxd), which few modules need to know; never NULL
+    cdef readonly object routing                 # core/storage/sharding/routing.py; None: all work is done here
     cdef bint has_router                         # the same, for code without the GIL
     cdef readonly bint has_rules                 # some rows may be elsewhere
     # atomic
@@ -94,7 +94,7 @@ cdef class Engine:
     cdef uint64_t log_segment                    # the segment of the last record
     cdef int background_status                   # < 0: background work fails with this status
     cdef bint frozen                             # commits wait (an ingest installs its tables), or another node leads
-    cdef Claims *claims                          # the list of all open transactions' claims
+    cdef Intents *intents                          # the list of all open transactions' intents
     cdef Gaps *gaps                              # key ranges known to be empty; never NULL
     cdef Watermarks watermarks                   # how old the rows of some ranges are at most
     cdef uint64_t commits                        # statistics, as the next two
@@ -140,8 +140,8 @@ cdef class Engine:
 
     # 0, or why the engine cannot be used: CLOSED or FORKED
     cdef int check_usable(self) noexcept nogil
-    # Partition that owns a slot.
-    cdef uint32_t partition_of(self, uint32_t slot) noexcept nogil
+    # Partition that owns a hash prefix.
+    cdef uint32_t partition_of(self, uint32_t hash_prefix) noexcept nogil
     # Commits encoded operations (batch.pxd). `may_wait` false: BUSY instead of waiting for a lock or
     # for room; nothing has happened then. On return the writes are in the log (and, in durability
     # "commit", the caller must still call `finish_commit`).
@@ -150,21 +150,21 @@ cdef class Engine:
     # Durability "commit": waits until the log is on disk up to `end_lsn`, then makes `commit_ts` visible.
     cdef int finish_commit(self, uint64_t commit_ts, uint64_t end_lsn) noexcept nogil
     # Ends a statement at "read committed": validates it as commit() does, and adds its reads and writes to the
-    # transaction's claims. On CONFLICT nothing has happened, and the error detail's offset is the number of the
-    # transaction with a conflicting claim, or NO_OFFSET if others have changed what the statement read.
-    cdef int settle(self, Validation *validation, const char *payload, size_t size) noexcept nogil
-    # The two halves of settle(), for writes that exceed one payload. Claims may remain after a failure.
+    # transaction's intents. On CONFLICT nothing has happened, and the error detail's offset is the number of the
+    # transaction with a conflicting intent, or NO_OFFSET if others have changed what the statement read.
+    cdef int validate_and_lock(self, Validation *validation, const char *payload, size_t size) noexcept nogil
+    # The two halves of validate_and_lock(), for writes that exceed one payload. Intents may remain after a failure.
     cdef int check_writes(self, Validation *validation, const char *payload, size_t size) noexcept nogil
-    cdef int add_claims(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil
+    cdef int add_intents(self, Intents *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil
     cdef int _check_locked(self, Validation *validation, const char *payload, size_t size) noexcept nogil
     # NOT_LEADER unless this node has led without a break since Quorum.term was `term`. 0 if it is not replicated.
     cdef int check_term(self, uint64_t term) noexcept nogil
-    cdef int _add_claims_locked(self, Claims *own, const ReadSet *reads, const char *payload,
-                                size_t size) noexcept nogil
+    cdef int _add_intents_locked(self, Intents *own, const ReadSet *reads, const char *payload,
+                                 size_t size) noexcept nogil
     # Records a gap that a reader has found, unless it was written to since or a commit is in progress.
     cdef void learn_gap(self, DeadKeys *dead) noexcept nogil
-    # Releases and frees a transaction's claims at its end.
-    cdef void release(self, Claims *claims) noexcept nogil
+    # Releases and frees a transaction's intents at its end.
+    cdef void release(self, Intents *intents) noexcept nogil
     # Sleeps as long as back-pressure demands for earlier writes; called without locks and without the GIL.
     cdef void pay_delay(self) noexcept nogil
     # Registers a snapshot at `at_ts`, or at the newest timestamp when at_ts is 0. It may wait for the router.

@@ -1,9 +1,10 @@
 """The engine: one log, one cache and one view over all partitions; core/storage/store.py opens it."""
 
 from collections.abc import Callable
-from typing import Any, Final, Self
+from typing import Final, Self
 
 from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.storage.sharding.routing import Routing
 
 DURABILITIES: Final[dict[str, int]]
@@ -30,7 +31,7 @@ class Engine:
         last_ts: int,
         gc_floor_ts: int,
     ) -> Self: ...
-    installer: Callable[[], Callable[[Any], int | None] | None]
+    installer: Callable[[], Callable[[TransactionCore], int | None] | None]
     """A weak reference to the callback that commits a transaction whose writes have spilled to disk."""
     @property
     def file_system(self) -> FileSystem:

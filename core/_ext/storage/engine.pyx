@@ -18,12 +18,12 @@ from posix.unistd cimport write
 from .batch cimport Operation, operation_get
 from .sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from .sstable.cache cimport cache_free, cache_new, cache_set_budget
-from .transactions.claims cimport Claims, claims_add, claims_free, claims_holder
+from .transactions.intents cimport Intents, intents_add, intents_free, intents_holder
 from .disk.files cimport FileSystem
 from .cursors.gaps cimport DeadKeys, gaps_add, gaps_cut, gaps_free, gaps_new
 from .guard cimport guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
 from .hashing cimport key_hash
-from .late cimport LATE_SLOT, late_add_room, late_note, late_timestamp
+from .late cimport LATE_HASH_PREFIX, late_add_room, late_note, late_timestamp
 from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS
 from .log.writer cimport log_append, log_close, log_current_segment, log_wait_durable
 from .memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
@@ -34,7 +34,7 @@ from .platform cimport (add_u32, add_u64, condition_broadcast, condition_destroy
                         mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr,
                         store_u32, store_u64, sub_u32, watch_forks)
 from .replicas.quorum cimport quorum_free, quorum_wait
-from .spread cimport NEEDS_TICK, RAISED, RULES_PREFIX, Spread, next_stamp, note_rule
+from .sharding cimport NEEDS_GRANT, RAISED, RULES_PREFIX, Sharding, next_stamp, note_rule
 from .status cimport (BUSY, CLOSED, CONFLICT, FAILED, FORKED, INVALID, NO_MEMORY, NO_OFFSET, NOT_LEADER, READ_ONLY,
                       SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail, raise_status)
 from .status import keep_raised
@@ -107,8 +107,8 @@ cdef class Engine:
             self.cache = cache_new(cache_bytes, self.guard, block_bytes)
         if self.cache != NULL:
             self.tables = table_cache_new(self.cache, self.guard, &file_system.handle, max_open_tables)
-        self.gaps, self.spread = gaps_new(), calloc(1, sizeof(Spread))
-        if self.tables == NULL or self.gaps == NULL or self.spread == NULL:
+        self.gaps, self.sharding = gaps_new(), calloc(1, sizeof(Sharding))
+        if self.tables == NULL or self.gaps == NULL or self.sharding == NULL:
             raise MemoryError()
         self.values = value_log_new(&file_system.handle, path, value_file_bytes, _next_number,
                                     &self.next_file_number)
@@ -137,7 +137,7 @@ cdef class Engine:
         if self.cache != NULL:
             cache_free(self.cache)
         gaps_free(self.gaps)
-        free(self.spread)
+        free(self.sharding)
         free(self.snapshots)
         free(self.replayed_values)
         mutex_destroy(&self.commit_mutex)
@@ -156,8 +156,8 @@ cdef class Engine:
             return fail(CLOSED, NULL, NULL, <uint64_t> NO_OFFSET)
         return 0
 
-    cdef uint32_t partition_of(self, uint32_t slot) noexcept nogil:
-        return (slot * self.partition_count) >> 16
+    cdef uint32_t partition_of(self, uint32_t hash_prefix) noexcept nogil:
+        return (hash_prefix * self.partition_count) >> 16
 
     cdef uint32_t begin_values(self) noexcept nogil:
         cdef uint32_t turn = load_u32(&self.value_turn)
@@ -275,8 +275,8 @@ cdef class Engine:
             if operation.kind == KIND_POINTER:
                 entry_bytes += (<const ValuePointer *> operation.value).value_size
             if operation.kind != KIND_RANGE_DELETE:
-                needed[self.partition_of(operation.slot)] += memtable_entry_bytes(operation.key_size,
-                                                                                 operation.value_size)
+                needed[self.partition_of(operation.hash_prefix)] += memtable_entry_bytes(operation.key_size,
+                                                                                         operation.value_size)
             else:
                 late_add_room(&operation, needed, self.partition_count)
         if self.quorum != NULL and entry_bytes > ENTRY_BYTES_MAX:
@@ -295,7 +295,7 @@ cdef class Engine:
 
     cdef int _validate(self, Validation *validation, const char *payload, size_t size, bint may_block) noexcept nogil:
         """Commit lock held, inside the guard: has anything this transaction relied on changed since its snapshot?"""
-        return validate(self.view, self.gaps, self.claims, self.spread, validation, payload, size, may_block)
+        return validate(self.view, self.gaps, self.intents, self.sharding, validation, payload, size, may_block)
 
     cdef bint _is_flushed(self, uint32_t partition, uint64_t ts) noexcept nogil:
         """Whether a replayed write is already in tables, or was dropped from them since."""
@@ -318,11 +318,11 @@ cdef class Engine:
             while p != end and read_count - done_count < AHEAD:
                 at, read_count = read_count % AHEAD, read_count + 1
                 p = operation_get(p, end, &operations[at])
-                hashes[at], i = key_hash(operations[at].key, operations[at].key_size), operations[at].slot
+                hashes[at], i = key_hash(operations[at].key, operations[at].key_size), operations[at].hash_prefix
                 memtable_prefetch(self.view.partitions[self.partition_of(i)].memtables[0], hashes[at])
             operation, at, done_count = &operations[done_count % AHEAD], done_count % AHEAD, done_count + 1
             if operation.kind == KIND_RANGE_DELETE:
-                if operation.slot == LATE_SLOT:
+                if operation.hash_prefix == LATE_HASH_PREFIX:
                     late, version_ts = operation[0], late_timestamp(operation.value, operation.value_size) or ts
                     continue
                 for i in range(self.partition_count):
@@ -336,14 +336,14 @@ cdef class Engine:
                     if status < 0:
                         return status
                 continue
-            i = self.partition_of(operation.slot)
+            i = self.partition_of(operation.hash_prefix)
             if self._is_flushed(i, ts):
                 continue
             active = self.view.partitions[i].memtables[0]
             if version_ts != ts and (status := late_note(active, i, &late, ts)) < 0:
                 return status
             if operation.key[0] == <char> RULES_PREFIX:
-                note_rule(<Spread *> self.spread, operation.key, operation.key_size, ts)
+                note_rule(<Sharding *> self.sharding, operation.key, operation.key_size, ts)
                 self.has_rules = True
             if operation.kind == KIND_POINTER:
                 active.first_value_file = min(active.first_value_file,
@@ -384,10 +384,10 @@ cdef class Engine:
         cdef int status = self._ready_locked(payload, size, validation, may_wait)
         if status < 0:
             return status
-        cdef uint64_t ts = next_stamp(<Spread *> self.spread, self.last_ts)
+        cdef uint64_t ts = next_stamp(<Sharding *> self.sharding, self.last_ts)
         if ts == 0:
-            return NEEDS_TICK
-        # claims leave nothing to validate
+            return NEEDS_GRANT
+        # intents leave nothing to validate
         if validation != NULL and (validation.own == NULL or validation.own.only_locks):
             token = guard_enter(self.guard)                 # the commit lock protects the view, but not its blocks
             status = self._validate(validation, payload, size, may_wait)
@@ -438,15 +438,15 @@ cdef class Engine:
         mutex_unlock(&self.commit_mutex)
         return status
 
-    cdef int settle(self, Validation *validation, const char *payload, size_t size) noexcept nogil:
-        cdef Claims *own = validation.own
+    cdef int validate_and_lock(self, Validation *validation, const char *payload, size_t size) noexcept nogil:
+        cdef Intents *own = validation.own
         cdef int status
         cdef bint is_stale
         mutex_lock(&self.commit_mutex)
         status = self._check_locked(validation, payload, size)
         is_stale = status == CONFLICT and own.locks_reads and error_detail().offset == <uint64_t> NO_OFFSET
-        if status == 0 or is_stale:  # stale reads are claimed too, so that the retry cannot be stale
-            status = self._add_claims_locked(own, validation.reads, payload, size)
+        if status == 0 or is_stale:  # stale reads are locked too, so that the retry cannot be stale
+            status = self._add_intents_locked(own, validation.reads, payload, size)
             if status == 0 and is_stale:
                 status = fail(CONFLICT, "others have changed rows that this one read", NULL, <uint64_t> NO_OFFSET)
         mutex_unlock(&self.commit_mutex)
@@ -470,12 +470,12 @@ cdef class Engine:
             return fail(NOT_LEADER, NULL, NULL, <uint64_t> NO_OFFSET)
         return fail(NOT_LEADER, "the transaction was lost when this node stopped leading", NULL, <uint64_t> NO_OFFSET)
 
-    cdef int _add_claims_locked(self, Claims *own, const ReadSet *reads, const char *payload,
-                                size_t size) noexcept nogil:
-        cdef int status = claims_add(self.claims, own, reads, payload, size)
+    cdef int _add_intents_locked(self, Intents *own, const ReadSet *reads, const char *payload,
+                                 size_t size) noexcept nogil:
+        cdef int status = intents_add(self.intents, own, reads, payload, size)
         if status == 0 and not own.is_listed:
-            own.next, own.is_listed = self.claims, True
-            self.claims = own
+            own.next, own.is_listed = self.intents, True
+            self.intents = own
         return status
 
     cdef int check_writes(self, Validation *validation, const char *payload, size_t size) noexcept nogil:
@@ -485,10 +485,10 @@ cdef class Engine:
         mutex_unlock(&self.commit_mutex)
         return status
 
-    cdef int add_claims(self, Claims *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil:
+    cdef int add_intents(self, Intents *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil:
         cdef int status
         mutex_lock(&self.commit_mutex)
-        status = self._add_claims_locked(own, reads, payload, size)
+        status = self._add_intents_locked(own, reads, payload, size)
         mutex_unlock(&self.commit_mutex)
         return status
 
@@ -500,33 +500,33 @@ cdef class Engine:
             gaps_add(self.gaps, &dead.start, &dead.stop, dead.snapshot)
         mutex_unlock(&self.commit_mutex)
 
-    cdef void release(self, Claims *claims) noexcept nogil:
-        cdef Claims **link = &self.claims
-        if claims.is_listed:
+    cdef void release(self, Intents *intents) noexcept nogil:
+        cdef Intents **link = &self.intents
+        if intents.is_listed:
             mutex_lock(&self.commit_mutex)
-            while link[0] != claims and link[0] != NULL:    # the end of a term empties the list
+            while link[0] != intents and link[0] != NULL:    # the end of a term empties the list
                 link = &link[0].next
             if link[0] != NULL:
-                link[0] = claims.next
+                link[0] = intents.next
             mutex_unlock(&self.commit_mutex)
-        claims_free(claims)
+        intents_free(intents)
 
     def holder(self, bytes key not None, uint64_t other_than=0):
         """The number of an open transaction at "read committed" that holds an internal key; 0: none does."""
         cdef const char *data = key
         cdef size_t size = len(key)
-        cdef const Claims *own
+        cdef const Intents *own
         cdef uint64_t number
         if self.has_router and (found := self.routing.holder(key, other_than)) is not None:
             return found
-        if self.claims == NULL:
+        if self.intents == NULL:
             return 0
         with nogil:
             mutex_lock(&self.commit_mutex)
-            own = self.claims
+            own = self.intents
             while own != NULL and own.number != other_than:
                 own = own.next
-            number = claims_holder(self.claims, own, data, size)
+            number = intents_holder(self.intents, own, data, size)
             mutex_unlock(&self.commit_mutex)
         return number
 
@@ -569,18 +569,18 @@ cdef class Engine:
 
     cdef int open_snapshot(self, uint64_t at_ts, uint64_t *ts) noexcept nogil:
         cdef uint64_t *grown
-        cdef Spread *spread = <Spread *> self.spread
+        cdef Sharding *sharding = <Sharding *> self.sharding
         cdef uint64_t newest = 0
         cdef size_t i
         cdef int status = 0
         if self.has_router and (self.has_rules or (self.quorum != NULL and not self.quorum.leads)) and (
-                at_ts == 0 or at_ts > max(load_u64(&self.visible_ts), load_u64(&spread.known_ts))):
+                at_ts == 0 or at_ts > max(load_u64(&self.visible_ts), load_u64(&sharding.known_ts))):
             if _ask_time(self, &newest) < 0:
                 return RAISED
         mutex_lock(&self.snapshot_mutex)
-        if newest > spread.known_ts:
-            store_u64(&spread.known_ts, newest)
-        newest = max(load_u64(&self.visible_ts), spread.known_ts)
+        if newest > sharding.known_ts:
+            store_u64(&sharding.known_ts, newest)
+        newest = max(load_u64(&self.visible_ts), sharding.known_ts)
         if at_ts == 0 or at_ts >= newest:                   # after a power cut a replica's floor may be above it
             at_ts = newest
         elif at_ts < self.gc_floor_ts:

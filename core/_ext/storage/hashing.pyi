@@ -11,5 +11,5 @@ def crc32c_software(data: Buffer, crc: int = 0) -> int:
 def hash_of(key: Buffer) -> int:
     """64-bit MurmurHash3; equals `mmh3.hash64(key, 0, signed=False)[0]`."""
 
-def slot_of(key: Buffer) -> int:
-    """The slot (0..65535) that owns `key`."""
+def hash_prefix_of(key: Buffer) -> int:
+    """The hash prefix (0..65535) that owns `key`."""

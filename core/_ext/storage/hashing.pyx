@@ -2,7 +2,7 @@
 
 CRC-32C: Castagnoli polynomial, RFC 3720 appendix B.4; the processor's instruction where there is one.
 MurmurHash3: Austin Appleby's x64_128 variant (public domain), the first 64 of its 128 bits.
-The slot of a key is the top 16 bits; tables and memtables use the others.
+The hash prefix of a key is the top 16 bits; tables and memtables use the others.
 """
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -100,6 +100,6 @@ def hash_of(const uint8_t[::1] key not None):
     return key_hash(&key[0] if key.shape[0] else NULL, key.shape[0])
 
 
-def slot_of(const uint8_t[::1] key not None):
-    """The slot (0..65535) that owns `key`: the top 16 bits of its hash."""
-    return slot_of_hash(key_hash(&key[0] if key.shape[0] else NULL, key.shape[0]))
+def hash_prefix_of(const uint8_t[::1] key not None):
+    """The hash prefix (0..65535) that owns `key`: the top 16 bits of its hash."""
+    return prefix_of_hash(key_hash(&key[0] if key.shape[0] else NULL, key.shape[0]))

@@ -15,13 +15,13 @@ from .sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELE
 from .cursors.cursor cimport VersionRef
 from .engine cimport DURABILITY_COMMIT, Engine
 from .guard cimport guard_enter, guard_exit
-from .hashing cimport key_hash, slot_of_hash
+from .hashing cimport key_hash, prefix_of_hash
 from .keys cimport (Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, input_close, input_open, key_build,
                     key_free)
 from .platform cimport load_ptr, load_u64
 from .routed cimport routes_commit, routes_key, routes_range, routing_of
 from .cursors.scan cimport Scan, open_scan
-from .spread cimport PLACED_PREFIX, TABLES_PREFIX
+from .sharding cimport PLACED_PREFIX, TABLES_PREFIX
 from .status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fail, raise_status
 from .value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
 from .tree.view cimport View, view_changed_range, view_get, view_prefetch
@@ -68,9 +68,9 @@ cdef int store_value(Engine engine, const char *key, size_t key_size, const char
     return 0
 
 
-cdef inline uint32_t slot_for(Engine engine, const char *key, size_t key_size) noexcept nogil:
-    """The slot of an internal key; keyspaces partition by the user's whole key."""
-    return slot_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
+cdef inline uint32_t hash_prefix_for(Engine engine, const char *key, size_t key_size) noexcept nogil:
+    """The hash prefix of an internal key; keyspaces partition by the user's whole key."""
+    return prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
 
 
 cdef int payload_add(Engine engine, Payload *payload, uint8_t prefix, object key, object value) except -1:
@@ -94,7 +94,7 @@ cdef int payload_add(Engine engine, Payload *payload, uint8_t prefix, object key
                 kind = KIND_POINTER
         payload_reserve(payload, operation_size(internal_key.size, value_bytes.size))
         payload.size = operation_put(payload.data + payload.size, kind,
-                                     slot_for(engine, internal_key.data, internal_key.size), internal_key.data,
+                                     hash_prefix_for(engine, internal_key.data, internal_key.size), internal_key.data,
                                      internal_key.size, value_bytes.data, value_bytes.size) - payload.data
     finally:
         input_close(&value_bytes)
@@ -194,7 +194,7 @@ cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapsho
         key_build(&internal_key, prefix, key)
     hash_value = key_hash(internal_key.data, internal_key.size)
     if engine.partition_count > 1:
-        partition = engine.partition_of(slot_for(engine, internal_key.data, internal_key.size))
+        partition = engine.partition_of(hash_prefix_for(engine, internal_key.data, internal_key.size))
     token = guard_enter(engine.guard)
     status = engine.check_usable()
     if status == 0:
@@ -354,7 +354,7 @@ cdef list read_keys(Engine engine, uint8_t prefix, list keys, uint64_t snapshot)
                 lookups[i].partition = 0
                 if engine.partition_count > 1:
                     lookups[i].partition = engine.partition_of(
-                        slot_for(engine, lookups[i].key.data, lookups[i].key.size))
+                        hash_prefix_for(engine, lookups[i].key.data, lookups[i].key.size))
             token = guard_enter(engine.guard)
             try:
                 status = engine.check_usable()
@@ -393,7 +393,7 @@ cdef class KeySpace(Reader):
                 input_close(&value_bytes)
                 write_one(self.engine, self.prefix, key, value)
                 return
-            size = operation_put(stack, KIND_PUT, slot_for(self.engine, internal_key.data, internal_key.size)
+            size = operation_put(stack, KIND_PUT, hash_prefix_for(self.engine, internal_key.data, internal_key.size)
                                  if self.engine.partition_count > 1 else 0,
                                  internal_key.data, internal_key.size, value_bytes.data, value_bytes.size) - stack
             input_close(&value_bytes)

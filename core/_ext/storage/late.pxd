@@ -1,10 +1,10 @@
 # Late versions: writes that are older than the log entry that carries them. A prepared transaction is decided in
-# another group, at timestamp c; the entry that finishes it here has a larger index i, but its versions must bear c.
+# another group, at timestamp c; the entry that resolves its intents has a larger index i, but its versions must bear c.
 #
 #   payload   | begin(c, first key) | operations at c ... | end | operations at i ... |
 #
-# `begin` and `end` are range deletes of an empty range, with the slot LATE_SLOT. A large transaction is finished by
-# several entries in key order, and `first key` is where this one continues.
+# `begin` and `end` are range deletes of an empty range, with the hash prefix LATE_HASH_PREFIX. A large transaction is
+# resolved by several entries in key order, and `first key` is where this one continues.
 #
 # Flushes, recovery and the order of level 0 take the newest timestamp in a memtable or table for its position in the
 # log. So each memtable that gets late versions also gets a row at i: `l | partition` -> c, first key. By the same
@@ -18,10 +18,10 @@ from .cursors.cursor cimport bswap64
 from .hashing cimport key_hash
 from .memtable.memtable cimport Memtable, memtable_entry_bytes, memtable_insert
 from .platform cimport get_u64
-from .spread cimport LATE_PREFIX
+from .sharding cimport LATE_PREFIX
 
 cdef enum:
-    LATE_SLOT = 1
+    LATE_HASH_PREFIX = 1
     LATE_KEY_BYTES = 2
     LATE_TS_BYTES = 8                # big-endian, so that the value sorts before the operation's key, FF
 
@@ -35,7 +35,7 @@ cdef inline void late_key(char *key, uint32_t partition) noexcept nogil:
 # Adds to the room that each partition needs, for a range delete that is a `begin`.
 cdef inline void late_add_room(const Operation *operation, size_t *needed, uint32_t partition_count) noexcept nogil:
     cdef uint32_t i
-    if operation.slot == LATE_SLOT and operation.value_size:
+    if operation.hash_prefix == LATE_HASH_PREFIX and operation.value_size:
         for i in range(partition_count):
             needed[i] += memtable_entry_bytes(LATE_KEY_BYTES, operation.value_size)
 

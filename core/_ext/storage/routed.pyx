@@ -12,7 +12,7 @@ from .sstable.block cimport KIND_PUT, KIND_RANGE_DELETE
 from .cursors.cursor cimport KEY_SLACK_BYTES, compare_keys
 from .guard cimport guard_enter, guard_exit
 from .transactions.read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
-from .spread cimport RAISED, RULES_PREFIX
+from .sharding cimport RAISED, RULES_PREFIX
 from .status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status
 from .status import keep_raised
 
@@ -34,7 +34,7 @@ cdef bint routes_commit(Engine engine, uint64_t term, const ReadSet *reads, cons
     cdef const char *stop
     cdef size_t key_size, stop_size, i
     cdef uint64_t hash_value
-    cdef uint32_t slot
+    cdef uint32_t hash_prefix
     cdef Operation operation
     if engine.has_router and engine.quorum != NULL and term == 0:
         return True
@@ -47,7 +47,7 @@ cdef bint routes_commit(Engine engine, uint64_t term, const ReadSet *reads, cons
                 if operation.kind == KIND_RANGE_DELETE else routes_key(engine, operation.key, operation.key_size)):
             return True
     for i in range(read_set_key_count(reads) if reads != NULL else 0):
-        read_set_key(reads, i, &key, &key_size, &hash_value, &slot)
+        read_set_key(reads, i, &key, &key_size, &hash_value, &hash_prefix)
         if routes_key(engine, key, key_size):
             return True
     for i in range(read_set_range_count(reads) if reads != NULL else 0):

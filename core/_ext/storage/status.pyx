@@ -8,7 +8,7 @@ from libc.errno cimport EDQUOT, EEXIST, ENOENT, ENOSPC
 from libc.stdint cimport uint64_t
 from libc.string cimport strncpy
 
-from .spread cimport RAISED
+from .sharding cimport RAISED
 
 cdef extern from *:
     """

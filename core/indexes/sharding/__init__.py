@@ -1,5 +1,5 @@
-"""Searches of a spread table's index. Its entries lie with their rows, so each group runs the index's method on its own
-entries, with its own cache of pieces.
+"""Searches of a sharded table's index. Its entries lie with their rows, so each group runs the index's method on its
+own entries, with its own cache of pieces.
 
     the statement's node                     each group's leader
         |---- count ------------------------------>|      only for scores that depend on all rows
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Engine
 
 
-def answer_search(engine: Engine, trees: int, snapshot: int, request: bytes) -> bytes:
+def answer_search(engine: Engine, hash_slots: int, snapshot: int, request: bytes) -> bytes:
     """The `search` of a group's Participant. A node loads the code with its first search."""
     from phantomdb.core.indexes.sharding.answering import answer
 
-    return answer(engine, trees, snapshot, request)
+    return answer(engine, hash_slots, snapshot, request)

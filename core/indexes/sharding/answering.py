@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from msgspec import DecodeError, msgpack
 
 from phantomdb.core._ext.rows.index_search import EntryReader
-from phantomdb.core._ext.spread.batches import decode, reads_of
+from phantomdb.core._ext.sharding.batches import decode, reads_of
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog import codec
 from phantomdb.core.catalog.keys import ROWS_PREFIX
@@ -83,7 +83,7 @@ class _Attachments:
 _attachments = _Attachments()
 
 
-def answer(engine: Engine, trees: int, snapshot: int, data: bytes) -> bytes:
+def answer(engine: Engine, hash_slots: int, snapshot: int, data: bytes) -> bytes:
     """The answer of a group's store to a Request; empty if it declines. The index must get no more versions at or below
     the snapshot."""
     try:
@@ -103,7 +103,7 @@ def answer(engine: Engine, trees: int, snapshot: int, data: bytes) -> bytes:
     core = TransactionCore(engine, request.tracks_reads, snapshot, WRITES_BYTES)
     try:
         TransactionKeySpace(core, ROWS_PREFIX).write([(key[1:], value) for key, value, _ in decode(request.writes)])
-        group = Group(trees, request.settings, common, request.counts)
+        group = Group(hash_slots, request.settings, common, request.counts)
         encoded = msgpack.encode(_search(core, group, definition, request, searches))
     except Declined:
         return b""

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core._ext.search.pieces import pieces_of
-from phantomdb.core._ext.spread.batches import decode
+from phantomdb.core._ext.sharding.batches import decode
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog import codec
 from phantomdb.core.catalog.keys import ROWS_PREFIX
@@ -35,7 +35,7 @@ _decode_answer = msgpack.Decoder(Answer).decode
 
 
 class InGroups:
-    """scan() and ranked() of a method, for an index that may be spread at the reader's snapshot. All calls must have
+    """scan() and ranked() of a method, for an index that may be sharded at the reader's snapshot. All calls must have
     the same conditions, with any values."""
 
     def __init__(self, method: IndexMethod, index: Index, table: Table) -> None:

@@ -33,12 +33,12 @@ class CommonEntries:
 
 
 class Group:
-    """`trees`: a bit for each that it has. `sums`: None while the groups count."""
+    """`hash_slots`: a bit for each that it has. `sums`: None while the groups count."""
 
     def __init__(
-        self, trees: int, settings: Mapping[str, str | None], common: Sequence[CommonEntries], sums: Counts | None
+        self, hash_slots: int, settings: Mapping[str, str | None], common: Sequence[CommonEntries], sums: Counts | None
     ) -> None:
-        self.trees, self._settings, self._common, self._sums = trees, settings, common, sums
+        self.hash_slots, self._settings, self._common, self._sums = hash_slots, settings, common, sums
         self.counts: Counts = {}
 
     def show(self, name: str) -> str | None:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.plans import plan
 from phantomdb.core.storage.sharding.pages import groups_of
-from phantomdb.core.storage.sharding.router import ALL_TREES
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
 from phantomdb.core.tables.sharding_rules import hashed_positions
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ class Trips:
         else:
             keys = self._layout.keys if access.index is None else self._layout.index(access.index.id).keys
             start, stop = (bytes((ROWS_PREFIX,)) + bound for bound in keys.range(values))
-            trees = self._routing.rules.trees_of(start, stop, self._routing.rules.newest()) & ALL_TREES
+            trees = self._routing.rules.hash_slots_of(start, stop, self._routing.rules.newest()) & ALL_HASH_SLOTS
             numbers = ", ".join(map(str, groups_of(trees, self._routing.router.owners())))
             text = f"1 of {self.group_count} (group {numbers})"
         is_apart = access.index is not None and hashed_positions(self._layout.table, access.index, with_row=True) == ()

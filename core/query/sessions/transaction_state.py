@@ -143,7 +143,7 @@ class TransactionState(TransactionFields):
         if transaction.is_passing:
             transaction.end_passing()
         if transaction.renews:
-            if transaction.is_holding and transaction.core.settle():  # what was read without a statement
+            if transaction.is_holding and transaction.core.validate_and_lock():  # what was read without a statement
                 raise RetryableConflict
             transaction.core.renew()
         elif rows.awaits_snapshot:

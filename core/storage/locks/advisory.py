@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 
 
 class AdvisoryHolder:
-    """A session as a holder of locks, with the functions and triggers that run in it. The locks are released when it is
-    garbage collected. `term`: the one that has granted them; None: it holds none."""
+    """A session as a holder of locks, with the functions and triggers that run in it. The locks are released when the
+    holder is garbage collected. `term` is the term that has granted them, or None if it holds none."""
 
     __slots__ = ("_counts", "owner", "term")
 
@@ -34,12 +34,12 @@ class AdvisoryHolder:
             raise NotLeader("this session's advisory locks were lost with the leader that granted them; open another")
 
     def count(self, term: Term, target: Target, mode: Mode) -> None:
-        """Called each time that `owner` has acquired the lock."""
+        """Counts one more hold. Called each time that `owner` has acquired the lock."""
         self._counts[target, mode] = self._counts.get((target, mode), 0) + 1
         self.term = term
 
     def release(self, target: Target, mode: Mode) -> bool:
-        """Releases one hold; False: there is none."""
+        """Releases one hold, and returns False if there is none."""
         term, lock = self.term, (target, mode)
         if term is None or lock not in self._counts:
             return False

@@ -32,9 +32,9 @@ RowLock = tuple[bytes, RowMode]  # with an internal key
 HeldLock = RowLock | tuple[Target, Mode]
 
 TURN_KEYS = 4  # of a statement's writes, among which it looks for the key that it waits for
-# Giving back the claims of a refused statement wakes the transaction's waiters. Two in a deadlock would wake each other
-# for ever, so at one refusal of this many the claims are kept, and the cycle shows.
-REFUSALS_PER_KEPT_CLAIMS = 16
+# Giving back the intents of a refused statement wakes the transaction's waiters. Two in a deadlock would wake each
+# other for ever, so at one refusal of this many the intents are kept, and the cycle shows.
+REFUSALS_PER_KEPT_INTENTS = 16
 _OF_WRITES = Mode(RowMode.NO_KEY_UPDATE)  # the mode of a writer's turn
 # The start is random, so that the numbers of different nodes differ.
 _numbers = itertools.count(1 + int.from_bytes(os.urandom(7)))
@@ -50,8 +50,8 @@ class LockMark(NamedTuple):
     serial: int
     reads: frozenset[int]
     writes: frozenset[int]
-    claims: tuple[object, ...] | None
-    step: int  # for its claims in other engines
+    intents: tuple[object, ...] | None
+    step: int  # for its intents in other engines
 
 
 class Obstacle(NamedTuple):
@@ -90,7 +90,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
     @property
     def has_older_nodes(self) -> bool:
         """Whether its cluster may have nodes of version 0.2.0. They lock a row by an entry of the table, and by a read
-        that claims the row when the statement ends; this transaction then does both as well."""
+        that locks the row when the statement ends; this transaction then does both as well."""
         return (routing := self.core.engine.routing) is not None and routing.router.has_older_nodes()
 
     @property
@@ -99,7 +99,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
         return bool(_engine_side().is_optimistic(self.core))
 
     def enter(self) -> int:
-        """Its number, by which others can wait for its end from now on."""
+        """Returns the transaction's number, by which others can wait for its end from now on."""
         if not self.number:
             self.number = next(_numbers)
             self.table.enter(self)
@@ -111,8 +111,8 @@ class LockHolder(Owner, eq=False, kw_only=True):
     # ---------------------------------------------------------------- rows
 
     def lock_row(self, key: bytes, mode: RowMode, timeout_s: float, *, in_all_groups: bool = False) -> bool:
-        """Locks an internal key. False: it is locked by another transaction, and `timeout_s` is 0. `in_all_groups`: the
-        commits of groups must meet the lock even if the key lies in the root."""
+        """Locks an internal key. Returns False if another transaction has it locked and `timeout_s` is 0. With
+        `in_all_groups`, the commits of groups meet the lock even if the key lies in the root."""
         if self.holds_row(key, mode):
             return True
         self.refused_by = 0
@@ -145,7 +145,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
         return True
 
     def _try_row(self, key: bytes, mode: RowMode, in_all_groups: bool) -> int:
-        """0, or the number of a transaction that is in the way."""
+        """Tries to lock a row. Returns 0, or the number of a transaction that is in the way."""
         routing = self.core.engine.routing
         if routing is not None:
             number = routing.lock_key(self.core, self.number, key, mode, in_all_groups=in_all_groups)
@@ -182,11 +182,11 @@ class LockHolder(Owner, eq=False, kw_only=True):
     # ---------------------------------------------------------------- the writes of a statement
 
     def wait_for_writer(self, number: int, timeout_s: float) -> None:
-        """Waits for the transaction that keeps the running statement from settling."""
-        claimed = self.core.routed
-        keeps_claims = claimed is not None and (claimed.refusals + 1) % REFUSALS_PER_KEPT_CLAIMS == 0
-        if claimed is not None and claimed.is_partial and not keeps_claims and self._may_give_back():
-            self._give_back([], claimed.marks_here, step=claimed.step)  # on one server it would have nothing, either
+        """Waits for the transaction that keeps the running statement from locking its writes."""
+        remote = self.core.routed
+        keeps_intents = remote is not None and (remote.refusals + 1) % REFUSALS_PER_KEPT_INTENTS == 0
+        if remote is not None and remote.is_partial and not keeps_intents and self._may_give_back():
+            self._give_back([], remote.marks_here, step=remote.step)  # on one server it would have nothing, either
         wanted = self._wanted_of(number)
         if self.turn != wanted:
             self.leave_turn()
@@ -214,16 +214,16 @@ class LockHolder(Owner, eq=False, kw_only=True):
         return routing is not None and routing.holds(self.core, key, self.number)
 
     def _wanted_of(self, number: int) -> bytes | None:
-        """A key that the statement writes and that transaction holds."""
-        return next((key for key in self._unsettled() if self.core.engine.holder(key, self.number) == number), None)
+        """Returns a key that the running statement writes and that the transaction `number` holds, or None."""
+        return next((key for key in self._unvalidated() if self.core.engine.holder(key, self.number) == number), None)
 
-    def _unsettled(self) -> list[bytes]:
-        from phantomdb.core._ext.storage.transactions.unsettled import unsettled_keys  # only needed after a wait
+    def _unvalidated(self) -> list[bytes]:
+        from phantomdb.core._ext.storage.transactions.unvalidated import unvalidated_keys  # only needed after a wait
 
-        return unsettled_keys(self.core, TURN_KEYS)
+        return unvalidated_keys(self.core, TURN_KEYS)
 
     def forget_reads(self) -> None:
-        """Forgets what a failed statement has read, so that the next one does not claim it."""
+        """Forgets what a failed statement has read, so that the next one does not lock it."""
         _engine_side().forget_reads(self.core)
 
     def is_outdated(self) -> bool:
@@ -232,7 +232,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
 
     def check_turn(self) -> None:
         """Leaves the turn if the repeated statement does not write its key after all."""
-        if self.turn is not None and self.turn not in self._unsettled():
+        if self.turn is not None and self.turn not in self._unvalidated():
             self.leave_turn()
 
     def leave_turn(self) -> None:
@@ -242,7 +242,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
             self.table.release(self, [(("turn", key), _OF_WRITES)])
 
     def note_obstacle(self, number: int) -> None:
-        """Called before a fast statement is undone because that transaction is in its way."""
+        """Notes whom to wait for, before a fast statement is undone because the transaction `number` is in its way."""
         if not thread.may_wait and isinstance(self.table, LockTable):
             self.obstacle = Obstacle(self.table, self._wanted_of(number) or b"%d" % number, number)
 
@@ -250,7 +250,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
 
     def use_table(self, relation: int, mode: Mode) -> bool:
         """Takes the lock of a statement that reads (ACCESS SHARE) or writes (ROW EXCLUSIVE); returns whether it has
-        waited. A transaction that locks no tables but claims its writes only notes them, for others to wait."""
+        waited. A transaction that is pessimistic but locks no tables only notes the table, for others to wait."""
         if not self.locks_tables:
             if mode is Mode.ROW_EXCLUSIVE:
                 self.writes.add(relation)
@@ -284,7 +284,8 @@ class LockHolder(Owner, eq=False, kw_only=True):
         self.for_commit = {**dict.fromkeys(locks, next(serials)), **(self.for_commit or {})}
 
     def lock_for_commit(self, *, waits: bool) -> None:
-        """RetryableConflict: one of the locks is taken, and `waits` is false or a neighbour has it."""
+        """Takes the locks of lock_at_commit(). Raises RetryableConflict if one of them is held, and `waits` is false or
+        a neighbour holds it."""
         for target, mode in self.for_commit or ():
             if waits and not self.modes_of_neighbours(target, mode):
                 self.lock(target, mode)
@@ -324,8 +325,10 @@ class LockHolder(Owner, eq=False, kw_only=True):
         return held.intersection(CONFLICTS[mode])
 
     def can_pass(self, number: int) -> bool:
-        """Whether the transaction that keeps the running statement from settling is a neighbour, and not one that waits
-        for others itself and has a row that the statement writes."""
+        """Returns whether the running statement may go on without the locks that the transaction `number` keeps from
+        it.
+
+        That transaction must be a neighbour, and must be optimistic or hold no row that the statement writes."""
         return any(
             isinstance(owner, LockHolder)
             and owner.number == number
@@ -333,14 +336,17 @@ class LockHolder(Owner, eq=False, kw_only=True):
             for owner in self.neighbours()
         )
 
-    def stop_settling(self) -> None:
-        """Has the commit validate all that is not settled yet, until TransactionCore.claim(). Its claims stay."""
-        _engine_side().stop_settling(self.core)
+    def make_optimistic(self) -> None:
+        """Has the commit validate all that is not validated yet, until TransactionCore.make_pessimistic(). The intents
+        stay."""
+        _engine_side().make_optimistic(self.core)
 
     def displace(self, number: int) -> bool:
-        """If that transaction is an optimistic one of the calling thread, which cannot end it while it waits, takes its
-        locks on rows away. Its commit then checks those rows. False: it belongs to another thread. RetryableConflict:
-        it has no such locks, so one on a table is in the way."""
+        """Takes the row locks away from the transaction `number`, if that is an optimistic transaction of the calling
+        thread. The thread cannot end it while waiting for it. Its commit then checks those rows.
+
+        Returns False if the transaction belongs to another thread. Raises RetryableConflict if it has no row locks, so
+        that a lock on a table is in the way."""
         for owner in self.table.entered():
             is_own = owner.number == number and owner.is_programs and owner.thread == get_ident()
             if not (is_own and isinstance(owner, LockHolder) and owner.is_optimistic):
@@ -361,13 +367,13 @@ class LockHolder(Owner, eq=False, kw_only=True):
     # ---------------------------------------------------------------- savepoints
 
     def mark(self) -> LockMark:
-        claims, claimed = _engine_side().mark_claims(self.core), self.core.routed
-        step = 0 if claimed is None else claimed.note_savepoint()
-        return LockMark(next(serials), frozenset(self.reads), frozenset(self.writes), claims, step)
+        intents, remote = _engine_side().mark_intents(self.core), self.core.routed
+        step = 0 if remote is None else remote.note_savepoint()
+        return LockMark(next(serials), frozenset(self.reads), frozenset(self.writes), intents, step)
 
     def _may_give_back(self) -> bool:
-        claimed = self.core.routed
-        return not _engine_side().locks_reads(self.core) and (claimed is None or claimed.can_give_back)
+        remote = self.core.routed
+        return not _engine_side().locks_reads(self.core) and (remote is None or remote.can_give_back)
 
     def release_since(self, mark: LockMark) -> None:
         """Releases the locks taken since mark(), once the writes since then are undone."""
@@ -383,10 +389,10 @@ class LockHolder(Owner, eq=False, kw_only=True):
             self.for_commit = {lock: serial for lock, serial in self.for_commit.items() if serial < mark.serial}
         self.reads &= mark.reads
         self.writes &= mark.writes
-        claims = mark.claims if _engine_side().has_claims_since(self.core, mark.claims) else None
-        claimed = self.core.routed
-        step = mark.step if mark.claims is not None and claimed and claimed.has_claims_since(mark.step) else None
-        self._give_back(rows, claims, step=step, has_fewer_ranges=len(self.ranges or ()) < range_count)
+        intents = mark.intents if _engine_side().has_intents_since(self.core, mark.intents) else None
+        remote = self.core.routed
+        step = mark.step if mark.intents is not None and remote and remote.has_intents_since(mark.step) else None
+        self._give_back(rows, intents, step=step, has_fewer_ranges=len(self.ranges or ()) < range_count)
         self.turn = None
         self.table.release(
             self,
@@ -396,7 +402,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
     def _give_back(
         self,
         rows: list[RowLock],
-        claims: tuple[object, ...] | None = None,
+        intents: tuple[object, ...] | None = None,
         *,
         step: int | None = None,
         has_fewer_ranges: bool = False,
@@ -404,37 +410,37 @@ class LockHolder(Owner, eq=False, kw_only=True):
         entries: list[tuple[Target, Mode]] = []
         for key, mode in rows:
             entries += [(("row", key), Mode(mode)), (("turn", key), Mode(mode))]
-        if claims is not None or step is not None or has_fewer_ranges or rows:
+        if intents is not None or step is not None or has_fewer_ranges or rows:
             # Others wait for the end of its number. Under a new one, even those who are about to wait go on.
             entries.append((("transaction", self.number), Mode.EXCLUSIVE))
             self.number = 0
             number, ranges = self.enter(), list(self.ranges or ())
             if self.core.routed is not None:
                 self.core.routed.give_back(number, step, rows, ranges)
-            _engine_side().give_back(self.core, number, rows, ranges, claims)
+            _engine_side().give_back(self.core, number, rows, ranges, intents)
         if entries:
             self.table.release(self, entries)
 
     # ---------------------------------------------------------------- the end
 
     def commit(self) -> int:
-        """TransactionCore.commit(). A transaction that has only locked rows in other engines has nothing to commit
-        there, but must learn if it has lost them."""
-        claimed = self.core.routed
-        if claimed is None or self.core.write_count or not (self.rows or self.ranges):
+        """Calls TransactionCore.commit(). A transaction that has only locked rows in other engines has nothing to
+        commit there, but must learn if it has lost those locks."""
+        remote = self.core.routed
+        if remote is None or self.core.write_count or not (self.rows or self.ranges):
             return self.core.commit()
-        with claimed.released_after(must_have_lasted=True):
+        with remote.released_after(must_have_lasted=True):
             return self.core.commit()
 
     def rollback(self) -> None:
-        if (claimed := self.core.routed) is None:
+        if (remote := self.core.routed) is None:
             self.core.rollback()
             return
-        with claimed.released_after(must_have_lasted=False):
+        with remote.released_after(must_have_lasted=False):
             self.core.rollback()
 
 
 @cache
 def _engine_side() -> ModuleType:
-    """A program that locks no row and sets no savepoint never loads the module."""
+    """Imports the engine's row locks. A program that locks no row and sets no savepoint never loads the module."""
     return import_module("phantomdb.core._ext.storage.transactions.row_locks")

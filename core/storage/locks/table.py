@@ -110,7 +110,7 @@ class _Request:
 
 
 class LockTable:
-    """All methods may be called from any thread."""
+    """The locks of one term, and their queues. All methods may be called from any thread."""
 
     def __init__(self) -> None:
         self._mutex = threading.Lock()  # guards the fields below
@@ -122,7 +122,7 @@ class LockTable:
         self.strong: dict[int, int] = {}  # by relation: its holders and requests in SHARE mode or a stronger one
 
     def enter(self, owner: Owner) -> None:
-        """The owner holds ("transaction", owner.number) from now on. Nobody may know the number yet."""
+        """Lets the owner hold ("transaction", owner.number) from now on. Nobody may know the number yet."""
         self._entered[owner.number] = owner
 
     def entered(self) -> list[Owner]:
@@ -132,8 +132,9 @@ class LockTable:
     def acquire(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> None:
         """Waits up to `timeout_s` for a lock; returns at once if `owner` holds it already.
 
-        RetryableConflict: the time is up, or waiting would be a deadlock. TransactionClosed: the owner's locks were
-        released meanwhile. Locks that the owner already held are kept in both cases. NotLeader: the table is closed.
+        Raises RetryableConflict if the time is up, or waiting would be a deadlock; locks that the owner already held
+        are kept in both cases. Raises TransactionClosed if the owner's locks were released meanwhile, and NotLeader if
+        the table is closed.
         """
         with self._mutex:
             if self._is_closed:
@@ -155,7 +156,7 @@ class LockTable:
                 self._hold(owner, self._lock_of(target), mode)
 
     def try_acquire(self, owner: Owner, target: Target, mode: Mode) -> bool:
-        """acquire(), unless that would wait or the table is closed; returns whether `owner` has the lock now."""
+        """Acquires a lock unless that would wait or the table is closed. Returns whether `owner` has the lock now."""
         with self._mutex:
             if self._is_closed:
                 return False
@@ -214,8 +215,8 @@ class LockTable:
                 self._release_all(owner)
 
     def abandon(self, owner: Owner) -> None:
-        """release_all() for a finalizer, which may run while its own thread has the mutex. The next request, or the
-        next check of a waiter, completes it then."""
+        """Releases all of an owner's locks from a finalizer, which may run while its own thread has the mutex. In that
+        case the next request, or the next check of a waiter, completes the release."""
         self._abandoned.append(owner)
         if self._mutex.acquire(blocking=False):
             try:
@@ -224,8 +225,10 @@ class LockTable:
                 self._mutex.release()
 
     def watch(self, target: Target, released: Callable[[], object]) -> bool:
-        """Has `released` called when a present holder of `target` lets go of it; at once if there is none. That must
-        neither block nor raise. False: others wait for the target, and the caller must not overtake them."""
+        """Has `released` called when a present holder of `target` lets go of it; at once if there is none. The callback
+        must neither block nor raise.
+
+        Returns False, and calls nothing, if others wait for the target: the caller must not overtake them."""
         with self._mutex:
             if self._is_closed or (lock := self._lock_of(target)).queue:
                 return False
@@ -368,7 +371,7 @@ class LockTable:
             del self._locks[lock.target]
 
     def _grant_strong(self) -> None:
-        """Called when an owner's sets may have lost a relation."""
+        """Grants strong requests that may be free now. Called when an owner's sets may have lost a relation."""
         for relation in list(self.strong):
             self._grant(self._locks["relation", relation])
 
@@ -418,7 +421,7 @@ class LockTable:
             self._grant(request.lock)
 
     def _break_deadlocks(self, request: _Request) -> None:
-        """Any new cycle runs through the newest request."""
+        """Breaks each cycle that a new request would close. Every new cycle runs through the newest request."""
         if not self._may_be_awaited(request):
             return
         while self._waiting.get(request.party) is request:
@@ -437,15 +440,16 @@ class LockTable:
                 return
 
     def _may_be_awaited(self, request: _Request) -> bool:
-        """False for most of a crowd that queues for one row, which is then spared the search."""
+        """Returns whether anybody may be waiting for the request's party. That is false for most of a crowd that queues
+        for one row, which is then spared the search for cycles."""
         is_of_session = request.owner is request.party and request.lock.target[0] == "advisory"
         if self.strong or is_of_session:  # the locks of that session's transaction are not known here
             return True
         return any(self._locks[target].queue for owner in {request.owner, request.party} for target, _ in owner.held)
 
     def _cycle(self, start: _Request, *, through_queues: bool) -> list[_Request]:
-        """Requests of which each waits for the party of the next, and the last for that of `start`, which is the first.
-        Empty if there are none."""
+        """Returns a cycle of requests that begins with `start`, in which each waits for the party of the next; empty if
+        there is none."""
         reached_from: dict[_Request, _Request] = {}
         pending = deque([start])
         while pending:

@@ -1,4 +1,4 @@
-"""A backup of a database with spread tables: all rows as of one snapshot, in one ordinary database.
+"""A backup of a database with sharded tables: all rows as of one snapshot, in one ordinary database.
 
 No node has the files of all groups, so the rows are read as any scan reads them, and written as new tables.
 """
@@ -21,16 +21,17 @@ if TYPE_CHECKING:
 OF_THE_CLUSTER: Final = b"hlmoprsx"
 
 
-def copy_rows(store: LocalStore, files: FileSystem, target: str, moment: int | None = None) -> None:
-    """For a caller that is inside building(). Commits go on meanwhile. `moment`: an earlier snapshot's timestamp."""
+def copy_rows(store: LocalStore, files: FileSystem, target: str, as_of_ts: int | None = None) -> None:
+    """Copies all rows into a new database, for a caller that is inside building(). Commits go on meanwhile. `as_of_ts`
+    is the timestamp of an earlier snapshot to copy."""
     if store.engine.routing is None:
         raise InvalidArgument(
             "this folder is a node's, and has only a share of the spread tables: back up the running cluster by its URL"
         )
     options = Options(partitions=store.options.partitions, file_system=files, block_cache_bytes=0)
-    stored = store.stored if moment is None else store.stored.at(moment)
+    stored = store.stored if as_of_ts is None else store.stored.at(as_of_ts)
     with (
-        KeySpace(store.engine, TABLES[0]).snapshot_at(moment or 0) as held,
+        KeySpace(store.engine, TABLES[0]).snapshot_at(as_of_ts or 0) as held,
         new_store(target, options.with_values(stored.known)) as copy,
     ):
         for prefix in sorted({*range(256)} - {*OF_THE_CLUSTER}):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import closing
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.spread.own_data import logged_changes
+from phantomdb.core._ext.sharding.own_data import logged_changes
 from phantomdb.core._ext.storage.feed import FeedCursor
 from phantomdb.core.errors import CorruptionError, FeedLost, StorageError
 from phantomdb.core.storage.sharding.messages import Write
@@ -35,16 +35,19 @@ def size_of(writes: list[Write]) -> int:
 
 
 class Changes:
-    """Any thread may call it. A group's is good for one term as leader, since the log may be cut after that."""
+    """Reads the commits of one store from its log, or else from its versions. Thread-safe. A group's
+    instance is good for one term as leader, since the log may be cut afterwards."""
 
     def __init__(self, store: LocalStore, batch_bytes_max: int = BATCH_BYTES_MAX) -> None:
         self._store, self._batch_bytes_max = store, batch_bytes_max
         self._places: dict[int, tuple[int, int]] = {}  # by the timestamp before them; replaced as a whole
 
     def between(self, prefix: int, after: int, until: int, last: int, *, skips_moved_rows: bool = False) -> Page:
-        """The commits in (after, until], or the first of them. The caller has seen to it that no more will come, and
-        that the entries up to `last` have them all. FeedLost: they are gone, or one is too large.
-        `skips_moved_rows`: the reader compares moved tables itself (moved_rows.py), and needs only their ranges."""
+        """Returns the commits in (after, until], or the first of them.
+
+        The caller has made sure that no more will come, and that the entries up to `last` have them all. With
+        `skips_moved_rows` the reader compares moved tables itself (moved_rows.py), and needs only their ranges. Raises
+        FeedLost if the commits are gone, or one is too large."""
         if last <= after:
             return Page(until, [])
         if self._is_logged(after, until):

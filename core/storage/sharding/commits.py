@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from phantomdb.core._ext.spread.batches import (
+from phantomdb.core._ext.sharding.batches import (
     SortedWrites,
     encode,
     encode_range,
@@ -12,22 +12,22 @@ from phantomdb.core._ext.spread.batches import (
     select,
     spans,
     state_of,
-    unsettled_keys_of,
+    unvalidated_keys_of,
     writes_of,
 )
-from phantomdb.core._ext.spread.placement import Rule, divide
+from phantomdb.core._ext.sharding.placement import Rule, divide
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.storage.sharding.messages import (
     BY_RANGES,
-    HAS_CLAIMS,
+    HAS_INTENTS,
     IS_BLIND,
     LOCKS_READS,
     ONLY_LOCKS,
     VALIDATES_WRITES,
     Part,
 )
-from phantomdb.core.storage.sharding.router import ALL_TREES, ROOT, Work
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, ROOT, WorkByGroup
 from phantomdb.core.storage.sharding.rules import AREA_BYTES, IN_ROOT, PLACED, TABLES, Rules, gate_key, id_of
 
 Shares = dict[int, tuple[bytes, int, int]]  # as divide() returns them
@@ -41,66 +41,70 @@ class Division:
         self._rules, self._owners, self._snapshot, self._changed = rules, owners, snapshot, changed
 
     def reads(self, batch: bytes) -> Shares:
-        return divide(batch, self._owners, self._old_rule, self._old_trees)
+        return divide(batch, self._owners, self._old_rule, self._old_hash_slots)
 
     def writes(self, batch: bytes) -> Shares:
         if not self._changed:
             return self.reads(batch)
-        return divide(batch, self._owners, self._new_rule, self._all_trees)
+        return divide(batch, self._owners, self._new_rule, self._all_hash_slots)
 
     def _old_rule(self, number: int) -> Rule | None:
         return self._rules.of(number, self._snapshot)
 
-    def _old_trees(self, start: bytes, stop: bytes) -> int:
-        return self._rules.trees_of(start, stop, self._snapshot)
+    def _old_hash_slots(self, start: bytes, stop: bytes) -> int:
+        return self._rules.hash_slots_of(start, stop, self._snapshot)
 
     def _new_rule(self, number: int) -> Rule | None:
         return self._changed[number] if number in self._changed else self._old_rule(number)
 
-    def _all_trees(self, start: bytes, stop: bytes) -> int:
-        """A range delete removes the keys where they were, and the transaction's earlier writes where they go."""
-        trees = self._old_trees(start, stop)
+    def _all_hash_slots(self, start: bytes, stop: bytes) -> int:
+        """Returns the hash slots for a range delete, which must remove the keys where they were, and the transaction's
+        earlier writes where they go."""
+        hash_slots = self._old_hash_slots(start, stop)
         if start[:1] == TABLES and any(
             rule is not None
             and start < TABLES + (number + 1).to_bytes(4, "big")
             and id_of(stop) >= number + (len(stop) <= AREA_BYTES)
             for number, rule in self._changed.items()
         ):
-            trees |= ALL_TREES
-        return trees | IN_ROOT
+            hash_slots |= ALL_HASH_SLOTS
+        return hash_slots | IN_ROOT
 
 
-def blind_work(division: Division, snapshot: int, batch: bytes) -> Work:
-    """Writes outside any transaction."""
+def blind_work(division: Division, snapshot: int, batch: bytes) -> WorkByGroup:
+    """Returns the work for a batch that is written outside any transaction."""
     shares = division.writes(batch)
-    return Work(
+    return WorkByGroup(
         snapshot,
         {
-            group: Part(snapshot, 0, trees, IS_BLIND, b"", writes).encode()
-            for group, (writes, trees, _) in shares.items()
+            group: Part(snapshot, 0, hash_slots, IS_BLIND, b"", writes).encode()
+            for group, (writes, hash_slots, _) in shares.items()
         },
         tuple(sorted(shares)),
     )
 
 
 class Coordinated:
-    """One transaction as it is now. `piece_bytes`: a group gets more than this in pieces."""
+    """Divides one transaction, as it is now, among its groups. A group whose share exceeds `piece_bytes` gets it in
+    pieces."""
 
     def __init__(self, core: TransactionCore, rules: Rules, owners: bytes, piece_bytes: int) -> None:
         self._core, self._snapshot, self._piece_bytes = core, core.snapshot_timestamp, piece_bytes
         self._changed = rules.written_by(core) if owners else {}
         self._division = Division(rules, owners, self._snapshot, self._changed)
-        self.holder, has_claims_here, locks_reads, self._only_locks, validates_writes, self._began_here = state_of(core)
+        self.holder, has_intents_here, locks_reads, self._only_locks, validates_writes, self._began_here = state_of(
+            core
+        )
         is_pessimistic = self.holder != 0 and not self._only_locks
         self._flags = LOCKS_READS * locks_reads | VALIDATES_WRITES * (validates_writes or is_pessimistic)
         self._owners = owners
-        self._held = {ROOT} if has_claims_here else set()
+        self._held = {ROOT} if has_intents_here else set()
         if core.routed is not None:
             self._held |= core.routed.held
 
-    def is_for_engine(self, work: Work) -> bool:
-        """Whether the root's engine on this node can do the work by itself. After a change of rules it cannot tell
-        any more which of the transaction's later writes are for groups."""
+    def is_for_engine(self, work: WorkByGroup) -> bool:
+        """Returns whether the root's engine on this node can do the work by itself. After a change of rules the engine
+        can no longer tell which of the transaction's later writes are for groups."""
         return (
             self._began_here
             and self._core.routed is None
@@ -109,9 +113,10 @@ class Coordinated:
             and not (self._changed and self.holder)
         )
 
-    def statement(self) -> Iterator[Work]:
-        """What the end of a statement claims."""
-        reads, keys = self._division.reads(reads_of(self._core)), unsettled_keys_of(self._core)
+    def statement(self) -> Iterator[WorkByGroup]:
+        """Yields the work that validates and locks the statement that is ending; in pieces if its writes have
+        spilled."""
+        reads, keys = self._division.reads(reads_of(self._core)), unvalidated_keys_of(self._core)
         if keys is not None:
             yield self._work(reads, self._division.writes(keys))
             return
@@ -120,23 +125,25 @@ class Coordinated:
         while piece := writes.take(self._piece_bytes, False):
             yield self._work({}, self._division.writes(piece), flags=BY_RANGES)
 
-    def locks(self, batch: bytes, *, in_all_groups: bool) -> Work:
-        """`in_all_groups`: each group gets a copy of the locks that lie in the root."""
+    def locks(self, batch: bytes, *, in_all_groups: bool) -> WorkByGroup:
+        """Returns the work that takes the locks of a batch. With `in_all_groups`, each group gets a copy of the locks
+        that lie in the root."""
         shares = self._division.writes(batch)
         if in_all_groups and ROOT in shares:
             for group in set(self._owners):
-                its_trees = sum(1 << tree for tree, owner in enumerate(self._owners) if owner == group)
-                shares[group] = shares.get(group, _NO_SHARE)[0] + shares[ROOT][0], its_trees, 0
+                its_hash_slots = sum(1 << hash_slot for hash_slot, owner in enumerate(self._owners) if owner == group)
+                shares[group] = shares.get(group, _NO_SHARE)[0] + shares[ROOT][0], its_hash_slots, 0
         return self._work(shares, {}, flags=ONLY_LOCKS * self._only_locks)
 
     @property
     def has_spilled(self) -> bool:
-        return unsettled_keys_of(self._core) is None
+        return unvalidated_keys_of(self._core) is None
 
-    def note_claims(self, groups: Iterable[int]) -> None:
+    def note_intents(self, groups: Iterable[int]) -> None:
         self._held.update(groups)
 
-    def commit(self) -> Work:
+    def commit(self) -> WorkByGroup:
+        """Returns the work that commits the transaction."""
         reads, batch = self._division.reads(reads_of(self._core)), writes_of(self._core)
         if batch is not None:
             writes = self._division.writes(batch)
@@ -144,14 +151,16 @@ class Coordinated:
                 return self._work(reads, writes, self._held)
         return self.large_commit()
 
-    def large_commit(self) -> Work:
-        """The parts are complete only when all pieces have been taken."""
+    def large_commit(self) -> WorkByGroup:
+        """Returns the work for a commit in pieces. Its parts are complete only when all pieces have been taken."""
         parts: dict[int, bytes] = {}
-        return Work(self._snapshot, parts, (ROOT,), self.holder, self._pieces(parts))
+        return WorkByGroup(self._snapshot, parts, (ROOT,), self.holder, self._pieces(parts))
 
     def _pieces(self, parts: dict[int, bytes]) -> Iterator[dict[int, bytes]]:
-        """Range deletes come first, then the keys of tables in their order. The root's other keys, such as those of the
-        catalog, take effect with the decision itself, and so do the gates of its tables."""
+        """Yields the pieces, and then fills `parts`.
+
+        Range deletes come first, then the keys of tables in their order. The root's other keys, such as those of the
+        catalog, take effect with the decision itself, and so do the gates of the root's tables."""
         staged: set[int] = set()
         gates: set[bytes] = set()
         rest: list[bytes] = []
@@ -184,13 +193,16 @@ class Coordinated:
     def _range_deletes(self) -> bytes:
         return b"".join([encode_range(start, stop) for start, stop in self._core.range_deletes()])
 
-    def _work(self, reads: Shares, writes: Shares, others: Iterable[int] = (), flags: int = 0) -> Work:
+    def _work(self, reads: Shares, writes: Shares, others: Iterable[int] = (), flags: int = 0) -> WorkByGroup:
         parts = {}
         for group in sorted({*reads, *writes, *others}):
-            (read, read_trees, _), (written, trees, _) = reads.get(group, _NO_SHARE), writes.get(group, _NO_SHARE)
+            (read, read_hash_slots, _), (written, hash_slots, _) = (
+                reads.get(group, _NO_SHARE),
+                writes.get(group, _NO_SHARE),
+            )
             its_flags = self._flags | flags
             if group in self._held:
-                its_flags |= HAS_CLAIMS | ONLY_LOCKS * self._only_locks
+                its_flags |= HAS_INTENTS | ONLY_LOCKS * self._only_locks
             holder = 0 if self._only_locks and not its_flags & ONLY_LOCKS else self.holder
-            parts[group] = Part(self._snapshot, holder, read_trees | trees, its_flags, read, written).encode()
-        return Work(self._snapshot, parts, tuple(sorted(writes)), self.holder)
+            parts[group] = Part(self._snapshot, holder, read_hash_slots | hash_slots, its_flags, read, written).encode()
+        return WorkByGroup(self._snapshot, parts, tuple(sorted(writes)), self.holder)

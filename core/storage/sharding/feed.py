@@ -1,11 +1,11 @@
-"""The change feed of rows on a node whose tables may be spread.
+"""The change feed of rows on a node whose tables may be sharded.
 
     position ------------------ T, a snapshot of this node
        root    17      23
        group 0     20  23   26        each is asked for its commits in (position, T], as a read at T
        group 8     20           29    --> 17, 20, 23, 26, 29, each with its writes from all
 
-A read at T leaves no commit at or below T to come, so the order is final. Until a table is spread, the root's own
+A read at T leaves no commit at or below T to come, so the order is final. Until a table is sharded, the root's own
 cursor does all the work. The groups are not asked for a reader that wants only tables of the root, so it goes on while
 one of them is down. A commit that moves rows gives only what it has changed (moved_rows.py).
 """
@@ -22,15 +22,15 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from phantomdb.core._ext.spread.batches import encode_range
-from phantomdb.core._ext.spread.state import rules_state
+from phantomdb.core._ext.sharding.batches import encode_range
+from phantomdb.core._ext.sharding.state import rules_state
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import DatabaseClosed, FeedLost, SnapshotTooOld
 from phantomdb.core.storage.sharding.changes import UNMOVED_ROWS, Changes, Commit, Page, size_of, too_large
 from phantomdb.core.storage.sharding.messages import Read, Write, encode_request
 from phantomdb.core.storage.sharding.moved_rows import moved_ids, real_changes
 from phantomdb.core.storage.sharding.pages import groups_of
-from phantomdb.core.storage.sharding.router import ALL_TREES, ROOT, TreesMoved
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, ROOT, HashSlotsMoved
 from phantomdb.core.storage.sharding.rules import TABLES
 
 if TYPE_CHECKING:
@@ -47,10 +47,10 @@ _decode_page = msgspec.msgpack.Decoder(Page).decode
 
 
 class _Source:
-    __slots__ = ("commits", "reached", "trees")
+    __slots__ = ("commits", "hash_slots", "reached")
 
-    def __init__(self, trees: int, reached: int) -> None:
-        self.trees, self.reached = trees, reached
+    def __init__(self, hash_slots: int, reached: int) -> None:
+        self.hash_slots, self.reached = hash_slots, reached
         self.commits: deque[Commit] = deque()
 
 
@@ -88,7 +88,7 @@ class ShardedFeed:
             self._begin_round()
 
     def _routing(self) -> Routing | None:
-        """None: the root's log has all commits so far, each in one entry."""
+        """Returns the engine's routing, or None while the root's log has all commits so far, each in one entry."""
         engine = self._engine
         return engine.routing if engine.has_rules or rules_state(engine)[0] > self.position_ts else None
 
@@ -110,13 +110,13 @@ class ShardedFeed:
             self._changed.wait(timeout_ms / 1000)
 
     def hurry(self) -> None:
-        """Any thread: end wait(), since this node has a newer snapshot."""
+        """Ends wait(), because this node has a newer snapshot. Thread-safe."""
         self._changed.set()
 
     def next_batch(self) -> Commit | None:
         if (own := self._own) is not None:
             commit = own.next_batch()
-            if self._routing() is None:  # asked afterwards: a rule comes before what it spreads
+            if self._routing() is None:  # asked afterwards: a rule comes before what it shards
                 self.position_ts = self._until = own.position_ts
                 return commit
             own.close()
@@ -130,7 +130,7 @@ class ShardedFeed:
         return commit
 
     def upcoming(self) -> Iterator[Write]:
-        """The writes of the commits that are fetched and not returned yet, the earliest first."""
+        """Yields the writes of the commits that are fetched but not returned yet, the earliest first."""
         for _, writes in heapq.merge(*[source.commits for source in self._sources.values()], key=itemgetter(0)):
             yield from writes
 
@@ -170,7 +170,8 @@ class ShardedFeed:
         return None
 
     def _changes_of(self, timestamp: int, writes: list[Write]) -> list[Write]:
-        """What the reader gets of a commit. Raises FeedLost."""
+        """Returns the writes that the reader gets of a commit. Raises FeedLost if they are too large, or their versions
+        are gone."""
         if not moved_ids(writes):
             if size_of(writes) > self._batch_bytes_max:
                 raise too_large()
@@ -190,12 +191,12 @@ class ShardedFeed:
         routing, until = self._engine.routing, self._until
         assert routing is not None
         self.fetch_count += 1
-        routing.rules.trees_of(*_EVERYTHING, until)  # waits for large transactions to arrive in the root
+        routing.rules.hash_slots_of(*_EVERYTHING, until)  # waits for large transactions to arrive in the root
         wanted = self._wanted(until)
         owners = routing.router.owners() if routing.rules.any_sharded(wanted, self.position_ts) else b""
-        trees = {ROOT: 0} | (groups_of(ALL_TREES, owners) if owners else {})
-        if trees != {group: source.trees for group, source in self._sources.items()}:
-            self._sources = {group: _Source(own, self.position_ts) for group, own in trees.items()}
+        hash_slots = {ROOT: 0} | (groups_of(ALL_HASH_SLOTS, owners) if owners else {})
+        if hash_slots != {group: source.hash_slots for group, source in self._sources.items()}:
+            self._sources = {group: _Source(own, self.position_ts) for group, own in hash_slots.items()}
         due = {
             group: source for group, source in self._sources.items() if not source.commits and source.reached < until
         }
@@ -206,7 +207,7 @@ class ShardedFeed:
                     [
                         (
                             group,
-                            encode_request(Read.CHANGES, due[group].trees, until, due[group].reached, _ASKED),
+                            encode_request(Read.CHANGES, due[group].hash_slots, until, due[group].reached, _ASKED),
                         )
                         for group in groups
                     ]
@@ -214,7 +215,7 @@ class ShardedFeed:
                 if groups
                 else []
             )
-        except TreesMoved:
+        except HashSlotsMoved:
             return
         pages = dict(zip(groups, map(_decode_page, answers), strict=True))
         if ROOT in due:
@@ -227,8 +228,10 @@ class ShardedFeed:
 
 
 def _merged(parts: list[list[Write]]) -> list[Write]:
-    """One commit from its parts. Each part has its range deletes, so they come once, and before all that they spare.
-    What was written before a split may come from both halves."""
+    """Joins the parts of one commit.
+
+    Each part has the commit's range deletes, so the result has them once, before all writes that they spare. What was
+    written before a split may come from both halves."""
     if len(parts) == 1:
         return parts[0]
     ranges: dict[Write, None] = {}

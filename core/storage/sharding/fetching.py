@@ -1,7 +1,7 @@
 """Rows of groups, as one thread reads them. A trip costs as much as hundreds of rows, so no loop may ask row by row.
 
     prefetch()   a caller that knows its next keys and ranges has them fetched in one trip
-    rehearse()   one that does not runs its reads once without waiting: each stops where it would ask, and says what for
+    rehearse()   any other runs its reads once without waiting: each stops where it would ask, and names its keys
     otherwise    after many single trips to one table, the table is fetched whole if that costs no more than they did
 
 What a thread has fetched stays until it reads at another snapshot. At one snapshot nothing can change.
@@ -16,9 +16,9 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Literal, TypeVar
 
-from phantomdb.core._ext.spread.batches import decode, encode
-from phantomdb.core._ext.spread.placement import divide
-from phantomdb.core._ext.spread.placer import Placer
+from phantomdb.core._ext.sharding.batches import decode, encode
+from phantomdb.core._ext.sharding.placement import divide
+from phantomdb.core._ext.sharding.placer import Placer
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.messages import (
     Read,
@@ -27,7 +27,7 @@ from phantomdb.core.storage.sharding.messages import (
     encode_request,
 )
 from phantomdb.core.storage.sharding.pages import Pages, groups_of, page_request
-from phantomdb.core.storage.sharding.router import ALL_TREES, NOT_HERE, ROOT, SLOTS_PER_TREE, Router, again
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, NOT_HERE, PREFIXES_PER_HASH_SLOT, ROOT, Router, again
 from phantomdb.core.storage.sharding.rules import AREA_BYTES, IN_ROOT, TABLES, Rules, id_of
 
 T = TypeVar("T")
@@ -38,7 +38,7 @@ ROW_BYTES = 150  # beside a row's key and value
 FIRST_ROWS = 64  # of a range that is fetched ahead, from each group
 ROUNDS = 2  # of a rehearsal: entries of an index, then their rows
 SINGLE_TRIPS = 16  # to one table before it may be fetched whole; then four times as many
-ROWS_PER_TRIP = 250  # that cost as much
+ROWS_PER_TRIP = 250  # how many rows cost as much as a trip
 LARGE_FOR_S = 10.0  # how long a table that had too many rows is not tried again
 
 
@@ -69,29 +69,29 @@ class Fetching(threading.local):
     def _forget(self, snapshot: int) -> None:
         self._snapshot, self._bytes = snapshot, 0
         self._rows: dict[bytes, bytes | None] = {}
-        self._pages: dict[Range, dict[int, bytes]] = {}  # the first of each group, by its trees
+        self._pages: dict[Range, dict[int, bytes]] = {}  # the first of each group, by its hash slots
         self._tables: dict[bytes, _Table] = {}
 
     def _use(self, snapshot: int) -> None:
         if self._snapshot != snapshot or self._bytes > KEPT_BYTES:
             self._forget(snapshot)
 
-    def trees_of(self, start: bytes, stop: bytes, snapshot: int) -> int:
-        trees = self._rules.trees_of(start, stop, snapshot)
-        return trees if self._router.owners() else IN_ROOT
+    def hash_slots_of(self, start: bytes, stop: bytes, snapshot: int) -> int:
+        hash_slots = self._rules.hash_slots_of(start, stop, snapshot)
+        return hash_slots if self._router.owners() else IN_ROOT
 
     # ---------------------------------------------------------------- reads
 
     def read(self, key: bytes, snapshot: int) -> bytes | Literal[False] | None:
-        """The key's value; False: it lies in the root."""
+        """Returns the key's value, None if it has none, or False if the key lies in the root."""
         if self._snapshot == snapshot and key in self._rows:
             return self._rows[key]
-        router, slot = self._router, self._placer.slot_of(key, snapshot)
-        if not (slot and (owners := router.owners())):
+        router, hash_prefix = self._router, self._placer.hash_prefix_of(key, snapshot)
+        if not (hash_prefix and (owners := router.owners())):
             return False
-        if participant := router.led(owners[slot // SLOTS_PER_TREE]):
+        if participant := router.led(owners[hash_prefix // PREFIXES_PER_HASH_SLOT]):
             try:
-                return participant.row(key, slot, snapshot)
+                return participant.row(key, hash_prefix, snapshot)
             except NOT_HERE:
                 pass
         self._use(snapshot)
@@ -102,19 +102,19 @@ class Fetching(threading.local):
         return self._rows.get(key, False)
 
     def has(self, key: bytes, snapshot: int) -> bool:
-        """Whether read() needs no trip."""
+        """Returns whether read() needs no trip for the key."""
         return self._snapshot == snapshot and (key in self._rows or self._is_whole(key))
 
     def scan(
         self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
     ) -> tuple[Fetchers | None, bool]:
-        """(for each group that may have rows of the range, what fetches them, or None; whether the root may have
-        some)"""
-        trees = self.trees_of(start, stop, snapshot)
-        if trees == IN_ROOT or start >= stop:
+        """Returns a function for each group that may have rows of the range, which fetches that group's pages, or None
+        if no group may; and whether the root may have rows of the range."""
+        hash_slots = self.hash_slots_of(start, stop, snapshot)
+        if hash_slots == IN_ROOT or start >= stop:
             return None, True
         self._use(snapshot)
-        if not trees & IN_ROOT and (table := self._tables.get(start[:AREA_BYTES])) and table.keys is not None:
+        if not hash_slots & IN_ROOT and (table := self._tables.get(start[:AREA_BYTES])) and table.keys is not None:
             keys = table.keys[bisect_left(table.keys, start) : bisect_left(table.keys, stop)]
             page = encode([(key, self._rows[key]) for key in (keys[::-1] if is_reverse else keys)[:limit]], 0)
             return [partial(next, iter([page]), b"")], False
@@ -123,7 +123,7 @@ class Fetching(threading.local):
             self._miss([], [(start, stop, is_reverse)])
         pages = Pages(
             self._router,
-            trees & ALL_TREES,
+            hash_slots & ALL_HASH_SLOTS,
             start,
             stop,
             is_reverse,
@@ -132,9 +132,9 @@ class Fetching(threading.local):
             first or {},
             self.before_trip,
         )
-        if first is None and not trees & IN_ROOT:
+        if first is None and not hash_slots & IN_ROOT:
             self._note_trip(start, pages.groups)
-        return pages.fetchers(), trees & IN_ROOT != 0
+        return pages.fetchers(), hash_slots & IN_ROOT != 0
 
     # ---------------------------------------------------------------- ahead
 
@@ -149,7 +149,7 @@ class Fetching(threading.local):
             again(partial(self._fetch, keys, ranges))
 
     def rehearse(self, read: Callable[[T], object], items: Sequence[T], snapshot: int) -> None:
-        """Fetches what read(item) needs first, for all items. It must have no effect but reads."""
+        """Fetches ahead what read(item) needs first, for all items. `read` must have no effect but reads."""
         outer = self._wanted
         for _ in range(ROUNDS):
             wanted = self._wanted = outer or ([], [])
@@ -190,18 +190,20 @@ class Fetching(threading.local):
             encode([(key, None) for key in keys]),
             owners,
             partial(self._rules.of, snapshot=snapshot),
-            partial(self.trees_of, snapshot=snapshot),
+            partial(self.hash_slots_of, snapshot=snapshot),
         )
         rows: dict[bytes, bytes | None] = dict.fromkeys(keys)
         for key, _, _ in decode(shares.pop(ROOT)[0]) if ROOT in shares else ():
             del rows[key]
         asked: dict[int, list[tuple[tuple[Range, int] | None, bytes]]] = {
-            group: [(None, encode_request(Read.KEYS, trees, snapshot, 0, batch))]
-            for group, (batch, trees, _) in shares.items()
+            group: [(None, encode_request(Read.KEYS, hash_slots, snapshot, 0, batch))]
+            for group, (batch, hash_slots, _) in shares.items()
         }
         for bounds in ranges:
-            trees = self.trees_of(bounds[0], bounds[1], snapshot) & ALL_TREES if bounds[0] < bounds[1] else 0
-            for group, own in groups_of(trees, owners).items():
+            hash_slots = (
+                self.hash_slots_of(bounds[0], bounds[1], snapshot) & ALL_HASH_SLOTS if bounds[0] < bounds[1] else 0
+            )
+            for group, own in groups_of(hash_slots, owners).items():
                 asked.setdefault(group, []).append(((bounds, own), page_request(*bounds, own, snapshot, FIRST_ROWS)))
         answers = (
             self._router.read(
@@ -230,8 +232,10 @@ class Fetching(threading.local):
         return (table := self._tables.get(key[:AREA_BYTES])) is not None and table.keys is not None
 
     def _note_trip(self, key: bytes, groups: Iterable[int]) -> None:
-        """It waits until all groups have been asked anyway, so that none can fail a statement that needs others. Those
-        that this node leads take no trip."""
+        """Counts a single trip to a table, and fetches the table whole if that has become cheaper.
+
+        That waits until all groups have been asked anyway, so that no group can fail a statement that needs only
+        others. Groups that this node leads take no trip."""
         area = key[:AREA_BYTES]
         if (table := self._tables.get(area)) is None:
             table = self._tables[area] = _Table()
@@ -251,7 +255,7 @@ class Fetching(threading.local):
         stop = TABLES + (id_of(area) + 1).to_bytes(AREA_BYTES - 1, "big")
         rows: dict[bytes, bytes | None] = {}
         size = 0
-        fetchers = Pages(self._router, ALL_TREES, area, stop, False, most + 1, self._snapshot).fetchers()
+        fetchers = Pages(self._router, ALL_HASH_SLOTS, area, stop, False, most + 1, self._snapshot).fetchers()
         while pages := [page for fetch in fetchers if (page := fetch())]:
             rows.update([(key, value) for page in pages for key, value, _ in decode(page)])
             size += sum(map(len, pages))

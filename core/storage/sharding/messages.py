@@ -16,11 +16,11 @@ _REQUEST = struct.Struct("<BIQQ")
 _SIZE = struct.Struct("<I")
 
 VALIDATES_WRITES: Final = 1  # flags of a part: first committer wins
-LOCKS_READS: Final = 2  # it claims all that it reads
-HAS_CLAIMS: Final = 4  # it has taken claims in this group before
-BY_RANGES: Final = 8  # its writes are in key order, and are claimed from the first to the last
-IS_BLIND: Final = 16  # it is no transaction, and ignores claims where it may
-ONLY_LOCKS: Final = 32  # its claims here are locks that it has asked for: it is validated all the same
+LOCKS_READS: Final = 2  # it locks all that it reads
+HAS_INTENTS: Final = 4  # it has taken intents in this group before
+BY_RANGES: Final = 8  # its writes are in key order, and are locked from the first to the last
+IS_BLIND: Final = 16  # it is no transaction, and ignores intents where it may
+ONLY_LOCKS: Final = 32  # its intents here are locks that it has asked for: it is validated all the same
 
 
 class Part(NamedTuple):
@@ -28,25 +28,25 @@ class Part(NamedTuple):
 
     since: int
     holder: int
-    trees: int  # a bit for each
+    hash_slots: int  # a bit for each that it touches
     flags: int
     reads: bytes
     writes: bytes
 
     def encode(self) -> bytes:
         return b"".join(
-            (_PART.pack(self.since, self.holder, self.trees, len(self.reads), self.flags), self.reads, self.writes)
+            (_PART.pack(self.since, self.holder, self.hash_slots, len(self.reads), self.flags), self.reads, self.writes)
         )
 
 
 def decode_part(data: bytes) -> Part:
     if len(data) < _PART.size:
         raise InvalidArgument("malformed part of a transaction")
-    since, holder, trees, size, flags = _PART.unpack_from(data)
+    since, holder, hash_slots, size, flags = _PART.unpack_from(data)
     middle = _PART.size + size
     if middle > len(data):
         raise InvalidArgument("malformed part of a transaction")
-    return Part(since, holder, trees, flags, data[_PART.size : middle], data[middle:])
+    return Part(since, holder, hash_slots, flags, data[_PART.size : middle], data[middle:])
 
 
 class Read(IntEnum):
@@ -63,15 +63,15 @@ class Read(IntEnum):
     SEARCH = 8  # -, the range of an index and a search (searches.py) -> its answer; none if the group declines
 
 
-def encode_request(kind: Read, trees: int, snapshot: int, number: int, batch: bytes) -> bytes:
-    return _REQUEST.pack(kind, trees, snapshot, number) + batch
+def encode_request(kind: Read, hash_slots: int, snapshot: int, number: int, batch: bytes) -> bytes:
+    return _REQUEST.pack(kind, hash_slots, snapshot, number) + batch
 
 
 def decode_request(data: bytes) -> tuple[int, int, int, int, bytes]:
     if len(data) < _REQUEST.size:
         raise InvalidArgument("malformed request for rows")
-    kind, trees, snapshot, number = _REQUEST.unpack_from(data)
-    return kind, trees, snapshot, number, data[_REQUEST.size :]
+    kind, hash_slots, snapshot, number = _REQUEST.unpack_from(data)
+    return kind, hash_slots, snapshot, number, data[_REQUEST.size :]
 
 
 def join(messages: Iterable[bytes]) -> bytes:
@@ -83,7 +83,7 @@ def encode_many(requests: Iterable[bytes]) -> bytes:
 
 
 def decode_many(data: bytes) -> list[bytes]:
-    """The reverse of join()."""
+    """Splits what join() has joined."""
     messages, at = [], 0
     while at < len(data):
         start = at + _SIZE.size
@@ -93,7 +93,7 @@ def decode_many(data: bytes) -> list[bytes]:
 
 
 def encode_page(rows: bytes, last_key: bytes | None) -> bytes:
-    """`last_key`: None if no row follows."""
+    """Encodes a page of rows. `last_key` is None if no row follows."""
     return b"".join((_SIZE.pack(len(last_key or b"")), last_key or b"", rows))
 
 

@@ -1,4 +1,4 @@
-"""A scan of a spread table: each group's rows come page by page, and the engine merges them."""
+"""A scan of a sharded table: each group's rows come page by page, and the engine merges them."""
 
 from __future__ import annotations
 
@@ -6,50 +6,52 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from phantomdb.core._ext.spread.batches import decode, encode, encode_range
+from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
 from phantomdb.core.storage.sharding.messages import Read, decode_page, encode_page, encode_request
-from phantomdb.core.storage.sharding.router import TREE_COUNT, Router, again
+from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, Router, again
 
 FIRST_ROWS = 256  # of each group's first page, unless the scan has a limit
 MOST_ROWS = 65_536  # a page of that many usually ends at its limit of bytes
 GROWTH = 4
 
 
-def groups_of(trees: int, owners: bytes) -> dict[int, int]:
-    """{group: its bits of `trees`}"""
-    if trees & trees - 1 == 0:
-        return {owners[trees.bit_length() - 1]: trees} if trees else {}
+def groups_of(hash_slots: int, owners: bytes) -> dict[int, int]:
+    """Returns, for each group that owns some of these hash slots, the ones that it owns."""
+    if hash_slots & hash_slots - 1 == 0:
+        return {owners[hash_slots.bit_length() - 1]: hash_slots} if hash_slots else {}
     groups: dict[int, int] = {}
-    for tree in range(TREE_COUNT):
-        if trees >> tree & 1:
-            groups[owners[tree]] = groups.get(owners[tree], 0) | 1 << tree
+    for hash_slot in range(HASH_SLOT_COUNT):
+        if hash_slots >> hash_slot & 1:
+            groups[owners[hash_slot]] = groups.get(owners[hash_slot], 0) | 1 << hash_slot
     return groups
 
 
-def page_request(start: bytes, stop: bytes, is_reverse: bool, trees: int, snapshot: int, rows: int) -> bytes:
+def page_request(start: bytes, stop: bytes, is_reverse: bool, hash_slots: int, snapshot: int, rows: int) -> bytes:
     return encode_request(
-        Read.PAGE_BACKWARDS if is_reverse else Read.PAGE, trees, snapshot, rows, encode_range(start, stop)
+        Read.PAGE_BACKWARDS if is_reverse else Read.PAGE, hash_slots, snapshot, rows, encode_range(start, stop)
     )
 
 
 class _Source:
-    __slots__ = ("edge", "group", "pages", "trees")
+    __slots__ = ("edge", "group", "hash_slots", "pages")
 
-    def __init__(self, group: int, trees: int, edge: bytes) -> None:
-        self.group, self.trees = group, trees
+    def __init__(self, group: int, hash_slots: int, edge: bytes) -> None:
+        self.group, self.hash_slots = group, hash_slots
         self.edge: bytes | None = edge  # the bound that has moved; None: all rows have come
         self.pages: deque[bytes] = deque()
 
 
 class Pages:
-    """The pages of one scan. When one group's are used up, all groups that have none in reserve are asked: hashed keys
-    run out everywhere at about the same time, so one trip serves all. `first`: the answers that some groups have
-    given already, by their trees. `before_trip` may raise."""
+    """The pages of one scan.
+
+    When one group's pages are used up, all groups that have none in reserve are asked: hashed keys run out everywhere
+    at about the same time, so one trip serves all. `first` has the answers that some groups have given already, by
+    their hash slots. `before_trip` is called before each trip, and may raise."""
 
     def __init__(
         self,
         router: Router,
-        trees: int,
+        hash_slots: int,
         start: bytes,
         stop: bytes,
         is_reverse: bool,
@@ -62,19 +64,20 @@ class Pages:
         self._start, self._stop, self._is_reverse = start, stop, is_reverse
         self._owners = router.owners()
         self._sources = [
-            _Source(group, own, stop if is_reverse else start) for group, own in groups_of(trees, self._owners).items()
+            _Source(group, own, stop if is_reverse else start)
+            for group, own in groups_of(hash_slots, self._owners).items()
         ]
         self.groups = [source.group for source in self._sources]
         for source in self._sources:
-            if first and source.trees in first:
-                self._take(source, first[source.trees])
+            if first and source.hash_slots in first:
+                self._take(source, first[source.hash_slots])
         self._rows = FIRST_ROWS
         if limit is not None:  # a group's share, and as much again for chance
             limit += is_reverse  # a reader that goes backwards looks one row ahead
             self._rows = max(1, min(limit, 2 * limit // len(self._sources) + 16, MOST_ROWS))
 
     def fetchers(self) -> list[Callable[[], bytes]]:
-        """For each group, what returns its next page; an empty one at the end."""
+        """Returns a function for each group that gives the group's next page, and an empty page at the end."""
         return [partial(self._next_page, source) for source in self._sources]
 
     def _next_page(self, source: _Source) -> bytes:
@@ -90,25 +93,26 @@ class Pages:
             self._take(source, answer)
 
     def _ask(self, sources: list[_Source]) -> list[bytes]:
-        """A source whose group was split since the scan began has its rows in several."""
+        """Requests the next page of each source. A source whose group was split since the scan began has its rows in
+        several groups."""
         owners = self._router.owners()
         shares = [
-            {source.group: source.trees} if owners == self._owners else groups_of(source.trees, owners)
+            {source.group: source.hash_slots} if owners == self._owners else groups_of(source.hash_slots, owners)
             for source in sources
         ]
         answers = iter(
             self._router.read(
                 [
-                    (group, self._request(source, trees))
+                    (group, self._request(source, hash_slots))
                     for source, its in zip(sources, shares, strict=True)
-                    for group, trees in its.items()
+                    for group, hash_slots in its.items()
                 ]
             )
         )
         return [self._merged([next(answers) for _ in its]) for its in shares]
 
     def _merged(self, answers: list[bytes]) -> bytes:
-        """One page, which ends where the first of them does."""
+        """Merges the pages of several groups into one, which ends where the first of them ends."""
         if len(answers) == 1:
             return answers[0]
         pages, is_reverse = [*map(decode_page, answers)], self._is_reverse
@@ -130,7 +134,7 @@ class Pages:
         if rows:
             source.pages.append(rows)
 
-    def _request(self, source: _Source, trees: int) -> bytes:
+    def _request(self, source: _Source, hash_slots: int) -> bytes:
         assert source.edge is not None
         start, stop = (self._start, source.edge) if self._is_reverse else (source.edge, self._stop)
-        return page_request(start, stop, self._is_reverse, trees, self._snapshot, self._rows)
+        return page_request(start, stop, self._is_reverse, hash_slots, self._snapshot, self._rows)

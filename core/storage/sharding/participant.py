@@ -1,11 +1,11 @@
 """A participant: the store of a group, or of the root, as its leader serves coordinators on any node.
 
-It keeps these rows, in its first tree:
+It keeps these rows, in its first hash slot:
 
-    p | transaction              stamp, anchor: the transaction is prepared here, or has staged pieces (stamp 0)
+    p | transaction              stamp, primary: the transaction is prepared here, or has staged pieces (stamp 0)
     p | transaction | number     a piece: its part, as it came
-    x | transaction              its commit timestamp: this group is its anchor, and has committed it
-    m | trees                    its last split (splits.py)
+    x | transaction              its commit timestamp: this group is its primary, and has committed it
+    m | "trees"                  its last split (splits.py)
 """
 
 from __future__ import annotations
@@ -16,18 +16,18 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from phantomdb.core._ext.spread.batches import decode, encode, encode_range, spans
-from phantomdb.core._ext.spread.leading import Checks, Holding, LeadingEngine
-from phantomdb.core._ext.spread.placer import SmallCommit
+from phantomdb.core._ext.sharding.batches import decode, encode, encode_range, spans
+from phantomdb.core._ext.sharding.leading import Checks, Holding, LeadingEngine
+from phantomdb.core._ext.sharding.placer import SmallCommit
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
 from phantomdb.core.storage.sharding import rules, splits
 from phantomdb.core.storage.sharding.changes import UNMOVED_ROWS, Changes
-from phantomdb.core.storage.sharding.held_claims import HeldClaims
+from phantomdb.core.storage.sharding.held_intents import HeldIntents
 from phantomdb.core.storage.sharding.messages import (
     BY_RANGES,
-    HAS_CLAIMS,
+    HAS_INTENTS,
     IS_BLIND,
     LOCKS_READS,
     ONLY_LOCKS,
@@ -41,72 +41,80 @@ from phantomdb.core.storage.sharding.messages import (
     join,
 )
 from phantomdb.core.storage.sharding.router import (
-    ALL_TREES,
+    ALL_HASH_SLOTS,
+    PREFIXES_PER_HASH_SLOT,
     ROOT,
-    SLOTS_PER_TREE,
+    HashSlotsMoved,
     MustWait,
     Return,
     Step,
-    TreesMoved,
     WouldBlock,
 )
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
-Search = Callable[[Engine, int, int, bytes], bytes]  # (engine, trees, snapshot, request) -> answer
+Search = Callable[[Engine, int, int, bytes], bytes]  # (engine, hash slots, snapshot, request) -> answer
 PREPARED: Final = b"p"
 OUTCOMES: Final = b"x"
-LATE_SLOT: Final = 1  # core/_ext/storage/late.pxd
+LATE_HASH_PREFIX: Final = 1  # core/_ext/storage/late.pxd
 PAGE_BYTES = 1 << 20
 FAST_ROWS = 256  # a page of more, or a request of more bytes than the next, needs `may_block`
 FAST_BYTES = 32 << 10
 FAST_REQUESTS = 16
 MANY_BYTES = 2 << 20
-_HEADER = struct.Struct("<Qb")  # of a prepared transaction: stamp, anchor; then the gates that it has closed
-_END_OF_LATE = encode_range(b"\xff", b"", LATE_SLOT)
+_HEADER = struct.Struct("<Qb")  # of a prepared transaction: stamp, primary; then the gates that it has closed
+_END_OF_LATE = encode_range(b"\xff", b"", LATE_HASH_PREFIX)
 
 
 class Prepared:
-    """A transaction that waits here for its anchor's decision. `stamp` is 0 while its pieces are still coming."""
+    """A transaction that waits here for its primary's decision. `stamp` is 0 while its pieces are still coming."""
 
-    __slots__ = ("anchor", "holding", "is_busy", "pieces", "stamp")
+    __slots__ = ("holding", "is_busy", "pieces", "primary", "stamp")
 
-    def __init__(self, anchor: int, holding: Holding, stamp: int = 0) -> None:
-        self.anchor, self.holding, self.stamp = anchor, holding, stamp
-        self.pieces: list[int] = []  # the numbers of those that are not finished
+    def __init__(self, primary: int, holding: Holding, stamp: int = 0) -> None:
+        self.primary, self.holding, self.stamp = primary, holding, stamp
+        self.pieces: list[int] = []  # the numbers of those that are not resolved
         self.is_busy = False
 
 
 class Participant:
-    """A store in one term as leader; after the term all calls raise NotLeader. Any thread may call any method.
+    """A store in one term as leader. After the term all calls raise NotLeader. Thread-safe.
 
-    Make it when the term's first entry is committed, before anything else is written. `tick`: for a group, one that was
-    drawn after the election; for the root, the bound of earlier ticks. It reads the prepared rows, so it may block.
-    `search` answers the searches of indexes, of which the storage knows nothing.
+    Create it when the term's first entry is committed, before anything else is written. That reads the prepared rows,
+    so it may block. For a group, `grant_ts` is the timestamp of a grant that was taken after the election; for the
+    root, it is the bound of earlier grants. `search` answers the searches of indexes, of which the storage knows
+    nothing.
 
-    No call waits for a majority or for another transaction. One that appends an entry returns its stamp: the caller
-    waits until that is committed in this term. Without `may_block` no call waits for the disk, either. A call that
-    raises NotNow has done nothing. The caller sees to the lease."""
+    No call waits for a majority or for another transaction. A call that appends an entry returns the entry's stamp, and
+    the caller waits until that is committed in this term. Without `may_block` no call waits for the disk, either. A
+    call that raises NotNow has done nothing. The caller checks the lease."""
 
     def __init__(
-        self, store: LocalStore, group: int, tick: int, trees: int = ALL_TREES, search: Search | None = None
+        self,
+        store: LocalStore,
+        group: int,
+        grant_ts: int,
+        hash_slots: int = ALL_HASH_SLOTS,
+        search: Search | None = None,
     ) -> None:
         self._store, self._search = store, search
         self.engine, self.group = store.engine, group
-        self.trees = trees  # a bit for each tree that the group has
+        self.hash_slots = hash_slots  # a bit for each hash slot that the group has
         self.is_draining = False  # transactions that hold nothing here yet have to wait
         self.prepared: dict[bytes, Prepared] = {}  # by transaction
         self._leading = leading = LeadingEngine(store.engine, group)
-        self._slot = -1 if group == ROOT else group * SLOTS_PER_TREE | 1
-        self._holdings: dict[int, HeldClaims] = {}  # by the number of their transaction
+        self._hash_prefix = -1 if group == ROOT else group * PREFIXES_PER_HASH_SLOT | 1
+        self._holdings: dict[int, HeldIntents] = {}  # by the number of their transaction
         self._changes, self._term = Changes(store), store.term
         self._split = None if group == ROOT else splits.last_split(store, group)
-        self.tree_count = min(trees.bit_count(), self._split.trees) if self._split else trees.bit_count()
+        self.hash_slot_count = (
+            min(hash_slots.bit_count(), self._split.hash_slot_count) if self._split else hash_slots.bit_count()
+        )
         if self._split:
-            self._keep(self.tree_count, self._split.is_handing_over)
-        self.adopt, self.reserve_room = leading.adopt, leading.reserve_room
-        leading.adopt(tick)
+            self._keep(self.hash_slot_count, self._split.is_handing_over)
+        self.adopt, self.reserve_range = leading.adopt, leading.reserve_range
+        leading.adopt(grant_ts)
         self._find_prepared()
 
     @property
@@ -114,31 +122,31 @@ class Participant:
         """The stamp of the newest entry, which may lack its majority."""
         return self._leading.last
 
-    def _require_trees(self, trees: int) -> None:
-        if trees & ~self.trees:
-            raise TreesMoved
+    def _require_hash_slots(self, hash_slots: int) -> None:
+        if hash_slots & ~self.hash_slots:
+            raise HashSlotsMoved
 
     def _part(self, data: bytes, may_block: bool) -> Part:
         if len(data) > FAST_BYTES and not may_block:
             raise WouldBlock
         part = decode_part(data)
-        self._require_trees(part.trees)
+        self._require_hash_slots(part.hash_slots)
         return part
 
     # ---------------------------------------------------------------- reading
 
     def read(self, request: bytes, may_block: bool = False) -> bytes:
-        """The answer to a request of Router.read(). It needs no tick: no later stamp is at or below its snapshot.
-        SnapshotTooOld."""
-        kind, trees, snapshot, number, batch = decode_request(request)
-        self._require_trees(trees)
-        answer = self._read(kind, trees, snapshot, number, batch, may_block)
-        if may_block:  # a split may have dropped the trees meanwhile
-            self._require_trees(trees)
+        """Answers a request of Router.read(). It needs no timestamp grant: no later stamp is at or below the request's
+        snapshot. Raises SnapshotTooOld if that snapshot's versions are gone."""
+        kind, hash_slots, snapshot, number, batch = decode_request(request)
+        self._require_hash_slots(hash_slots)
+        answer = self._read(kind, hash_slots, snapshot, number, batch, may_block)
+        if may_block:  # a split may have dropped the hash slots meanwhile
+            self._require_hash_slots(hash_slots)
             self._term.require()
         return answer
 
-    def _read(self, kind: int, trees: int, snapshot: int, number: int, batch: bytes, may_block: bool) -> bytes:
+    def _read(self, kind: int, hash_slots: int, snapshot: int, number: int, batch: bytes, may_block: bool) -> bytes:
         leading = self._leading
         if kind == Read.KEYS:
             if len(batch) > FAST_BYTES and not may_block:
@@ -148,7 +156,7 @@ class Participant:
         if kind == Read.MANY:
             return self._read_many(decode_many(batch), may_block)
         if kind == Read.SEARCH:
-            return self._searched(decode_many(batch), trees, snapshot, may_block)
+            return self._searched(decode_many(batch), hash_slots, snapshot, may_block)
         ((start, _, stop),) = decode(batch)
         if kind == Read.HOLDER:
             return leading.holder(start, number).to_bytes(8, "little")
@@ -163,13 +171,17 @@ class Participant:
         if number > FAST_ROWS and not may_block:
             raise WouldBlock
         leading.close_past(batch, snapshot)
-        return encode_page(*leading.page(start, stop, kind == Read.PAGE_BACKWARDS, snapshot, trees, number, PAGE_BYTES))
+        return encode_page(
+            *leading.page(start, stop, kind == Read.PAGE_BACKWARDS, snapshot, hash_slots, number, PAGE_BYTES)
+        )
 
-    def row(self, key: bytes, slot: int, snapshot: int) -> bytes | None:
-        """read() of one key, for a thread of this node. It may block."""
-        value = self._leading.row(key, slot, snapshot)
-        if not self.trees >> slot // SLOTS_PER_TREE & 1:  # only now: a split may drop the tree meanwhile
-            raise TreesMoved
+    def row(self, key: bytes, hash_prefix: int, snapshot: int) -> bytes | None:
+        """Reads one key as read() does, for a thread of this node. It may block."""
+        value = self._leading.row(key, hash_prefix, snapshot)
+        if (
+            not self.hash_slots >> hash_prefix // PREFIXES_PER_HASH_SLOT & 1
+        ):  # only now: a split may drop the hash slot meanwhile
+            raise HashSlotsMoved
         self._term.require()
         return value
 
@@ -184,20 +196,21 @@ class Participant:
             size += len(answers[-1])
         return join(answers)
 
-    def _searched(self, parts: list[bytes], trees: int, snapshot: int, may_block: bool) -> bytes:
-        """A search reads all trees of the store. So it is declined from a split until the upper half is dropped."""
+    def _searched(self, parts: list[bytes], hash_slots: int, snapshot: int, may_block: bool) -> bytes:
+        """Answers a search, or declines with empty bytes. A search reads all partitions of the store, so it is declined
+        from a split until the upper half is dropped."""
         if not may_block:
             raise WouldBlock
         if len(parts) != 2:
             raise InvalidArgument("malformed request for a search")
-        if self._search is None or trees != self.trees or trees.bit_count() != self.tree_count:
+        if self._search is None or hash_slots != self.hash_slots or hash_slots.bit_count() != self.hash_slot_count:
             return b""
         if self._split is not None:
-            with self._store.mutex:  # under which the tree and the readers' view change together
-                if splits.has_upper_trees(self._store.tree, self.group, self._split):
+            with self._store.mutex:  # under which the LSM tree and the readers' view change together
+                if splits.has_upper_hash_slots(self._store.tree, self.group, self._split):
                     return b""
         self._leading.close_past(parts[0], snapshot)
-        return self._search(self.engine, trees, snapshot, parts[1])
+        return self._search(self.engine, hash_slots, snapshot, parts[1])
 
     def _changes_between(self, batch: bytes, start: bytes, after: int, until: int, may_block: bool) -> bytes:
         self._leading.close_past(batch, until)
@@ -219,22 +232,23 @@ class Participant:
     # ---------------------------------------------------------------- its own rows
 
     def get(self, key: bytes, may_block: bool = False) -> bytes | None:
-        """A row that write() has written, by its internal key, as of the newest entry."""
-        found = decode(self._leading.get(encode([(key, None)], self._slot), 0, may_block))
+        """Returns a row that write() has written, by its internal key, as of the newest entry."""
+        found = decode(self._leading.get(encode([(key, None)], self._hash_prefix), 0, may_block))
         return found[0][1] if found else None
 
     def rows(self, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """The same for all keys of a keyspace. It may block."""
+        """Yields all rows that write() has written to a keyspace, as of the newest entry. It may block."""
         start: bytes | None = prefix
-        trees = 0 if self.group == ROOT else 1 << self.group
+        hash_slots = 0 if self.group == ROOT else 1 << self.group
         while start is not None:
-            rows, last = self._leading.page(start, bytes((prefix[0] + 1,)), False, 0, trees, 256, PAGE_BYTES)
+            rows, last = self._leading.page(start, bytes((prefix[0] + 1,)), False, 0, hash_slots, 256, PAGE_BYTES)
             yield from ((key, value or b"") for key, value, _ in decode(rows))
             start = None if last is None else last + b"\0"
 
     def write(self, pairs: Iterable[tuple[bytes, bytes | None]], above: int = 0, may_block: bool = False) -> int:
-        """Appends rows of the store's own, by internal keys; None deletes. Only so may a group write."""
-        return self._leading.append(encode(pairs, self._slot), above, may_block)
+        """Appends rows of the store's own, by internal keys; a value of None deletes. A group has no other way to write
+        outside a transaction."""
+        return self._leading.append(encode(pairs, self._hash_prefix), above, may_block)
 
     # ---------------------------------------------------------------- splits
 
@@ -243,61 +257,68 @@ class Participant:
         return self._split is not None and self._split.is_handing_over
 
     def split(self, may_block: bool = False) -> int:
-        """Gives up the upper half of the trees. MustWait: something is prepared or claimed. After any other error they
-        may be refused already; repeat it."""
-        split = splits.Split(0, self.tree_count // 2, True)
-        self._keep(split.trees, True, if_unclaimed=True)
-        stamp = self._leading.append(encode([(splits.KEY, split.encode())], self._slot), 0, may_block, is_stamped=True)
-        self._split, self.tree_count = split._replace(stamp=stamp), split.trees
+        """Gives up the upper half of the hash slots. Raises MustWait while a transaction is prepared or has intents.
+        After any other error the upper half may be refused already, so repeat the call."""
+        split = splits.Split(0, self.hash_slot_count // 2, True)
+        self._keep(split.hash_slot_count, True, if_no_intents=True)
+        stamp = self._leading.append(
+            encode([(splits.KEY, split.encode())], self._hash_prefix), 0, may_block, is_stamped=True
+        )
+        self._split, self.hash_slot_count = split._replace(stamp=stamp), split.hash_slot_count
         return stamp
 
     def hand_over(self, may_block: bool = False) -> int:
-        """Ends the split: a majority of the new group has its trees."""
+        """Ends the split, once a majority of the new group has the upper hash slots."""
         assert self._split is not None
         split = self._split._replace(is_handing_over=False)
         stamp = self.write([(splits.KEY, split.encode())], 0, may_block)
         self._split = split
-        self._keep(self.tree_count, False)
+        self._keep(self.hash_slot_count, False)
         return stamp
 
-    def _keep(self, count: int, is_handing_over: bool, if_unclaimed: bool = False) -> None:
-        """The engine stops the calls that have passed _require_trees() already."""
-        trees = (1 << count) - 1 << self.group
-        self._leading.close(ALL_TREES & ~trees, is_handing_over, if_unclaimed and trees != self.trees)
-        self.trees = trees
+    def _keep(self, count: int, is_handing_over: bool, if_no_intents: bool = False) -> None:
+        """Restricts the group to its first `count` hash slots. The engine stops the calls that have passed
+        _require_hash_slots() already."""
+        hash_slots = (1 << count) - 1 << self.group
+        self._leading.close(
+            ALL_HASH_SLOTS & ~hash_slots, is_handing_over, if_no_intents and hash_slots != self.hash_slots
+        )
+        self.hash_slots = hash_slots
 
-    # ---------------------------------------------------------------- claims
+    # ---------------------------------------------------------------- intents
 
-    def settle(self, data: bytes, step: Step, may_block: bool = False) -> int:
-        """Validates a statement's part and claims it; the result is that of TransactionCore.settle(). The claims last
-        until the prepare, or release()."""
+    def validate_and_lock(self, data: bytes, step: Step, may_block: bool = False) -> int:
+        """Validates a statement's part and takes intents for it, which last until the prepare or release(). The result
+        is that of TransactionCore.validate_and_lock()."""
         part = self._part(data, may_block)
-        checks = Checks(part.since, part.reads, part.writes, True, part.holder, part.trees)
+        checks = Checks(part.since, part.reads, part.writes, True, part.holder, part.hash_slots)
         fresh = self._fresh(part)
         if (held := self._holdings.get(part.holder)) is not None:
             held.note(step)
-        return self._leading.settle(checks, _claimed(part) if part.flags & BY_RANGES else checks, fresh)
+        return self._leading.validate_and_lock(checks, _to_lock(part) if part.flags & BY_RANGES else checks, fresh)
 
     def lock(self, data: bytes, may_block: bool = False) -> int:
-        """Takes the locks that are a part's reads, as claims; the result is that of LeadingEngine.lock()."""
+        """Takes the locks that are a part's reads, as intents. The result is that of LeadingEngine.lock()."""
         part = self._part(data, may_block)
         return self._leading.lock(
-            Checks(part.since, part.reads, b"", False, part.holder, part.trees), self._fresh(part)
+            Checks(part.since, part.reads, b"", False, part.holder, part.hash_slots), self._fresh(part)
         )
 
     def _fresh(self, part: Part) -> Holding | None:
-        """What takes the transaction's first claims here. None: it must have some."""
-        if part.flags & HAS_CLAIMS:
+        """Returns the Holding that takes the transaction's first intents here, or None if the transaction must have
+        some already."""
+        if part.flags & HAS_INTENTS:
             return None
         if (held := self._holdings.get(part.holder)) is None:
             if self.is_draining:
                 raise MustWait
-            held = HeldClaims(Holding(self.engine, part.holder, part.flags & LOCKS_READS != 0))
+            held = HeldIntents(Holding(self.engine, part.holder, part.flags & LOCKS_READS != 0))
             self._holdings[part.holder] = held
         return held.holding
 
     def give_back(self, given: Return) -> None:
-        """A transaction that took its first claims in this engine by itself also gives them back by itself."""
+        """Releases some of a transaction's intents. A transaction that took its first intents in this engine without a
+        router also gives them back without one."""
         if (held := self._holdings.pop(given.holder, None)) is not None:
             self._holdings[given.successor] = held
             held.give_back(given)
@@ -307,7 +328,8 @@ class Participant:
             held.holding.end()
 
     def holders(self) -> list[int]:
-        """The transactions that may have claims from settle() or lock(). Release those whose coordinator is gone."""
+        """Returns the transactions that may have intents from validate_and_lock() or lock(). The caller releases those
+        whose coordinator is gone."""
         return list(self._holdings)
 
     # ---------------------------------------------------------------- commit
@@ -320,12 +342,12 @@ class Participant:
         root: tuple[Engine, bytes] | None = None,
         may_block: bool = False,
     ) -> int:
-        """Validates a part and commits it, with a stamp above `above` and its snapshot. RetryableConflict.
-        Its claims last until release(), which is due when the commit is visible: their next holder must see it.
+        """Validates a part and commits it, with a stamp above `above` and its snapshot, or raises RetryableConflict.
+        Its intents last until release(), which is due when the commit is visible: their next holder must see it.
 
-        transaction   it is prepared elsewhere, and this is its anchor: the outcome is written, unless resolve() came
-                      first. If it has staged pieces here, finish() is due here, too
-        root          this node's engine of the root, which must have the newest tick that was adopted here, and the
+        transaction   its name, if it is prepared elsewhere and this is its primary. The outcome is written, unless
+                      check_outcome() came first. If it has staged pieces here, resolve_intents() is due here, too
+        root          this node's engine of the root, which must have the newest grant that was adopted here, and the
                       root's part, which has only reads: they are validated there"""
         part = self._part(data, may_block)
         entry, fence, root_engine, root_checks = part.writes, None, None, None
@@ -335,11 +357,11 @@ class Participant:
         checks = None if part.flags & IS_BLIND and self.group == ROOT else _checks(part)
         if transaction is not None:
             key = OUTCOMES + transaction
-            entry = encode([(key, bytes(8))], self._slot) + entry
-            fenced = encode([(key, None)], self._slot)
+            entry = encode([(key, bytes(8))], self._hash_prefix) + entry
+            fenced = encode([(key, None)], self._hash_prefix)
             if staged is not None:
                 gates = encode([(gate, None) for gate, _, _ in decode(part.writes) if rules.is_gate(gate)])
-                entry += encode([(_prepared_key(transaction), _HEADER.pack(0, self.group) + gates)], self._slot)
+                entry += encode([(_prepared_key(transaction), _HEADER.pack(0, self.group) + gates)], self._hash_prefix)
                 fenced += gates
             fence = Checks(part.since, fenced, b"", False)
         if root is not None and (reads := decode_part(root[1]).reads):
@@ -354,75 +376,79 @@ class Participant:
             root=root_engine,
             root_checks=root_checks,
             holding=None if staged is None else staged.holding,
-            ends_claims=False,
+            ends_intents=False,
         )
 
     def commit_small(self, commit: SmallCommit, root: Engine) -> int:
-        """commit() of a transaction of this node that is prepared nowhere. It does not block, and does not wake
-        consensus: its loop is the caller."""
-        self._require_trees(commit.trees)
+        """Commits a transaction of this node that is prepared nowhere. It does not block, and does not wake the loop of
+        consensus, which is the caller."""
+        self._require_hash_slots(commit.hash_slots)
         return self._leading.append(
             commit.writes, commit.snapshot, False, commit.checks, root=root, root_checks=commit.root_checks, wakes=False
         )
 
-    def resolve(self, transaction: bytes, above: int, may_block: bool = False) -> tuple[int, int]:
-        """At the anchor: (the commit timestamp, or 0; the stamp to wait for before anybody is told). After 0 no commit
-        of the transaction succeeds. `above`: Prepared.stamp of who asks."""
+    def check_outcome(self, transaction: bytes, above: int, may_block: bool = False) -> tuple[int, int]:
+        """Returns a transaction's final outcome, at its primary: the commit timestamp or 0, and the stamp to wait for
+        before anybody is told.
+
+        After the answer 0, no commit of the transaction succeeds. `above` is the Prepared.stamp of the group that
+        asks."""
         key = OUTCOMES + transaction
         while True:
             last = self.last
             if (outcome := self.get(key, may_block)) is not None:
                 return int.from_bytes(outcome, "little"), self.last
-            entry = encode([(key, None)], self._slot)
+            entry = encode([(key, None)], self._hash_prefix)
             try:
                 return 0, self._leading.append(entry, above, may_block, fence=Checks(last, entry, b"", False))
             except RetryableConflict:  # the commit came in between
                 continue
 
     def outcomes(self) -> list[tuple[bytes, int]]:
-        """(transaction, commit timestamp) of those that were decided here. It may block."""
+        """Returns (transaction, commit timestamp) of the transactions that were decided here. It may block."""
         return [(key[1:], int.from_bytes(value, "little")) for key, value in self.rows(OUTCOMES)]
 
     def forget(self, transactions: Iterable[bytes], may_block: bool = False) -> int:
         """Removes outcomes that no group needs any more."""
         return self.write([(OUTCOMES + transaction, None) for transaction in transactions], 0, may_block)
 
-    # ---------------------------------------------------------------- prepare and finish
+    # ---------------------------------------------------------------- prepare and resolve
 
-    def prepare(self, transaction: bytes, anchor: int, data: bytes, may_block: bool = False) -> int:
-        """Validates a part and holds it until finish(). `transaction`: up to 255 bytes that no other has.
-        RetryableConflict."""
-        return self._add_piece(transaction, anchor, data, True, may_block)
+    def prepare(self, transaction: bytes, primary: int, data: bytes, may_block: bool = False) -> int:
+        """Validates a part, and holds its intents until resolve_intents(). `transaction` is a unique name of up to 255
+        bytes. Raises RetryableConflict if the validation fails."""
+        return self._add_piece(transaction, primary, data, True, may_block)
 
-    def stage(self, transaction: bytes, anchor: int, data: bytes, may_block: bool = False) -> int:
-        """The same for a piece of a large transaction, before its prepare or commit. Readers do not wait for it yet."""
-        return self._add_piece(transaction, anchor, data, False, may_block)
+    def stage(self, transaction: bytes, primary: int, data: bytes, may_block: bool = False) -> int:
+        """Validates and holds a piece of a large transaction, before its prepare or commit. Readers do not wait for the
+        piece yet."""
+        return self._add_piece(transaction, primary, data, False, may_block)
 
-    def _add_piece(self, transaction: bytes, anchor: int, data: bytes, prepares: bool, may_block: bool) -> int:
+    def _add_piece(self, transaction: bytes, primary: int, data: bytes, prepares: bool, may_block: bool) -> int:
         part = given = self._part(data, may_block)
         self._leading.require_room(part.writes)
         prepared = self.prepared.get(transaction)
         if prepared is None:
             if self.is_draining and part.holder not in self._holdings:
                 raise MustWait
-            prepared = Prepared(anchor, Holding(self.engine, 0, True, not part.holder or part.flags & ONLY_LOCKS != 0))
+            prepared = Prepared(primary, Holding(self.engine, 0, True, not part.holder or part.flags & ONLY_LOCKS != 0))
         elif prepared.is_busy or prepared.stamp:
             raise MustWait if prepared.is_busy else InvalidArgument("the transaction is prepared already")
         kept = part
         if part.flags & ONLY_LOCKS and prepared.pieces:
             part = kept = _without_locks(part)
         elif part.flags & ONLY_LOCKS:
-            kept = _without_locks(part)._replace(reads=part.reads + self._leading.claimed_reads(part.holder))
-        elif part.flags & HAS_CLAIMS and not prepared.pieces:
-            kept = part._replace(reads=self._leading.claimed_reads(part.holder))
+            kept = _without_locks(part)._replace(reads=part.reads + self._leading.locked_reads(part.holder))
+        elif part.flags & HAS_INTENTS and not prepared.pieces:
+            kept = part._replace(reads=self._leading.locked_reads(part.holder))
         key, number = _prepared_key(transaction), len(prepared.pieces)
         was_changed = kept is not given
         entry = encode(
             [
-                (key, _HEADER.pack(0, anchor)),
+                (key, _HEADER.pack(0, primary)),
                 (key + number.to_bytes(4, "big"), kept.encode() if was_changed else data),
             ],
-            self._slot,
+            self._hash_prefix,
         )
         prepared.is_busy = True
         try:
@@ -433,9 +459,9 @@ class Participant:
                 _checks(part),
                 is_stamped=prepares,
                 holding=prepared.holding,
-                claimed=_claimed(kept),
+                to_lock=_to_lock(kept),
                 prepares=prepares,
-                ends_claims=prepares or part.flags & ONLY_LOCKS != 0,
+                ends_intents=prepares or part.flags & ONLY_LOCKS != 0,
             )
             prepared.pieces.append(number)
             if prepares:
@@ -446,9 +472,11 @@ class Participant:
             prepared.is_busy = False
         return stamp
 
-    def finish(self, transaction: bytes, commit_ts: int, may_block: bool = False) -> int:
-        """Writes the transaction's versions at `commit_ts`, or discards it (0). One call finishes one piece: repeat it
-        while the transaction is in `prepared`. It returns 0 if the transaction is not there."""
+    def resolve_intents(self, transaction: bytes, commit_ts: int, may_block: bool = False) -> int:
+        """Writes a prepared transaction's versions at `commit_ts`, or discards them if that is 0.
+
+        One call resolves one piece, so repeat it while the transaction is in `prepared`. Returns the entry's stamp, or
+        0 if the transaction is not prepared here."""
         prepared = self.prepared.get(transaction)
         if prepared is None:
             return 0
@@ -463,11 +491,11 @@ class Participant:
             if is_last := count == len(prepared.pieces):
                 keys += [key, *(self._gates(key, may_block) if commit_ts and self.group == ROOT else ())]
             stamp = self._leading.append(
-                late + encode([(key, None) for key in keys], self._slot),
+                late + encode([(key, None) for key in keys], self._hash_prefix),
                 commit_ts,
                 may_block,
                 holding=prepared.holding,
-                finishes=is_last,
+                resolves=is_last,
             )
             del prepared.pieces[:count]
             if is_last:
@@ -483,29 +511,33 @@ class Participant:
         if not part.writes:
             return b""
         first_key = spans(part.writes)[0][0] if part.flags & BY_RANGES else b""
-        return encode_range(b"\xff", commit_ts.to_bytes(8, "big") + first_key, LATE_SLOT) + part.writes + _END_OF_LATE
+        return (
+            encode_range(b"\xff", commit_ts.to_bytes(8, "big") + first_key, LATE_HASH_PREFIX)
+            + part.writes
+            + _END_OF_LATE
+        )
 
     def _gates(self, key: bytes, may_block: bool) -> list[bytes]:
         return [gate for gate, _, _ in decode((self.get(key, may_block) or b"")[_HEADER.size :])]
 
     def _find_prepared(self) -> None:
-        stamp = anchor = 0
+        stamp = primary = 0
         for key, value in self.rows(PREPARED):
             transaction, number = key[2 : 2 + key[1]], key[2 + key[1] :]
             if not number:
-                stamp, anchor = _HEADER.unpack_from(value)
+                stamp, primary = _HEADER.unpack_from(value)
                 continue
             part = decode_part(value)
             if (prepared := self.prepared.get(transaction)) is None:
                 prepared = self.prepared[transaction] = Prepared(
-                    anchor, Holding(self.engine, 0, True, not part.holder), stamp
+                    primary, Holding(self.engine, 0, True, not part.holder), stamp
                 )
             prepared.pieces.append(int.from_bytes(number, "big"))
-            self._leading.hold(prepared.holding, _claimed(part), stamp)
+            self._leading.hold(prepared.holding, _to_lock(part), stamp)
 
 
 def prepared_stamps(rows: Iterable[tuple[bytes, bytes]]) -> list[int]:
-    """Prepared.stamp of each transaction in a scan of the keyspace PREPARED."""
+    """Returns the Prepared.stamp of each transaction in a scan of the keyspace PREPARED."""
     return [_HEADER.unpack_from(value)[0] for key, value in rows if len(key) == 1 + key[0]]
 
 
@@ -514,18 +546,19 @@ def _prepared_key(transaction: bytes) -> bytes:
 
 
 def _checks(part: Part) -> Checks:
-    if part.holder and not part.flags & HAS_CLAIMS:  # all that it writes was claimed elsewhere, by another rule
-        return Checks(part.since, part.reads, part.writes, True, 0, part.trees)
+    if part.holder and not part.flags & HAS_INTENTS:  # all that it writes was locked elsewhere, by another rule
+        return Checks(part.since, part.reads, part.writes, True, 0, part.hash_slots)
     validates_writes, only_locks = part.flags & VALIDATES_WRITES != 0, part.flags & ONLY_LOCKS != 0
-    return Checks(part.since, part.reads, part.writes, validates_writes, part.holder, part.trees, only_locks)
+    return Checks(part.since, part.reads, part.writes, validates_writes, part.holder, part.hash_slots, only_locks)
 
 
 def _without_locks(part: Part) -> Part:
-    """The locks of an optimistic transaction go to its first piece. From then on it is like any other."""
-    return part._replace(holder=0, flags=part.flags & ~(ONLY_LOCKS | HAS_CLAIMS))
+    """Returns the part without its explicit locks. Those of an optimistic transaction go to its first piece, and from
+    then on the transaction is like any other."""
+    return part._replace(holder=0, flags=part.flags & ~(ONLY_LOCKS | HAS_INTENTS))
 
 
-def _claimed(part: Part) -> Checks:
+def _to_lock(part: Part) -> Checks:
     writes = part.writes
     if part.flags & BY_RANGES:
         writes = b"".join([encode_range(start, stop) for start, stop in spans(writes)])

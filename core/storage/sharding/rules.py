@@ -1,7 +1,7 @@
 """The rules that say where the keys of a table or index lie. They are rows of the root, so a snapshot has its own.
 
-    h              there are groups; tables that are declared as spread get rules from here on
-    h | id         the rule (core/_ext/spread/placement.pyx); empty: the keys have gone back to the root, or are dropped
+    h              there are groups; tables that are declared as sharded get rules from here on
+    h | id         the rule (core/_ext/sharding/placement.pyx); empty: the keys are back in the root, or dropped
     h | id | g     a gate: a large transaction is decided, but its versions of these keys are not all in the root yet
 
 A transaction reads by the rules of its snapshot, and writes by those that it leaves behind.
@@ -13,23 +13,23 @@ import time
 from collections.abc import Iterable
 from typing import Final
 
-from phantomdb.core._ext.spread.placement import Rule
-from phantomdb.core._ext.spread.state import may_be_ruled, newest_snapshot, rules_state, set_rules
+from phantomdb.core._ext.sharding.placement import Rule
+from phantomdb.core._ext.sharding.state import may_be_ruled, newest_snapshot, rules_state, set_rules
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.storage.sharding.router import ALL_TREES, TREE_COUNT, WouldBlock
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HASH_SLOT_COUNT, WouldBlock
 from phantomdb.core.support.stopping import thread
 
 PREFIX: Final = 0x68  # b"h"
 HAS_GROUPS: Final = b""  # the key of that row
 GATE: Final = b"g"
 TABLES: Final = b"t"  # the keyspace whose keys begin with an id
-PLACED: Final = b"s"  # the keyspace whose keys end with their tree
+PLACED: Final = b"s"  # the keyspace whose keys end with their hash slot
 ID_BYTES: Final = 4
 AREA_BYTES: Final = 5  # keyspace and id
-IN_ROOT: Final = 1 << TREE_COUNT  # beside the bits of trees
+IN_ROOT: Final = 1 << HASH_SLOT_COUNT  # beside the bits of hash slots
 IDS_MAX = 64  # a range over more ids is taken to lie everywhere
 GATE_WAIT_S = 600.0
 GATE_PAUSE_S = 0.01
@@ -45,7 +45,7 @@ def find_rules(engine: Engine, *, forgets_others: bool = False) -> None:
 
 
 def gate_key(area: bytes) -> bytes:
-    """The internal key of the gate of a table's or index's keys."""
+    """Returns the internal key of the gate for the keys of a table or index."""
     return bytes((PREFIX,)) + area[1:AREA_BYTES] + GATE
 
 
@@ -65,7 +65,8 @@ class Rules:
         self._newest: tuple[int, dict[int, _Found]] = -1, {}  # with the engine's count of changes
 
     def of(self, number: int, snapshot: int) -> Rule | None:
-        """The rule of an id; None: its keys lie in the root, with all their versions up to the snapshot."""
+        """Returns the rule of an id, or None if its keys lie in the root. Waits at a gate, so that the root then has
+        all their versions up to the snapshot."""
         rule, gate = self._find(number, snapshot)
         if gate is not None:
             self._wait_at_gate(number, gate)
@@ -76,7 +77,7 @@ class Rules:
         return self._find(number, self.newest())[0] is not None
 
     def any_sharded(self, numbers: Iterable[int] | None, since: int) -> bool:
-        """Whether one of the ids may have had a rule at any moment from `since` on. None stands for all."""
+        """Returns whether one of the ids may have had a rule at any time from `since` on. None stands for all ids."""
         if numbers is None:
             return True
         # The rules are asked first: one that is removed in between is then found as a change.
@@ -88,8 +89,8 @@ class Rules:
 
     def _find(self, number: int, snapshot: int) -> _Found:
         changed_ts, changes = rules_state(self._engine)
-        seen, known = self._newest
-        if snapshot >= changed_ts and seen == changes and (found := known.get(number)) is not None:
+        seen, cached = self._newest
+        if snapshot >= changed_ts and seen == changes and (found := cached.get(number)) is not None:
             return found
         if not may_be_ruled(self._engine, number):
             return None, None
@@ -99,8 +100,8 @@ class Rules:
         found = Rule(data) if data else None, gate
         if snapshot >= changed_ts:
             if seen != changes:
-                self._newest = changes, (known := {})
-            known[number] = found
+                self._newest = changes, (cached := {})
+            cached[number] = found
             if data is None and gate is None:
                 find_rules(self._engine, forgets_others=True)  # its gate is gone: it may take the short way again
         return found
@@ -122,10 +123,11 @@ class Rules:
             if len(key) == ID_BYTES
         }
 
-    def trees_of(self, start: bytes, stop: bytes, snapshot: int) -> int:
-        """A bit for each tree that may have keys of [start, stop) at the snapshot, and IN_ROOT."""
+    def hash_slots_of(self, start: bytes, stop: bytes, snapshot: int) -> int:
+        """Returns a bit for each hash slot that may have keys of [start, stop) at the snapshot, and IN_ROOT if the root
+        may have some."""
         if start[:1] == PLACED:
-            return ALL_TREES
+            return ALL_HASH_SLOTS
         if start[:1] != TABLES or start >= stop:
             return IN_ROOT
         first = id_of(start)
@@ -133,14 +135,14 @@ class Rules:
         if last <= first:
             if (rule := self.of(first, snapshot)) is None:
                 return IN_ROOT
-            return ALL_TREES if (tree := rule.tree_of_range(start, stop)) < 0 else 1 << tree
+            return ALL_HASH_SLOTS if (hash_slot := rule.hash_slot_of_range(start, stop)) < 0 else 1 << hash_slot
         numbers = (
             list(range(first, last + 1))
             if last - first < IDS_MAX
             else [number for key, _ in self._rows.scan() if key and first <= (number := id_of(TABLES + key)) <= last]
         )
         rules = [self.of(number, snapshot) for number in numbers]
-        return IN_ROOT | (ALL_TREES if any(rules) else 0)
+        return IN_ROOT | (ALL_HASH_SLOTS if any(rules) else 0)
 
     def changed_since(self, timestamp: int, start: bytes, stop: bytes) -> bool:
         """Whether keys of [start, stop) have moved, or had a gate."""
@@ -155,5 +157,5 @@ class Rules:
         )
 
     def newest(self) -> int:
-        """No snapshot on this node is newer."""
+        """Returns a timestamp that no snapshot on this node exceeds."""
         return newest_snapshot(self._engine)

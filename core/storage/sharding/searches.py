@@ -6,11 +6,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.spread.batches import SortedWrites, decode, encode, encode_range
+from phantomdb.core._ext.sharding.batches import SortedWrites, decode, encode, encode_range
 from phantomdb.core.storage.sharding.commits import Division
 from phantomdb.core.storage.sharding.messages import Read, encode_request, join
 from phantomdb.core.storage.sharding.pages import groups_of
-from phantomdb.core.storage.sharding.router import ALL_TREES, again
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, again
 from phantomdb.core.storage.sharding.rules import ID_BYTES, TABLES
 
 if TYPE_CHECKING:
@@ -31,11 +31,11 @@ class ShardedIndex:
     def of(
         cls, engine: Engine, core: TransactionCore | None, snapshot: int, number: int, unsent: bytes | None
     ) -> ShardedIndex | None:
-        """None: the index with this id lies in the root, or the transaction has changed too much of it. `unsent`: the
-        prefix of keys whose writes the groups do not need."""
+        """Returns the index with this id, or None if it lies in the root or the transaction has changed too much of it.
+        `unsent` is the prefix of keys whose writes the groups do not need."""
         routing, snapshot = engine.routing, (snapshot if core is None else core.snapshot_timestamp) & ~1
         start, stop = TABLES + number.to_bytes(ID_BYTES), TABLES + (number + 1).to_bytes(ID_BYTES)
-        if routing is None or routing.fetching.trees_of(start, stop, snapshot) != ALL_TREES:
+        if routing is None or routing.fetching.hash_slots_of(start, stop, snapshot) != ALL_HASH_SLOTS:
             return None
         writes = b""
         if core is not None and core.write_count:
@@ -48,7 +48,7 @@ class ShardedIndex:
         return cls(routing, snapshot, start, stop, writes)
 
     def ask(self, request_for: Callable[[bytes], bytes]) -> list[bytes]:
-        """The answer of each group to request_for(its share of the writes), in one trip."""
+        """Sends request_for(its share of the writes) to each group, in one trip, and returns the answers."""
         self._routing.fetching.before_trip()
         return again(partial(self._ask, request_for))
 
@@ -56,7 +56,7 @@ class ShardedIndex:
         router, snapshot = self._routing.router, self._snapshot
         owners, requests = router.owners(), []
         shares = Division(self._routing.rules, owners, snapshot, {}).writes(self._writes) if self._writes else {}
-        for group, trees in groups_of(ALL_TREES, owners).items():
+        for group, hash_slots in groups_of(ALL_HASH_SLOTS, owners).items():
             request = request_for(shares[group][0] if group in shares else b"")
-            requests.append((group, encode_request(Read.SEARCH, trees, snapshot, 0, join([self._range, request]))))
+            requests.append((group, encode_request(Read.SEARCH, hash_slots, snapshot, 0, join([self._range, request]))))
         return router.read(requests)

@@ -48,7 +48,7 @@ class FastChanges:
         """Commits this transaction for a call, as a call of FastAnswers; `answer`: the items after the call's number.
         None: the transaction is rolled back."""
     def prepare(
-        self, number: object, transaction: TransactionCore, answer: tuple[object, ...], tree: int
+        self, number: object, transaction: TransactionCore, answer: tuple[object, ...], hash_slot: int
     ) -> bytes | None:
-        """For a transaction that the caller commits: writes its receipt to this tree of a group (-1: to the root), and
-        returns the message that answers the call. None: the call needs the general path."""
+        """For a transaction that the caller commits: writes its receipt to this hash slot of a group (-1: to the root),
+        and returns the message that answers the call. None: the call needs the general path."""

@@ -13,12 +13,12 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free
 
 from phantomdb.core._ext.storage.engine cimport Engine, Validation
-from phantomdb.core._ext.storage.hashing cimport key_hash, slot_of_hash
+from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
 from phantomdb.core._ext.storage.keyspace cimport Payload, payload_add, read_key
 from phantomdb.core._ext.storage.platform cimport load_u64
 from phantomdb.core._ext.storage.transactions.read_set cimport (ReadSet, read_set_add_key, read_set_free, read_set_key,
                                                                 read_set_new)
-from phantomdb.core._ext.storage.spread cimport PLACED_PREFIX, Spread, stamp_clock
+from phantomdb.core._ext.storage.sharding cimport PLACED_PREFIX, Sharding, stamp_clock
 from phantomdb.core._ext.storage.status cimport BUSY, CONFLICT, raise_status
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
@@ -74,7 +74,7 @@ cdef class FastChanges:
             raise MemoryError()
         cdef bytes key = bytes((self.receipts,)) + fence_key
         checked(read_set_add_key(self.fence_reads, key, len(key), key_hash(<const char *> key, len(key)),
-                                 slot_of_hash(key_hash(<const char *> fence_key, len(fence_key)))))
+                                 prefix_of_hash(key_hash(<const char *> fence_key, len(fence_key)))))
 
     cdef bint is_fenced_off(self, uint64_t snapshot) except -1:
         cdef object row = read_key(self.engine, self.receipts, self.fence_key, snapshot)
@@ -129,28 +129,28 @@ cdef class FastChanges:
         self.expect(position, number, data)
         return True
 
-    def prepare(self, number, TransactionCore transaction not None, tuple answer not None, int tree):
+    def prepare(self, number, TransactionCore transaction not None, tuple answer not None, int hash_slot):
         cdef bytes data = self.packed(answer)
-        return self.message(number, data) if self.add_receipt(number, transaction, data, tree) else None
+        return self.message(number, data) if self.add_receipt(number, transaction, data, hash_slot) else None
 
-    cdef bint add_receipt(self, object number, TransactionCore transaction, bytes answer, int tree) except -1:
+    cdef bint add_receipt(self, object number, TransactionCore transaction, bytes answer, int hash_slot) except -1:
         """False: the call needs the general path."""
         cdef const char *key
         cdef size_t key_size
         cdef uint64_t hash_value
-        cdef uint32_t slot
+        cdef uint32_t hash_prefix
         if self.identity is None:
             return True
         if (type(number) is not int or number in self.earlier_answers
                 or (self.fence_key is not None and self.is_fenced_off(transaction.snapshot_ts))):
             return False
         if self.fence_key is not None:
-            read_set_key(self.fence_reads, 0, &key, &key_size, &hash_value, &slot)
-            checked(read_set_add_key(transaction.reads, key, key_size, hash_value, slot))
-        if tree < 0:
+            read_set_key(self.fence_reads, 0, &key, &key_size, &hash_value, &hash_prefix)
+            checked(read_set_add_key(transaction.reads, key, key_size, hash_value, hash_prefix))
+        if hash_slot < 0:
             transaction.add_write(self.receipts, self.receipt_key(number), self.receipt(number, answer))
         else:
-            transaction.add_write(PLACED_PREFIX, self.receipt_key(number) + bytes((tree,)),
+            transaction.add_write(PLACED_PREFIX, self.receipt_key(number) + bytes((hash_slot,)),
                                   self.receipt(number, answer))
         return True
 
@@ -182,7 +182,7 @@ cdef class FastChanges:
         try:
             put_list(&out, 3)
             self.codec.put(number, &out, 1)
-            put_int(&out, (stamp_clock(<Spread *> self.engine.spread) >> 18) // 1000)
+            put_int(&out, (stamp_clock(<Sharding *> self.engine.sharding) >> 18) // 1000)
             if len(answer) > ANSWER_BYTES_MAX:
                 answer = b"\xc0"
             checked(buffer_append(&out, PyBytes_AS_STRING(answer), len(answer)))

@@ -11,5 +11,5 @@ comparison.py    finds a node whose data differs, by digests (digest.py), and ha
 status.py        the cluster as one node sees it; metrics.py and operations.py show that over HTTP
 relay.py         forwards HTTP to the leader, and waits for none that has a successor (succession.py)
 request_term.py  ends an HTTP request's statements with the term
-groups/          its part in the groups that hold spread tables
+groups/          its part in the groups that hold sharded tables
 """

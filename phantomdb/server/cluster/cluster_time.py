@@ -1,8 +1,8 @@
 """The cluster's time of day: the median of its nodes' clocks, as one node has read them.
 
 Each clock is kept as an *epoch*, its time of day less this machine's monotonic clock (core/support/clock.py). An epoch
-stays the same while a clock only runs, so readings of different moments can be compared, and setting one clock moves
-the cluster's time at no moment. A node whose own clock is the median uses it, and otherwise the others' time.
+stays the same while a clock only runs, so readings taken at different times can be compared, and setting one clock
+never moves the cluster's time. A node whose own clock is the median uses it, and otherwise the others' time.
 
 Among an even number of clocks the time that the node has used so far casts the deciding vote. After a start that is the
 time that another node uses, or else that of the newest commit.
@@ -39,14 +39,15 @@ class Reading(NamedTuple):
 
 
 def machine_epoch_ns() -> int:
-    """A thread may be suspended between the two clocks, so the quickest of some readings counts."""
+    """Return this machine's epoch. A thread may be suspended between reading the two clocks, so the quickest of three
+    readings counts."""
     readings = [(time.monotonic_ns(), time.time_ns(), time.monotonic_ns()) for _ in range(3)]
     before_ns, time_of_day_ns, _ = min(readings, key=lambda reading: reading[2] - reading[0])
     return time_of_day_ns - before_ns
 
 
 class ClusterTime:
-    """One thread calls settle(). Any thread may call note(), and read the rest."""
+    """One thread calls update(). Any thread may call note(), and read the rest."""
 
     def __init__(self, node: int, machine_epoch: Callable[[], int] = machine_epoch_ns) -> None:
         self._node, self.machine_epoch = node, machine_epoch
@@ -73,19 +74,20 @@ class ClusterTime:
         return None if epoch_ns is None else (time.monotonic_ns() + epoch_ns) / SECOND_NS
 
     def note(self, node: int, machine_s: float, agreed_s: float | None, asked_ns: int) -> None:
-        """A node has just answered with its two times of day. It was asked at `asked_ns`, by the monotonic clock."""
+        """Record a node's answer: its machine's time of day, and the cluster's time as it knows it. The node was asked
+        at `asked_ns`, by the monotonic clock."""
         answered_ns, machine_ns = time.monotonic_ns(), round(machine_s * SECOND_NS)
         agreed_ns = None if agreed_s is None else round(agreed_s * SECOND_NS) - answered_ns
         self._readings[node] = Reading(machine_ns - answered_ns, machine_ns - asked_ns, agreed_ns, answered_ns)
 
     def unread(self, nodes: Iterable[int]) -> list[int]:
-        """Those of the other nodes whose clocks settle() is waiting for."""
+        """Return those of the other nodes whose clocks update() is waiting for."""
         if self.epoch_ns is not None and not self._was_just_set():
             return []
         recent = self._recent()
         return [node for node in nodes if node != self._node and node not in recent]
 
-    def settle(self, members: Members, newest_commit_ns: int, *, is_overdue: bool = False) -> None:
+    def update(self, members: Members, newest_commit_ns: int, *, is_overdue: bool = False) -> None:
         """Bring `epoch_ns` up to date. It stays as it is without the clocks of a majority, unless there is none yet
         and `is_overdue`. `newest_commit_ns`: the time of day of this node's newest commit."""
         if abs((own_ns := self.machine_epoch()) - self._own_ns) > STEP_NS:
@@ -94,17 +96,18 @@ class ClusterTime:
         if self.epoch_ns is None:
             is_new_here = self._node not in members.all  # its log does not name the voters yet
             is_told = any(reading.agreed_ns is not None for reading in recent.values())
-            may_settle = members.has_majority({self._node, *recent}) or (is_new_here and is_told) or is_overdue
+            may_update = members.has_majority({self._node, *recent}) or (is_new_here and is_told) or is_overdue
         else:
-            may_settle = members.has_majority({self._node, *recent}) and not self.unread(members.all)
-        if may_settle:
+            may_update = members.has_majority({self._node, *recent}) and not self.unread(members.all)
+        if may_update:
             self.epoch_ns = self._median([*recent.values()], newest_commit_ns)
 
     def _was_just_set(self) -> bool:
         return self._set_at_ns is not None and time.monotonic_ns() < self._set_at_ns + ASK_AGAIN_NS
 
     def _recent(self) -> dict[int, Reading]:
-        """What has set this clock may have set the others too, as when a machine with several nodes wakes up."""
+        """Return the readings that are recent, and were taken since this machine's clock was last set. What has set
+        this clock may have set the others too, as when a machine with several nodes wakes up."""
         since_ns = max(time.monotonic_ns() - KNOWN_NS, self._set_at_ns or 0)
         return {node: reading for node, reading in self._readings.copy().items() if reading.answered_ns > since_ns}
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NotLeader, PhantomError
-from phantomdb.server.cluster.digest import moment_of, slice_digest
+from phantomdb.server.cluster.digest import slice_digest, sync_point_of
 from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
@@ -82,10 +82,10 @@ class Comparison:
             for replica in self._node.call(_answering)
             if conditions.is_current(replica) and replica not in self._differing()
         }
-        moment = moment_of(self._served.database.store, is_root=True)
-        if not others or moment is None or not moment.timestamp:
+        point = sync_point_of(self._served.database.store, is_root=True)
+        if not others or point is None or not point.timestamp:
             return
-        timestamp, start = moment.timestamp, self._position
+        timestamp, start = point.timestamp, self._position
         began = time.thread_time()
         results = {own: self._digest(timestamp, start, SLICE_BYTES)}
         self.pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
@@ -155,7 +155,8 @@ class Comparison:
     # ---------------------------------------------------------------- every node
 
     def answer(self, timestamp: int, start: bytes, size: int) -> Result:
-        """The leader's question for a slice. Raises NotLeader if this node lags, and SnapshotTooOld."""
+        """Return the digest of a slice that the leader asks for. Raises NotLeader if this node lags, and SnapshotTooOld
+        if the versions are gone."""
         self._position = start
         if not self._node.log.replica.wait(timestamp, WAIT_MS):
             raise NotLeader("this node has not caught up with the cluster yet")
@@ -169,7 +170,8 @@ class Comparison:
             return DAMAGED
 
     def condemn(self) -> None:
-        """This node's data differs. It serves no client until its database was replaced, not even after a restart."""
+        """Mark this node's data as wrong. The node serves no client until its database has been replaced, not even
+        after a restart."""
         log.error(
             "cluster",
             extra={
@@ -185,7 +187,8 @@ class Comparison:
             self._node.log.store.term.end()  # clients that are connected leave, too
 
     def _rebuild(self) -> None:
-        """Each turn asks the leader again, since it may change, or come to need this node's acknowledgements."""
+        """Take the next step towards a copy of the leader's data. Each turn asks the leader again, since the leader may
+        change, or come to need this node's acknowledgements."""
         raft, others, differing = self._node.raft, self._gossip.others(), self._differing()
         leader = raft.leader
         if leader in others and leader not in differing and self._gossip.conditions.is_current(leader):
@@ -203,14 +206,14 @@ class Comparison:
             self._node.call(lambda raft, now: raft.transfer(max(fit, key=self._gossip.conditions.is_current), now))
 
     def replaced(self) -> None:
-        """Another node's tables have replaced this node's."""
+        """Clear the mark of condemn(): another node's tables have replaced this node's."""
         if self._identity.differs:
             self.rebuilds += 1
             self._gossip.set_differs(False)
 
 
 def _answering(raft: Raft, now: float) -> list[int]:
-    """The nodes that take this leader's entries."""
+    """Return the nodes that take this leader's entries."""
     peers = raft.leading.peers if raft.leading else {}
     return [
         replica

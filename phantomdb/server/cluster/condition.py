@@ -71,7 +71,8 @@ class Conditions:
         return replica == self._replica or (replica in self._others and self._others[replica][1].has_lock_table)
 
     def note_differs(self, replica: int) -> None:
-        """A node that has reported its condition differs, until its next report."""
+        """Record that a node's data differs, until its next report. The node must have reported its condition
+        before."""
         heard, condition = self._others[replica]
         self._others[replica] = heard, msgspec.structs.replace(condition, differs=True)
 
@@ -80,7 +81,7 @@ class Conditions:
         return {replica for replica, (_, condition) in list(self._others.items()) if condition.differs}
 
     def faults(self) -> dict[int, Fault]:
-        """By node, this one included."""
+        """Return the fault of each node that has one, this node included."""
         since = time.monotonic() - KNOWN_S
         found = {
             replica: self._fault_of(replica, condition)

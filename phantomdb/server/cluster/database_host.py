@@ -122,7 +122,8 @@ class DatabaseHost(ServedDatabase):
                 raise
 
     def _identity(self, join: str | None) -> Identity | None:
-        """None for a standalone database."""
+        """Return the node's identity, after joining the cluster if the folder is new. Return None for a standalone
+        database."""
         if not Path(self.directory, NODE).exists() and join is None:
             return None  # without importing the cluster's modules
         from phantomdb.cluster import identity
@@ -203,8 +204,8 @@ class DatabaseHost(ServedDatabase):
     # ---------------------------------------------------------------- for clients and other nodes
 
     def hold(self) -> None:
-        """Called when the server first listens at an address that it may have had before. If it needs nobody's vote,
-        its clients wait for a moment, in which a cluster can say that the folder is outdated."""
+        """Make the first clients wait briefly if this server needs nobody's vote, so that a cluster can say that the
+        folder is outdated. Called when the server first listens at an address that it may have had before."""
         if self.member is None or self.member.needs_no_vote:
             self._held_until = time.monotonic() + outdated.HOLD_S
 
@@ -254,7 +255,7 @@ class DatabaseHost(ServedDatabase):
         except (IndexError, TypeError, ValueError):
             return False
 
-    def asked(self, what: str, arguments: list[Any]) -> Any:
+    def asked(self, what: str, arguments: list[Any]) -> object:
         """Answer the request of a node or an administrator. NotLeader means: retry, or ask the leader."""
         if self.member is not None:
             return self.member.asked(what, arguments)

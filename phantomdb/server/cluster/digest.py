@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from phantomdb.core._ext.spread.own_data import own_rows
+from phantomdb.core._ext.sharding.own_data import own_rows
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.storage.sharding.participant import OUTCOMES, PREPARED, prepared_stamps
 from phantomdb.core.storage.sharding.rules import PLACED, TABLES
@@ -24,36 +24,42 @@ OF_ROOT = bytes(range(256)).replace(b"l", b"")
 OF_GROUP = bytes(sorted(b"m" + PREPARED + PLACED + TABLES + OUTCOMES))
 
 
-class Moment(NamedTuple):
-    """A replica that has the entries up to `entry` has all versions up to `timestamp`."""
+class SyncPoint(NamedTuple):
+    """A point at which replicas can be compared: a replica that has the entries up to `entry` has all versions up to
+    `timestamp`."""
 
     entry: int
     timestamp: int
 
 
-def moment_of(store: LocalStore, *, is_root: bool) -> Moment | None:
-    """The newest one: a prepared transaction may yet get versions just above its stamp. None: there is none now, as a
-    large transaction of the root is still being written at a timestamp in the past."""
+def sync_point_of(store: LocalStore, *, is_root: bool) -> SyncPoint | None:
+    """Return the store's newest SyncPoint. It lies at or below all prepared transactions, which may yet get versions
+    just above their stamps.
+
+    Return None while a large transaction of the root is still being written at a timestamp in the past."""
     index = store.engine.visible_timestamp
     with KeySpace(store.engine, PREPARED[0]).snapshot_at(index) as snapshot:
         stamps = prepared_stamps(snapshot.scan())
-    return None if is_root and stamps else Moment(index, min([index, *filter(None, stamps)]))
+    return None if is_root and stamps else SyncPoint(index, min([index, *filter(None, stamps)]))
 
 
 def _rows(
-    store: LocalStore, prefix: int, start: bytes, timestamp: int, trees: range | None
+    store: LocalStore, prefix: int, start: bytes, timestamp: int, hash_slots: range | None
 ) -> Iterable[tuple[bytes, bytes]]:
     if prefix in TABLES + PLACED:  # a plain scan would ask the groups
-        return own_rows(store.engine, prefix, start, timestamp, trees)
+        return own_rows(store.engine, prefix, start, timestamp, hash_slots)
     return KeySpace(store.engine, prefix).snapshot_at(timestamp).scan(start or None)
 
 
-def digest(store: LocalStore, timestamp: int, prefixes: Sequence[int] = OF_ROOT, trees: range | None = None) -> str:
-    """Raises SnapshotTooOld if the versions of that time are gone."""
+def digest(
+    store: LocalStore, timestamp: int, prefixes: Sequence[int] = OF_ROOT, hash_slots: range | None = None
+) -> str:
+    """Return the digest of all the store's own rows at the timestamp. Raises SnapshotTooOld if those versions are
+    gone."""
     hasher = blake2b(digest_size=16)
     with KeySpace(store.engine, 0).snapshot_at(timestamp) as held:
         for prefix in prefixes:
-            for key, value in _rows(store, prefix, b"", held.timestamp, trees):
+            for key, value in _rows(store, prefix, b"", held.timestamp, hash_slots):
                 hasher.update(_SIZES.pack(prefix, len(key), len(value)))
                 hasher.update(key)
                 hasher.update(value)
@@ -66,7 +72,7 @@ def slice_digest(
     start: bytes,
     size: int,
     prefixes: Sequence[int] = OF_ROOT,
-    trees: range | None = None,
+    hash_slots: range | None = None,
 ) -> tuple[bytes, bytes]:
     """The digest of the rows from `start` on, until they have `size` bytes, and where the next slice starts. A position
     is a keyspace's prefix and a key; b"" is both the beginning and the end. Raises SnapshotTooOld."""
@@ -74,7 +80,7 @@ def slice_digest(
     with KeySpace(store.engine, 0).snapshot_at(timestamp) as held:
         for prefix in [prefix for prefix in prefixes if not start or prefix >= start[0]]:
             rows: list[tuple[bytes, bytes]] = []
-            for row in _rows(store, prefix, key, held.timestamp, trees):
+            for row in _rows(store, prefix, key, held.timestamp, hash_slots):
                 rows.append(row)
                 size -= len(row[0]) + len(row[1]) + ROW_BYTES
                 if size <= 0:

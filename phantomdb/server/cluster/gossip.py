@@ -35,8 +35,10 @@ log = logging.getLogger("phantomdb.server")
 
 
 class Gossip:
-    """Owns the changes of `identity`, and calls `learned` after a change of addresses, and `on_news` when a node has
-    another fault, or its clock was awaited. Any thread may call its methods, except that only one calls tick()."""
+    """Exchanges addresses and conditions with the other nodes, and makes all changes of `identity`.
+
+    It calls `learned` after a change of addresses, and `on_news` when a node's fault has changed or an awaited clock
+    has been read. Any thread may call the methods, except that only one calls tick()."""
 
     def __init__(self, served: ServedDatabase, identity: Identity, node: Node, learned: Callable[[], object]) -> None:
         self._served, self._identity, self._node, self._learned = served, identity, node, learned
@@ -56,7 +58,7 @@ class Gossip:
         self._was_member = False  # for another node, since this process began
 
     def close(self) -> None:
-        """Exchanges that still wait have no effect any more."""
+        """Stop: exchanges that still wait have no effect any more."""
         with self._mutex:
             self._is_closed = True
 
@@ -73,7 +75,7 @@ class Gossip:
         """Whether a member runs version 0.2.0 or an earlier one, or has not been heard since this node's start."""
         return not all(map(self.conditions.has_lock_table, self._node.raft.members.all))
 
-    def ask(self, address: str, what: str, *arguments: Any) -> Any:
+    def ask(self, address: str, what: str, *arguments: object) -> Any:
         """Ask another node as one of the cluster. All nodes share one key for encrypted connections."""
         if self._identity.keys is not None:
             address = f"phantomdb://{address}?server={public_of(secret_of(self._served.secrets / SECRET_FILE))}"
@@ -146,14 +148,16 @@ class Gossip:
             pass
 
     def answer(self, replica: int, locations: bytes, condition: bytes) -> tuple[int, bytes, bytes]:
-        """The other side of an exchange. Raises NodeRemoved."""
+        """Answer another node's exchange with this node's number, addresses and condition. Raises NodeRemoved if the
+        asking node was removed."""
         if self._node.raft.has_removed(replica):
             raise NodeRemoved
         self._hear(replica, locations, condition)
         return self._own()
 
     def _own(self) -> tuple[int, bytes, bytes]:
-        """Removed nodes are left out: a server at such an address owes the cluster nothing."""
+        """Return this node's side of an exchange. Removed nodes are left out: a server at such an address owes the
+        cluster nothing."""
         identity, raft = self._identity, self._node.raft
         locations = [
             location

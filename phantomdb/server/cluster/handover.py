@@ -138,7 +138,7 @@ class Handover:
 
         async def ask() -> set[tuple[int, Open]]:
             requests = self._transactions.agent.requests
-            answers = {node: requests.ask(node, PAUSE, pause_s) for node in {requests.node, *requests.there}}
+            answers = {node: requests.ask(node, PAUSE, pause_s) for node in {requests.node, *requests.connected}}
             found: set[tuple[int, Open]] = set()
             for node, answer in answers.items():
                 try:

@@ -21,7 +21,7 @@ from phantomdb.cluster.faults import OF_DISKS, REASONS
 from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.transactions.draining import LONGEST_DRAIN_S, PATIENCE_S
-from phantomdb.core._ext.spread.state import set_epoch
+from phantomdb.core._ext.sharding.state import set_epoch
 from phantomdb.core.errors import CorruptionError, DiskFull, PhantomError
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.support import clock
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.cluster.groups.manager import GroupManager
     from phantomdb.cluster.identity import Identity
     from phantomdb.cluster.replica import LocalReplica
-    from phantomdb.cluster.transactions.draining import Draining
+    from phantomdb.cluster.transactions.draining import Drainer
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.server.cluster.gossip import Gossip
     from phantomdb.server.cluster.handover import Handover
@@ -49,7 +49,7 @@ log = logging.getLogger("phantomdb.server")
 
 
 def free_bytes(directory: str) -> int:
-    """A disk that has no room for further files counts as full."""
+    """Return the free space of the directory's disk. A disk that has no room for further files counts as full."""
     disk = os.statvfs(directory)
     has_files = disk.f_favail >= RESERVE_FILES or not disk.f_files  # some file systems do not count them
     return disk.f_bavail * disk.f_frsize if has_files else 0
@@ -60,10 +60,11 @@ def is_writable(directory: str) -> bool:
 
 
 class Health:
-    """One thread runs watch(), and another lead_or_leave(). Any thread may use the rest."""
+    """Finds this node's fault, and acts on it. One thread runs watch(), and another lead_or_leave(). Any thread may use
+    the rest."""
 
     def __init__(
-        self, identity: Identity, groups: GroupManager, gossip: Gossip, draining: Draining, handover: Handover
+        self, identity: Identity, groups: GroupManager, gossip: Gossip, draining: Drainer, handover: Handover
     ) -> None:
         self._identity, self._groups, self._node, self._gossip = identity, groups, groups.node, gossip
         self._conditions, self._draining, self._handover = gossip.conditions, draining, handover
@@ -90,7 +91,7 @@ class Health:
     def sends_clients_away(self) -> bool:
         """Whether a load balancer should leave it out. A wrong clock is no reason, since it goes by the cluster's time.
         Nor is a bad disk if no other node is better: reads go on then."""
-        has_better = not self._node.there <= self._node.unfit
+        has_better = not self._node.connected <= self._node.unfit
         return self.fault == "stopping" or (self.fault in OF_DISKS and has_better)
 
     @property
@@ -154,11 +155,12 @@ class Health:
         node = self._node
         self._led_since = min(self._led_since, now) if node.raft.leader else inf
         newest_commit_ns = (node.log.last >> LOGICAL_BITS) * 1_000_000
-        self.time.settle(node.raft.members, newest_commit_ns, is_overdue=now > self._led_since + UNREAD_S)
+        self.time.update(node.raft.members, newest_commit_ns, is_overdue=now > self._led_since + UNREAD_S)
         self.apply_time(node.log.store)
 
     def apply_time(self, root: LocalStore) -> None:
-        """Until the time is known, the engine's clock is in 1970: commits are stamped just after the newest."""
+        """Set the engine's clock and the process's to the cluster's time. Until that is known, the engine's clock is in
+        1970, so commits are stamped just after the newest."""
         epoch_ns = self.time.epoch_ns
         set_epoch(root.engine, epoch_ns or 0)
         if epoch_ns is not None:
@@ -218,7 +220,8 @@ class Health:
     # ---------------------------------------------------------------- the root
 
     def lead_or_leave(self) -> None:
-        """The groups go first: a transaction that waited for one of them would hold up the root's hand-over."""
+        """Hand the root over whenever this node has a fault. Its groups go first: a transaction that waited for one of
+        them would hold up the root's hand-over."""
         while self._root_is_due.wait() and not self._is_ending.is_set():
             self._root_is_due.clear()
             deadline = time.monotonic() + PATIENCE_S

@@ -1,6 +1,6 @@
 """A server's part in its cluster: consensus over its database, clients' access, and membership.
 
-clients         the leader answers while it is sure to lead; another node after it has asked the leader for a tick
+clients         the leader answers while it is sure to lead; another node after it has asked the leader for a timestamp
 joining         invite --> join: the node copies the data --> the leader lets it vote when that helps
 """
 
@@ -23,8 +23,8 @@ from phantomdb.cluster.groups.folders import Folders
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.identity import Identity, packed
 from phantomdb.cluster.leader import ChangeRefused
-from phantomdb.cluster.locks.granting import Granting
-from phantomdb.cluster.locks.remote import Following
+from phantomdb.cluster.locks.granting import LockServer
+from phantomdb.cluster.locks.remote import LockClient
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
@@ -48,7 +48,7 @@ from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import shown
 from phantomdb.server.cluster import membership, status
 from phantomdb.server.cluster.comparison import Comparison
-from phantomdb.server.cluster.digest import digest, moment_of
+from phantomdb.server.cluster.digest import digest, sync_point_of
 from phantomdb.server.cluster.gossip import Gossip
 from phantomdb.server.cluster.groups import moves
 from phantomdb.server.cluster.groups import status as groups_status
@@ -110,12 +110,12 @@ class Member:
         self.router = ClusterRouter(self.transactions, self.groups, self.gossip.has_older_nodes)
         self.router.attach(served.database.store)
         served.database.store.allowed_format = self._allowed_format
-        self._following = Following(self.transactions, self.node.root)
+        self._following = LockClient(self.transactions, self.node.root)
         self.leadership_changes = 0  # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
         ClusterActivity(
-            self.transactions, Granting(self.transactions, self._note_lost_follower), lambda: served.database.queries
+            self.transactions, LockServer(self.transactions, self._note_lost_follower), lambda: served.database.queries
         )
         self.comparison = Comparison(served, identity, self.node, self.gossip)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
@@ -243,7 +243,8 @@ class Member:
             time.sleep(PAUSE_S)
 
     def _require_time(self, deadline: float) -> None:
-        """A node that has just started must not take its machine's word for the time."""
+        """Wait until the cluster's time is known: a node that has just started must not trust its machine's clock.
+        Raises NotLeader at the deadline."""
         while self.health.time.epoch_ns is None:
             if not self.expects_leader:
                 raise self.elsewhere()
@@ -332,7 +333,7 @@ class Member:
 
     @property
     def leads(self) -> bool:
-        """As far as this node knows; require() makes sure."""
+        """Whether this node leads, as far as it knows; require() makes sure."""
         return self.node.raft.leader == self.replica
 
     @property
@@ -440,8 +441,8 @@ class Member:
         shard_tables(self._served.database.queries.tables, note)
 
     def _resume_upkeep(self) -> None:
-        """A new leader takes over what the last one has left: builds of indexes, temporary tables, expired rows. It
-        also removes the expired rows of tables that followers define, and ends the builds of one that is lost."""
+        """Take over what the last leader has left: builds of indexes, temporary tables, expired rows. Also remove the
+        expired rows of tables that followers define, and end the builds of a follower that is lost."""
         database = self._served.database
         term = database.store.term
         if not term.leads or database.timestamp < term.first_ts or self.health.time.epoch_ns is None:
@@ -476,22 +477,22 @@ class Member:
 
     # ---------------------------------------------------------------- questions
 
-    def is_node(self, what: str, arguments: tuple[Any, ...]) -> bool:
+    def is_node(self, what: str, arguments: tuple[object, ...]) -> bool:
         return what in OF_NODES and bool(arguments) and self.identity.accepts(arguments[0])
 
-    def asked(self, what: str, arguments: list[Any]) -> Any:
-        questions: dict[str, Callable[..., Any]] = {
+    def asked(self, what: str, arguments: list[Any]) -> object:
+        questions: dict[str, Callable[..., object]] = {
             "invite": self._invite,
             "join": self._join,
             "status": self._status,
             "remove": self._take_out,
             "transfer": self._hand_over,
             "finalize": self._finalize,
-            "moment": self._moment,
+            "moment": self._timestamp,
             "digest": self._digest,
             "renew": self._renew_keys,
             "spread": self._shard,
-            "group_moments": self.group_comparison.moments,
+            "group_moments": self.group_comparison.sync_points,
             "group_digests": self.group_comparison.digests,
             "restore": self._restore,
             "restored": lambda: (self._restoring.done, self._restoring.total),
@@ -528,7 +529,7 @@ class Member:
         self.require()
         self._options.change(named)
 
-    def _invite(self) -> dict[str, Any]:
+    def _invite(self) -> dict[str, object]:
         self._lead()
         files = [file for name in (SECRET_FILE, FILE_NAME) if (file := self._served.secrets / name).exists()]
         return {
@@ -639,24 +640,24 @@ class Member:
         self.require()
         self._restoring.restore(self._served.database, path)
 
-    def _moment(self) -> int:
+    def _timestamp(self) -> int:
         """The current timestamp, at which all nodes then compute _digest()."""
         self._lead()
         self.require()
-        if (moment := moment_of(self._served.database.store, is_root=True)) is None:
+        if (point := sync_point_of(self._served.database.store, is_root=True)) is None:
             raise NotLeader("a large transaction is being written; try again")
-        return moment.timestamp
+        return point.timestamp
 
     def _digest(self, timestamp: int) -> str:
         """The digest of this node's data as of the timestamp."""
         self.require(reads_anywhere=True)
         return digest(self._served.database.store, timestamp)
 
-    def _status(self) -> dict[str, Any]:
-        """As the leader sees it; without one, as this node does."""
+    def _status(self) -> dict[str, object]:
+        """Return the cluster's status as the leader sees it; without a leader, as this node does."""
         if self.node.raft.leader not in (0, self.replica):
             raise self.elsewhere()
-        answer: dict[str, Any] = msgspec.to_builtins(self.seen())
+        answer: dict[str, object] = msgspec.to_builtins(self.seen())
         return answer
 
     def seen(self) -> status.Status:

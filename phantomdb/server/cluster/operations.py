@@ -25,7 +25,7 @@ class NewLeader(msgspec.Struct):
     leader: int
 
 
-async def _ask(call: Call[Any], least: Role, what: str, *arguments: Any) -> Any:
+async def _ask(call: Call[None] | Call[TransferRequest], least: Role, what: str, *arguments: object) -> Any:
     """Raises InsufficientPrivilege, NotLeader or InvalidArgument."""
     caller, host = call.service.caller(call.request), call.service.host
     require(caller.role, least, "ask nodes")

@@ -2,7 +2,7 @@
 
     client --> any node --> console, /health, /metrics ...: answered here
                         '-> reads with the header Phantom-Read: nearest, too
-                        '-> statements outside transactions, too, once tables are spread
+                        '-> statements outside transactions, too, once tables are sharded
                         '-> the next page of a result --> the node that has it
                         '-> all else, when another node leads --> the leader, with the same headers, key and body
 
@@ -319,7 +319,7 @@ class Relay:
             )
             connection.setblocking(False)
             # The host is the one that the client has named: the leader compares it with the page's origin.
-            there = await connect(
+            upstream = await connect(
                 f"{'wss' if is_sealed else 'ws'}://{headers.get(b'host', b'localhost').decode('latin-1')}{target}",
                 sock=connection,
                 subprotocols=scope["subprotocols"] or None,
@@ -336,17 +336,17 @@ class Relay:
             )
         except (OSError, TimeoutError, WebSocketException):
             return
-        async with there:
+        async with upstream:
             attempt.is_answered = True
-            await send({"type": "websocket.accept", "subprotocol": there.subprotocol})
+            await send({"type": "websocket.accept", "subprotocol": upstream.subprotocol})
 
             async def forth() -> None:
                 while (message := await receive())["type"] == "websocket.receive":
                     text = message.get("text")
-                    await there.send(message["bytes"] if text is None else text)
+                    await upstream.send(message["bytes"] if text is None else text)
 
             async def back() -> None:
-                async for message in there:
+                async for message in upstream:
                     await send({"type": "websocket.send", "text" if isinstance(message, str) else "bytes": message})
 
             ways = [asyncio.ensure_future(way()) for way in (forth, back)]
@@ -356,12 +356,12 @@ class Relay:
                 for way in ways:
                     way.cancel()
                 await asyncio.gather(*ways, return_exceptions=True)
-        code, attempt.is_whole = there.protocol.close_code or SERVICE_RESTART, True
+        code, attempt.is_whole = upstream.protocol.close_code or SERVICE_RESTART, True
         with suppress(RuntimeError):  # the client has already left
             await send(
                 {
                     "type": "websocket.close",
-                    "reason": there.protocol.close_reason or "",
+                    "reason": upstream.protocol.close_reason or "",
                     "code": SERVICE_RESTART if code in (1005, 1006, 1015) else code,
                 }
             )

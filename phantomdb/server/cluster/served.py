@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError
@@ -91,7 +91,7 @@ class ServedDatabase:
 
     # ---------------------------------------------------------------- for other threads
 
-    def move(self, work: Callable[[], Any]) -> None:
+    def move(self, work: Callable[[], object]) -> None:
         """Stop serving, and call `work` once the database is no longer in use."""
         with self._changed:
             self._is_moving = True
@@ -116,7 +116,7 @@ class ServedDatabase:
         self._open_as_node()
 
     def fail(self, error: BaseException) -> None:
-        """The node cannot go on; the server ends, and says why."""
+        """End the server with this error, because the node cannot go on."""
         with self._changed:
             self.failure = self.failure or error
             if self._failed is not None:

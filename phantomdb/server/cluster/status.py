@@ -64,7 +64,7 @@ def seen(
     raft: Raft,
     now: float,
 ) -> Status:
-    """For Node.call(). `problems`: those that consensus does not know of."""
+    """Return the cluster's status; for Node.call(). `problems` are those that consensus does not know of."""
     members, leading = raft.members, raft.leading
     nodes = [_node(replica, identity, requests, raft, now) for replica in members.all]
     for node in nodes:
@@ -84,7 +84,7 @@ def _node(replica: int, identity: Identity, requests: Requests, raft: Raft, now:
     if location is not None:
         node.address, node.http, node.format = location.client, location.http, location.format
         node.zone = location.zone or None
-    if replica not in requests.there and replica in requests.lost_at:
+    if replica not in requests.connected and replica in requests.lost_at:
         node.silent_s = round(now - requests.lost_at[replica], 1)
     if replica == raft.replica:
         node.is_alive, node.silent_s = True, 0.0
@@ -100,5 +100,5 @@ def _node(replica: int, identity: Identity, requests: Requests, raft: Raft, now:
         if node.is_alive:
             node.problem = "went_back" if peer.is_recovering else None if peer.streaming else "catching_up"
     else:
-        node.is_alive = replica in requests.there
+        node.is_alive = replica in requests.connected
     return node

@@ -15,7 +15,8 @@ LOOK_S = 0.05
 
 
 class Succession:
-    """For what waits for another node. One task watches consensus for all waiters of an event loop."""
+    """Time limits for requests that wait for another node. One task watches consensus for all waiters of an event
+    loop."""
 
     def __init__(self) -> None:
         self._limits: dict[asyncio.Timeout, tuple[int, float]] = {}  # (term, grace)
@@ -55,8 +56,8 @@ class Succession:
 
 @asynccontextmanager
 async def within(term: Term, is_endless: Callable[[], object]) -> AsyncIterator[None]:
-    """For what this node answers itself. Once the term is over, raises TimeoutError in the block as soon as
-    `is_endless()` is true; other requests end by themselves."""
+    """Limits a request that this node answers itself. Once the term is over, raises TimeoutError in the block as soon
+    as `is_endless()` is true; other requests end by themselves."""
     loop, is_left = asyncio.get_running_loop(), False
 
     def check() -> None:

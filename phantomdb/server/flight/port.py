@@ -318,7 +318,7 @@ def _nodes(host: DatabaseHost | None) -> list[str]:
     """Where the nodes of the cluster speak Flight SQL, this one first; nothing if there is no other."""
     if host is None or (member := host.member) is None:
         return []
-    there = {*member.node.there, member.replica} & {*member.node.raft.members.all}
+    there = {*member.node.connected, member.replica} & {*member.node.raft.members.all}
     found = sorted(
         (location.replica != member.replica, location.flight)
         for location in list(member.identity.locations.values())

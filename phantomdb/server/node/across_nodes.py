@@ -20,7 +20,7 @@ from phantomdb.core.support.events import Waker
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.tasks import Future
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.storage.sharding.router import Work
+    from phantomdb.core.storage.sharding.router import WorkByGroup
     from phantomdb.server.cluster.member import Member
 
 Resume = Callable[[bool], object]  # called with whether there is a tick
@@ -35,7 +35,7 @@ class AcrossNodes:
         self.woken = self._waker.read_fd
         self._closing = threading.Lock()  # the node's loop outlives this one
         self._arrived: list[Resume] = []  # in this round of the loop, as the next
-        self._commits: list[tuple[Work, bool, Callable[[Future[int]], None]]] = []  # for a coordinator
+        self._commits: list[tuple[WorkByGroup, bool, Callable[[Future[int]], None]]] = []  # for a coordinator
         self._local_commits = LocalCommits(member.transactions.agent, member.transactions.submit)
         self._ticked: deque[tuple[list[Resume], bool]] = deque()
 
@@ -48,8 +48,8 @@ class AcrossNodes:
         self._local_commits.hand_over()
         if self._commits:
             commits, self._commits = self._commits, []
-            for work, needs_tick, done in commits:
-                transactions.submit(self._member.router.committing(work, needs_tick), done)
+            for work, needs_grant, done in commits:
+                transactions.submit(self._member.router.committing(work, needs_grant), done)
         if self._arrived:
             arrived, self._arrived = self._arrived, []
             transactions.submit(transactions.catching_up(), partial(self._note_tick, arrived))
@@ -67,18 +67,18 @@ class AcrossNodes:
             for resume in arrived:
                 resume(has_tick)
 
-    def commit(self, core: TransactionCore, done: Done, needs_tick: bool) -> bool:
+    def commit(self, core: TransactionCore, done: Done, needs_grant: bool) -> bool:
         """Begins to commit, and ends the transaction. The node's loop then calls `done`. After any error but
-        CommitUnknown nothing was committed. `needs_tick`: it has run without one. False: it is too large for this
+        CommitUnknown nothing was committed. `needs_grant`: it has run without one. False: it is too large for this
         way."""
         routing = core.engine.routing
         assert routing is not None
-        if (small := routing.small_commit(core)) and self._local_commits.add(small, done, needs_tick):
+        if (small := routing.small_commit(core)) and self._local_commits.add(small, done, needs_grant):
             core.rollback()
             return True
         work = routing.work_of(core)
         if work.pieces is None:
-            self._commits.append((work, needs_tick, partial(_end, core, done)))
+            self._commits.append((work, needs_grant, partial(_end, core, done)))
         return work.pieces is None
 
     def close(self) -> None:

@@ -158,15 +158,15 @@ class FastCalls:
                 transaction.rollback()
         return is_begun or None
 
-    def _begin_routed(self, call: Message, transaction: TransactionCore, answer: Wire, needs_tick: bool) -> bool:
+    def _begin_routed(self, call: Message, transaction: TransactionCore, answer: Wire, needs_grant: bool) -> bool:
         term = self._placement.bound_term
         if self._across_nodes is None or (term is not None and term.is_over):
             return False
-        if needs_tick:  # a change of any right or definition must stop it
+        if needs_grant:  # a change of any right or definition must stop it
             fence(transaction, _CATALOG_VERSION)
-        message = self._changes.prepare(call[0], transaction, answer, transaction.written_tree())
+        message = self._changes.prepare(call[0], transaction, answer, transaction.written_hash_slot())
         if message is None or not self._across_nodes.commit(
-            transaction, partial(self._end_routed, call, message), needs_tick
+            transaction, partial(self._end_routed, call, message), needs_grant
         ):
             return False
         self._answers.is_ready, self._answers.is_busy = False, True

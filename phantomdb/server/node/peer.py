@@ -117,7 +117,7 @@ class Peer(Sender):
                 continue
             if len(body) > self.message_bytes_max:
                 self._called(unreadable.call_for(body, unreadable.too_large(len(body), self.message_bytes_max)), 0)
-            elif not ((self._handshake is not None and self._is_answered(body)) or self._awaits_tick(body)):
+            elif not ((self._handshake is not None and self._is_answered(body)) or self._awaits_grant(body)):
                 self._called(_call_of(body), len(body))
 
     def _has_skipped(self) -> bool:
@@ -144,7 +144,7 @@ class Peer(Sender):
             self._send_sealed(answer)
         return answer is not None
 
-    def _awaits_tick(self, body: bytes) -> bool:
+    def _awaits_grant(self, body: bytes) -> bool:
         """At a follower, lets a call wait for the next tick instead of taking a thread; returns whether it does."""
         across, fast = self._server.across_nodes, self.fast
         if across is None or fast.is_inside or fast.state or not self.calls.placement.needs_only_tick():

@@ -176,7 +176,7 @@ class Receipts:
             if getattr(transaction, "is_pessimistic", False):  # a claim on a key that was read only forbids deleting it
                 root.cover(self._fence_key, self._fence_key + b"\0", True)
         key, row = self._key(self._number), _row(self._number, int(clock.unix_s()), answer)
-        if (hash_slot := core.written_tree()) < 0:
+        if (hash_slot := core.written_hash_slot()) < 0:
             root.put(key, row)
         else:
             TransactionKeySpace(core, SHARDED_PREFIX).put(key + bytes((hash_slot,)), row)

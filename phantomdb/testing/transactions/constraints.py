@@ -12,30 +12,30 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from random import Random
 
-from phantomdb.cluster.transactions.tasks import Work
+from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.history import History, Key, Table
 from phantomdb.testing.transactions.sessions import Session
 
-Statement = Callable[[Session, int], Work[set[Key]]]  # returns its writes
+Statement = Callable[[Session, int], Coro[set[Key]]]  # returns its writes
 NUMBERS = 2  # of parents, names and rooms: few, so that statements meet
 ATTEMPTS = 20  # of a statement at "read committed"
 RETRY_S = 0.01  # in place of a wait for the transaction that is in its way
 
 
 class Constraints:
-    """`trees`: where rows may lie; ROOT is one of them."""
+    """`hash_slots`: where rows may lie; ROOT is one of them."""
 
-    def __init__(self, random: Random, trees: Sequence[int]) -> None:
-        self._random, self._trees = random, trees
-        self._parents = [Key(random.choice(trees), number, Table.PARENTS) for number in range(NUMBERS)]
-        self._names = [Key(random.choice(trees), number, Table.NAMES) for number in range(NUMBERS)]
+    def __init__(self, random: Random, hash_slots: Sequence[int]) -> None:
+        self._random, self._hash_slots = random, hash_slots
+        self._parents = [Key(random.choice(hash_slots), number, Table.PARENTS) for number in range(NUMBERS)]
+        self._names = [Key(random.choice(hash_slots), number, Table.NAMES) for number in range(NUMBERS)]
 
     def _keys(self, table: Table, number: int) -> list[Key]:
-        return [Key(tree, number, table) for tree in self._trees]
+        return [Key(hash_slot, number, table) for hash_slot in self._hash_slots]
 
     def _any_key(self, table: Table, number: int) -> Key:
-        return Key(self._random.choice(self._trees), number, table)
+        return Key(self._random.choice(self._hash_slots), number, table)
 
     # ---- statements ------------------------------------------------------------------------------
 
@@ -50,7 +50,7 @@ class Constraints:
         for number in random.sample(range(NUMBERS), random.choice([1, 1, 2])):
             statement = random.choice(statements)
             if session.is_pessimistic:
-                await _settled(session, statement, number)
+                await _run_until_locked(session, statement, number)
             else:
                 writes |= await statement(session, number)
             await tasks.sleep(random.choice([0, 0, 0.01, 0.05]))
@@ -99,10 +99,10 @@ class Constraints:
                     raise Violation(f"exclusion: at {ts}, {booked} have the same room")
 
 
-async def _settled(session: Session, statement: Statement, number: int) -> None:
-    """Runs a statement at "read committed" until it has its claims; one that never gets them has no effect."""
+async def _run_until_locked(session: Session, statement: Statement, number: int) -> None:
+    """Runs a statement at "read committed" until it has its intents; one that never gets them has no effect."""
     for _ in range(ATTEMPTS):
         await session.begin()
-        if await session.settle(await statement(session, number)):
+        if await session.validate_and_lock(await statement(session, number)):
             return
         await session.node.agent.tasks.sleep(RETRY_S)

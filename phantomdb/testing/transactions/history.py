@@ -18,7 +18,7 @@ from typing import Literal, NamedTuple
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core._ext.spread.batches import decode
+from phantomdb.core._ext.sharding.batches import decode
 from phantomdb.core.errors import PhantomError
 from phantomdb.testing.invariants import Violation
 
@@ -47,7 +47,7 @@ def prefix_of(group: int, table: Table, number: int) -> bytes:
 
 
 class Key(NamedTuple):
-    group: int  # its tree, and so its group unless that has yet to be split off
+    group: int  # its hash slot, and so its group unless that has yet to be split off
     number: int
     table: Table = Table.REGISTERS
 

@@ -1,4 +1,4 @@
-"""A simulated node: its replicas, and the Agent of the protocol, for which it is the Host."""
+"""A simulated node: its replicas, and the Agent of the protocol, for which it is the AgentHost."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from itertools import pairwise
 from typing import Protocol, TypeVar
 
 from phantomdb.cluster import messages
-from phantomdb.cluster.frames import TREES
+from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.agent import Agent
 from phantomdb.cluster.transactions.host import Replica
 from phantomdb.cluster.transactions.tasks import Future
-from phantomdb.core._ext.spread.leading import LeadingEngine
+from phantomdb.core._ext.sharding.leading import LeadingEngine
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.router import NotNow
 from phantomdb.core.storage.timestamps import COUNTER_BITS, LOGICAL_BITS
@@ -53,15 +53,17 @@ class SimulatedNode(Process):
             for group, nodes in cluster.places.items()
             if number in nodes
         }
-        self.known = [group for group in cluster.places if group != ROOT]  # its map, which a split outdates
-        self.first_trees = {group: following - group for group, following in pairwise([*sorted(self.known), TREES])}
+        self.mapped_groups = [group for group in cluster.places if group != ROOT]  # its map, which a split outdates
+        self.first_hash_slots = {
+            group: following - group for group, following in pairwise([*sorted(self.mapped_groups), HASH_SLOT_COUNT])
+        }
 
     def start(self) -> None:
         self._begin_life()
         for replica in self.replicas.values():
             replica.start(self.cluster.settings)
         self.agent = Agent(self, self.world.random.getrandbits(56))
-        self.replicas[ROOT].log.before_leading = self.agent.clock.before_leading
+        self.replicas[ROOT].log.before_leading = self.agent.oracle.before_leading
         self.sessions = 0  # transactions that run here
         self._connections: dict[int, int] = {}
         self.plan(TICK_S * self.world.random.random(), self._tick)
@@ -82,10 +84,10 @@ class SimulatedNode(Process):
     def _tick(self) -> None:
         self.plan(TICK_S, self._tick)
         before, self._connections = self._connections, self.cluster.connected(self.number)
-        there = {node for node, connection in self._connections.items() if before.get(node) == connection}
+        connected = {node for node, connection in self._connections.items() if before.get(node) == connection}
         for replica in self.replicas.values():
-            replica.tick(there)
-        self.agent.tick(there)
+            replica.tick(connected)
+        self.agent.tick(connected)
         self.turn()
 
     def receive(self, data: bytes) -> None:
@@ -120,17 +122,17 @@ class SimulatedNode(Process):
     # ---- Host ------------------------------------------------------------------------------------
 
     def groups(self) -> Sequence[int]:
-        return self.known
+        return self.mapped_groups
 
-    def owner(self, tree: int) -> int:
+    def owner(self, hash_slot: int) -> int:
         """The group that has it by this node's map; ROOT for ROOT."""
-        return max((group for group in self.known if group <= tree), default=ROOT)
+        return max((group for group in self.mapped_groups if group <= hash_slot), default=ROOT)
 
     def nodes(self, group: int) -> Sequence[int]:
         return self.cluster.places[group]
 
-    def trees(self, group: int) -> int:
-        return self.first_trees[group]
+    def hash_slot_count(self, group: int) -> int:
+        return self.first_hash_slots[group]
 
     def has_requests(self) -> bool:
         return True

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from phantomdb.cluster.frames import TREES
+from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.groups.map import Group
 from phantomdb.cluster.groups.stores import GroupStore
 from phantomdb.cluster.log import Section
@@ -16,7 +16,7 @@ from phantomdb.cluster.replica import ANSWER_S, ROOT
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.options import Options
 from phantomdb.core.storage.memory_disk import CrashMode, MemoryFileSystem
-from phantomdb.core.storage.sharding.splits import copy_trees
+from phantomdb.core.storage.sharding.splits import copy_hash_slots
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.testing.process import Process
 
@@ -51,7 +51,7 @@ class SimulatedReplica:
                 Options(
                     file_system=self._disk,
                     replicated=True,
-                    partitions=1 if self.group == ROOT else TREES,
+                    partitions=1 if self.group == ROOT else HASH_SLOT_COUNT,
                     retention_s=0,
                     memtable_bytes=1 << 20,
                     block_cache_bytes=1 << 20,
@@ -72,7 +72,7 @@ class SimulatedReplica:
 
     def split_off(self, group: Group) -> SimulatedReplica:
         """The new replica has a disk of its own, with what a power loss would leave of its folder."""
-        copy_trees(self.store, f"/{group.number}", group.first_trees, group.split_at)
+        copy_hash_slots(self.store, f"/{group.number}", group.first_hash_slots, group.split_at)
         return SimulatedReplica(
             self._process, group.number, group.founders, self._synced, self._disk.crash_image("lost")
         )
@@ -103,10 +103,10 @@ class SimulatedReplica:
         self.raft.read(self._read_number, now)
         self.is_due = True
 
-    def tick(self, there: set[int]) -> None:
+    def tick(self, connected: set[int]) -> None:
         raft, now = self.raft, self._process.now()
         for other in raft.members.all:
-            if other not in there:
+            if other not in connected:
                 raft.lost(other, now)
         raft.tick(now)
         self.is_due = True

@@ -8,12 +8,11 @@ from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
 
 from phantomdb.cluster.replica import ROOT
-from phantomdb.core._ext.spread.batches import decode, encode, encode_range
+from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CommitUnknown, PhantomError, RetryableConflict
-from phantomdb.core.storage.sharding.claimed import LOST
 from phantomdb.core.storage.sharding.messages import (
-    HAS_CLAIMS,
+    HAS_INTENTS,
     LOCKS_READS,
     ONLY_LOCKS,
     VALIDATES_WRITES,
@@ -22,7 +21,8 @@ from phantomdb.core.storage.sharding.messages import (
     decode_page,
     encode_request,
 )
-from phantomdb.core.storage.sharding.router import SLOTS_PER_TREE, TREE_COUNT, Step, Work
+from phantomdb.core.storage.sharding.remote_intents import LOST
+from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT, Step, WorkByGroup
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.testing.transactions.history import Key, Table, Transaction, prefix_of
 from phantomdb.testing.transactions.node import SimulatedNode
@@ -33,24 +33,24 @@ READ_VALUE, READ_EXISTS, FOR_UPDATE = 1, 2, 8  # in a batch of reads (docs/inter
 
 def batch_of(keys: Iterable[Key], value: bytes | None = None) -> bytes:
     return b"".join(
-        encode([(key.stored, value)], -1 if key.group == ROOT else key.group * SLOTS_PER_TREE | 1)
+        encode([(key.stored, value)], -1 if key.group == ROOT else key.group * PREFIXES_PER_HASH_SLOT | 1)
         for key in sorted(keys)
     )
 
 
-def _trees(keys: Iterable[Key]) -> int:
+def _hash_slots(keys: Iterable[Key]) -> int:
     return sum({1 << key.group for key in keys if key.group != ROOT})
 
 
 class Session:
-    """Its coroutines run among the node's tasks, and end with the node. At "read committed" it claims all that it
-    reads, as the second attempt of run() does, unless `locks_reads` is cleared: then it claims what SQL does."""
+    """Its coroutines run among the node's tasks, and end with the node. At "read committed" it locks all that it
+    reads, as the second attempt of run() does, unless `locks_reads` is cleared: then it locks what SQL does."""
 
     def __init__(self, node: SimulatedNode, record: Transaction, isolation: Isolation = "serializable") -> None:
         self.node, self.record, self._isolation = node, record, isolation
         self._agent, self._root = node.agent, node.replicas[ROOT]
         self.is_pessimistic = self.locks_reads = isolation == "read committed"
-        self._read: set[Key] = set()  # and not claimed yet
+        self._read: set[Key] = set()  # and not locked yet
         self._parents: set[Key] = set()  # likewise, and they only have to exist
         self._ranges: set[tuple[Table, int]] = set()  # likewise
         self._deleted: set[Key] = set()
@@ -60,10 +60,10 @@ class Session:
     async def begin(self, age: int = 0) -> None:
         """Take a snapshot: for the transaction, or for its next statement. `age` makes it one of the past."""
         agent, root, record = self._agent, self._root, self.record
-        if not (root.raft.lease_until > self.node.now() and agent.clock.is_running):
-            await agent.ticks.take()
+        if not (root.raft.lease_until > self.node.now() and agent.oracle.is_running):
+            await agent.grants.take()
         self._term = root.raft.term
-        record.snapshot, record.is_past = max(agent.ticks.now, root.store.engine.visible_timestamp) - age, age > 0
+        record.snapshot, record.is_past = max(agent.grants.now, root.store.engine.visible_timestamp) - age, age > 0
         record.first_snapshot = record.first_snapshot or record.snapshot
         keys = KeySpace(root.store.engine, ord("k"))
         self._in_root = self._snapshots.enter_context(keys.snapshot_at(record.snapshot))
@@ -96,8 +96,10 @@ class Session:
         group, snapshot = self.node.owner(key.group), self.record.snapshot
         flags = self._flags(group) | (not self.is_pessimistic) * ONLY_LOCKS
         batch = batch_of([key], bytes((READ_VALUE, FOR_UPDATE)))
-        part = Part(snapshot, self.record.number, _trees([key]), flags, batch, b"").encode()
-        outcome = await self._agent.coordinator.lock(Work(snapshot, {group: part}, (), self.record.number), self._held)
+        part = Part(snapshot, self.record.number, _hash_slots([key]), flags, batch, b"").encode()
+        outcome = await self._agent.coordinator.lock(
+            WorkByGroup(snapshot, {group: part}, (), self.record.number), self._held
+        )
         if outcome <= 0:
             self.record.locked[key] = self.node.world.now
         if outcome == 0:
@@ -115,7 +117,7 @@ class Session:
         return found
 
     def delete(self, keys: Iterable[Key]) -> set[Key]:
-        """The writes, for settle() or commit(), that delete these keys."""
+        """The writes, for validate_and_lock() or commit(), that delete these keys."""
         keys = set(keys)
         self._deleted |= keys
         return keys | {Key(key.group, self.record.number, Table.DELETERS) for key in keys}
@@ -124,7 +126,7 @@ class Session:
         snapshot = self.record.snapshot
         answers = await self._agent.coordinator.read(
             [
-                (group, encode_request(Read.KEYS, _trees(its), snapshot, 0, batch_of(its)))
+                (group, encode_request(Read.KEYS, _hash_slots(its), snapshot, 0, batch_of(its)))
                 for group, its in sorted(self._divided(keys).items())
                 if group != ROOT
             ]
@@ -153,28 +155,30 @@ class Session:
             for table, number in sorted(self._ranges)
         )
 
-    def _all_trees(self, group: int) -> int:
+    def _all_hash_slots(self, group: int) -> int:
         """Those of the group by this node's map."""
-        return sum(1 << tree for tree in range(TREE_COUNT) if self.node.owner(tree) == group)
+        return sum(1 << hash_slot for hash_slot in range(HASH_SLOT_COUNT) if self.node.owner(hash_slot) == group)
 
     def _flags(self, group: int) -> int:
         flags = (self._isolation != "serializable") * VALIDATES_WRITES | self.locks_reads * LOCKS_READS
-        return flags | HAS_CLAIMS | (not self.is_pessimistic) * ONLY_LOCKS if group in self._held else flags
+        return flags | HAS_INTENTS | (not self.is_pessimistic) * ONLY_LOCKS if group in self._held else flags
 
-    def _work(self, writes: set[Key], others: Iterable[int] = (), *, has_reads: bool = True) -> Work:
+    def _work(self, writes: set[Key], others: Iterable[int] = (), *, has_reads: bool = True) -> WorkByGroup:
         number, snapshot = self.record.number, self.record.snapshot
         value = b"%d%b" % (number, b" " * self.node.cluster.padding * (number % 5 == 0))
         read, written = self._divided(self._read if has_reads else ()), self._divided(writes)
         parents = self._divided(self._parents if has_reads else ())
         scanned = {ROOT, *self.node.groups()} if has_reads and self._ranges else set()
         writers = tuple(sorted(written))
-        return Work(
+        return WorkByGroup(
             snapshot,
             {
                 group: Part(
                     snapshot,
                     number if self.is_pessimistic or group in self._held else 0,
-                    self._all_trees(group) if scanned else _trees(read[group] + parents[group] + written[group]),
+                    self._all_hash_slots(group)
+                    if scanned
+                    else _hash_slots(read[group] + parents[group] + written[group]),
                     self._flags(group),
                     batch_of(read[group])
                     + batch_of(parents[group], bytes((READ_EXISTS, 0)))
@@ -193,11 +197,11 @@ class Session:
             guarded |= self._read
         self.record.guarded += [(key, self.record.snapshot) for key in sorted(guarded)]
 
-    async def settle(self, writes: Iterable[Key]) -> bool:
+    async def validate_and_lock(self, writes: Iterable[Key]) -> bool:
         """End a statement at "read committed". False: it has to be repeated."""
         writes = set(writes)
         work = self._work(writes)
-        is_stable = await self._agent.coordinator.settle(work, Step()) == 0
+        is_stable = await self._agent.coordinator.validate_and_lock(work, Step()) == 0
         if is_stable:
             self._guard(writes)
             self.record.writes |= writes
@@ -220,7 +224,7 @@ class Session:
                 groups = [{key} for key in sorted(record.writes) if key.group != ROOT]
                 pieces = [self._work(keys, has_reads=False).parts for keys in groups]
                 rest = self._work({key for key in record.writes if key.group == ROOT}, {ROOT, *work.parts})
-                work = Work(work.snapshot, rest.parts, (ROOT,), work.holder)
+                work = WorkByGroup(work.snapshot, rest.parts, (ROOT,), work.holder)
             attempt = coordinator.begin(work, self._term)
             try:
                 for piece in pieces:

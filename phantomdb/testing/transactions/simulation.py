@@ -3,7 +3,7 @@
     python -m phantomdb.testing --transactions --seed 42
 
 For some seconds everything fails while clients work at all isolation levels. Then the faults end, commits have to go
-on, and nothing may stay prepared or claimed. With --splits, groups are split meanwhile.
+on, and nothing may stay prepared or locked. With --splits, groups are split meanwhile.
 history.py checks what the clients were told, and constraints.py the keys that span groups.
 """
 
@@ -21,10 +21,10 @@ from phantomdb.cluster.raft_state import Impossible, Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import logger, report
-from phantomdb.cluster.transactions.tasks import Work
-from phantomdb.core._ext.spread.batches import decode
-from phantomdb.core._ext.spread.leading import LeadingEngine
-from phantomdb.core._ext.spread.state import ROOM
+from phantomdb.cluster.transactions.tasks import Coro
+from phantomdb.core._ext.sharding.batches import decode
+from phantomdb.core._ext.sharding.leading import LeadingEngine
+from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE
 from phantomdb.core.errors import (
     CommitUnknown,
     GroupUnavailable,
@@ -80,7 +80,7 @@ class Scene(Cluster):
         return self.splits
 
     def begin(
-        self, node: SimulatedNode, steps: Callable[[Session], Work[object]], isolation: Isolation = "serializable"
+        self, node: SimulatedNode, steps: Callable[[Session], Coro[object]], isolation: Isolation = "serializable"
     ) -> Transaction:
         """Begin a transaction, which `steps` takes up to its commit."""
         record = Transaction(len(self.transactions) + 1, self.world.now)
@@ -306,7 +306,7 @@ class TransactionSimulation(Scene):
         if random.random() < self.constrained_share:
             self.begin(node, self.constraints.transaction, random.choice([*ISOLATIONS, "read committed"]))
         else:
-            kinds: list[tuple[Callable[[Session], Work[None]], Isolation]] = [
+            kinds: list[tuple[Callable[[Session], Coro[None]], Isolation]] = [
                 (self._change, "serializable"),
                 (self._change, "serializable"),
                 (self._change, "snapshot"),
@@ -335,7 +335,7 @@ class TransactionSimulation(Scene):
 
     async def _look(self, session: Session) -> None:
         random = self.world.random
-        await session.begin(random.choice([0] * 5 + [2, 2 * ROOM, 4000 * ROOM]))
+        await session.begin(random.choice([0] * 5 + [2, 2 * TIMESTAMP_RANGE, 4000 * TIMESTAMP_RANGE]))
         for _ in range(2):
             await (
                 session.scan(random.choice(session.node.groups()))
@@ -354,7 +354,7 @@ class TransactionSimulation(Scene):
             await session.node.agent.tasks.sleep(random.choice([0.01, 0.1, 1.0]))
             if session.is_pessimistic:
                 await session.begin()
-                await session.settle(writes)
+                await session.validate_and_lock(writes)
                 await session.commit()
             else:
                 await session.commit(writes, in_pieces=random.random() < 0.2)
@@ -365,6 +365,6 @@ class TransactionSimulation(Scene):
         for _ in range(self.world.random.randint(1, 3)):
             await session.begin()
             await session.read(self._some(1))
-            await session.settle(self._some(1))
+            await session.validate_and_lock(self._some(1))
             await self._think(session)
         await session.commit()

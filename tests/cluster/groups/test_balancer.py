@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from phantomdb.cluster.groups import admin_commands, balancer, reconciler
 from phantomdb.cluster.groups.map import Group, GroupMap
 from phantomdb.cluster.groups.placement import first_map, group_count, repaired, with_splits
-from phantomdb.cluster.groups.view import Led, View
+from phantomdb.cluster.groups.view import GroupState, View
 from phantomdb.cluster.members import Members, node_of
 from phantomdb.core.errors import InvalidArgument
 
@@ -33,13 +33,13 @@ class World:
         self._newest = 0
         for _ in range(count):
             self.join()
-        first = balancer.kept_apart(first_map([*self.silent_s], copies), self.zones)
+        first = balancer.across_zones(first_map([*self.silent_s], copies), self.zones)
         self.maps = [replace(first, phase="spread")]
         self.members = {group.number: Members(group.replicas, newest_id=max(group.replicas)) for group in first.groups}
         self.has_data = {group.number: {*group.replicas} for group in first.groups}
         self.bytes = dict.fromkeys(self.members, 0)
         self._known_at = dict.fromkeys(self.members, 0)  # the newest map that each group has seen
-        self._reported: dict[int, Led] = {}
+        self._reported: dict[int, GroupState] = {}
         self._splits: dict[int, tuple[int, int]] = {}  # the last that each group has committed
         self.reasons: Counter[str] = Counter()
         self.turn(is_prompt=True)
@@ -75,7 +75,7 @@ class World:
             self._reconcile(self.maps[self._known_at[number]].by_number[number])
             if is_prompt or self.random.random() < 0.6:
                 noise = self.random.uniform(0.98, 1.02)
-                self._reported[number] = Led(
+                self._reported[number] = GroupState(
                     self.members[number],
                     (*self.sound(number),),
                     int(self.bytes[number] * noise),
@@ -103,9 +103,10 @@ class World:
     def _found(self, group: Group) -> None:
         """A founder that is down misses the split, and gets a copy later."""
         number, nodes = group.number, {*map(node_of, self.has_data[group.parent])}
-        assert self._splits[group.parent] == (group.split_at, group.trees) and group.first_trees == range(
-            number, number + group.trees
-        ), "a tree has two owners, or none"
+        assert self._splits[group.parent] == (
+            group.split_at,
+            group.hash_slot_count,
+        ) and group.first_hash_slots == range(number, number + group.hash_slot_count), "a tree has two owners, or none"
         self.members[number] = members = Members(group.founders, newest_id=max(group.founders))
         self.has_data[number] = {replica for replica in group.founders if node_of(replica) in nodes}
         assert members.has_majority(self.has_data[number]), "a new group lacks its majority"
@@ -119,10 +120,10 @@ class World:
         number, before = group.number, self.members[group.number]
         if (
             group.is_splitting
-            and self._splits.get(number, (0, group.trees))[1] == group.trees
+            and self._splits.get(number, (0, group.hash_slot_count))[1] == group.hash_slot_count
             and (self.random.random() < 0.5)
         ):
-            self._splits[number] = len(self.maps), group.trees // 2
+            self._splits[number] = len(self.maps), group.hash_slot_count // 2
         self.has_data[number] |= {
             replica for replica in before.all if self.silent_s.get(node_of(replica)) == 0 and self.random.random() < 0.5
         }
@@ -155,8 +156,8 @@ class World:
         raise AssertionError(f"it does not come to rest: {self.reasons}")
 
     def disturb(self) -> None:
-        random, known = self.random, self.map
-        node, group = random.choice([*self.silent_s]), random.choice(known.groups)
+        random, group_map = self.random, self.map
+        node, group = random.choice([*self.silent_s]), random.choice(group_map.groups)
         with suppress(InvalidArgument):
             match random.choice(["join", "fail", "fail", "return", "drain", "cancel", "remove", "move", "grow"]):
                 case "join" if len(self.silent_s) < 30:
@@ -168,9 +169,9 @@ class World:
                 case "drain":
                     self.order("drain", node)
                 case "cancel":
-                    self.order("cancel_drain", random.choice(known.draining or [node]))
+                    self.order("cancel_drain", random.choice(group_map.draining or [node]))
                 case "remove":
-                    for empty in {*known.draining} - {*self.held()}:
+                    for empty in {*group_map.draining} - {*self.held()}:
                         self.order("cancel_drain", empty)
                         del self.silent_s[empty]
                 case "move":
@@ -248,7 +249,7 @@ def test_nodes_that_join_take_their_share_and_give_it_back(before: int, after: i
     foretold = len([*balancer.steps_ahead(world.map, world.view)])
     world.rest()
     assert foretold == world.reasons.total()
-    assert {group.trees for group in world.map.groups} == {32 // group_count(after)}
+    assert {group.hash_slot_count for group in world.map.groups} == {32 // group_count(after)}
     assert world.reasons["bytes"] <= sum(world.held()[node] for node in range(before + 1, after + 1)), "no detours"
     for nodes in ([*range(1, after + 1)], [*range(1, before + 1)]):
         for node in {*world.silent_s} - {*nodes}:

@@ -54,7 +54,7 @@ def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -
     eventually(three.leaders_are_as_mapped)
 
 
-def test_spreading_waits_for_finalize(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_sharding_waits_for_finalize(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(members, "FORMAT", 1)
     first = Nearby(tmp_path / "1")
     second = Nearby(tmp_path / "2", first.address)
@@ -67,7 +67,7 @@ def test_spreading_waits_for_finalize(tmp_path: Path, monkeypatch: pytest.Monkey
 
 
 @pytest.mark.long
-def test_the_next_leader_of_the_root_finishes_the_spreading(three: Cluster) -> None:
+def test_the_next_leader_of_the_root_finishes_the_sharding(three: Cluster) -> None:
     three.nodes[1].host.member._sharding.tick = lambda: None
     assert ask(nodes_at(three.any.address), "spread", None)["phase"] == "founding"
     three.stop(1)
@@ -118,7 +118,9 @@ def test_a_change_of_the_map_moves_a_replica_even_the_leader(three: Cluster) -> 
     three.start(4)
     old = three.leader(24).raft.replica
     three.change_map(
-        lambda known: known.with_group(replace(known.by_number[24].without(old).with_replica_on(4), leader=4))
+        lambda group_map: group_map.with_group(
+            replace(group_map.by_number[24].without(old).with_replica_on(4), leader=4)
+        )
     )
     folder = three.folder / str(members.node_of(old)) / "groups"
     eventually(lambda: sorted(name[:2] for name in os.listdir(folder)) == ["00", "08", "16"])
@@ -151,7 +153,7 @@ def test_groups_share_threads_and_the_budgets_of_memory(three: Cluster) -> None:
     stores = [replica.store for replica in three.groups(1).node.replicas.values()]
     assert len(stores) == 5
     eventually(lambda: 0.8 * allowed < sum(store.stats()["cache_budget_bytes"] for store in stores) <= allowed)
-    with three.connect() as db:  # many times a memtable of its tree
+    with three.connect() as db:  # many times a memtable of its hash slot
         db.sql("CREATE TABLE line (head int, id int, text text, PRIMARY KEY (head, id)) PARTITION BY HASH (head)")
         db.sql("INSERT INTO line SELECT 1, n, repeat(md5(n::text), 100) FROM generate_series(1, 3000) n")
         assert db.sql("SELECT count(*) FROM line WHERE head = 1").fetchone() == (3000,)

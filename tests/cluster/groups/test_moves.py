@@ -90,7 +90,7 @@ def test_a_leader_that_has_to_leave_waits_for_read_committed(
     with three.connect() as db, db.transaction(isolation="read committed") as holding:
         holding.sql("UPDATE account SET note = 'held'")
         three.change_map(
-            lambda known: known.with_group(
+            lambda group_map: group_map.with_group(
                 replace(
                     group,
                     leader=target,
@@ -110,7 +110,7 @@ def test_status_says_who_answers_after_the_leader_is_lost_and_without_one(three:
     def answers() -> list[str]:
         return re.findall(r"(?m)^[123] +\S+ +\w+ +(yes|not for|no|\?)", command(three, "status"))
 
-    eventually(lambda: all(len(node.host.member.node.there) == 2 for node in three.nodes.values()))  # to be missed
+    eventually(lambda: all(len(node.host.member.node.connected) == 2 for node in three.nodes.values()))  # to be missed
     leader = three.nodes[1].host.member.node
     leader.hand_over = lambda _timeout_s: False  # so the next leader never hears from it
     three.stop(1)

@@ -14,31 +14,33 @@ from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
 from phantomdb.core.errors import CorruptionError
 
 
-def members_of(known: GroupMap) -> dict[int, Members]:
-    return {group.number: Members(group.replicas, newest_id=max(group.replicas)) for group in known.groups}
+def members_of(group_map: GroupMap) -> dict[int, Members]:
+    return {group.number: Members(group.replicas, newest_id=max(group.replicas)) for group in group_map.groups}
 
 
 @pytest.mark.parametrize("copies", [3, 5])
 def test_replicas_and_leaders_are_even(copies: int) -> None:
     for count in range(copies, 41):
         nodes = [3 * number + 1 for number in range(count)]
-        known = first_map(nodes, copies)
-        assert len(known.groups) == min(32, next(power for power in (4, 8, 16, 32, 64) if power >= count))
-        assert len(known.owners) == 32 and all(known.owners[group.number] == group.number for group in known.groups)
-        assert all(len(group.nodes) == copies and group.leader in group.nodes for group in known.groups)
+        group_map = first_map(nodes, copies)
+        assert len(group_map.groups) == min(32, next(power for power in (4, 8, 16, 32, 64) if power >= count))
+        assert len(group_map.owners) == 32 and all(
+            group_map.owners[group.number] == group.number for group in group_map.groups
+        )
+        assert all(len(group.nodes) == copies and group.leader in group.nodes for group in group_map.groups)
         for chosen in (
-            [node for group in known.groups for node in group.nodes],
-            [group.leader for group in known.groups],
+            [node for group in group_map.groups for node in group.nodes],
+            [group.leader for group in group_map.groups],
         ):
             counts = [chosen.count(node) for node in nodes]
             assert max(counts) - min(counts) <= 1 and counts[-1] == min(counts), (count, counts)
 
 
-def test_the_fullest_of_five_nodes_has_five_eighths_of_the_trees() -> None:
-    trees: Counter[int] = Counter()
+def test_the_fullest_of_five_nodes_has_five_eighths_of_the_hash_slots() -> None:
+    hash_slot_count: Counter[int] = Counter()
     for group in first_map([1, 2, 3, 4, 5], 3).groups:
-        trees.update(dict.fromkeys(group.nodes, group.trees))
-    assert max(trees.values()) == 20
+        hash_slot_count.update(dict.fromkeys(group.nodes, group.hash_slot_count))
+    assert max(hash_slot_count.values()) == 20
 
 
 def test_replicas_of_a_lost_node_are_placed_on_other_nodes() -> None:
@@ -79,9 +81,9 @@ def test_a_move_that_is_given_up_after_its_end_costs_no_copy() -> None:
 
 
 def test_a_map_with_a_gap_or_cut_short_is_corruption() -> None:
-    known = first_map([1, 2, 3], 3)
-    data = msgspec.json.encode(known)
-    assert maps.decode(data) == known
+    group_map = first_map([1, 2, 3], 3)
+    data = msgspec.json.encode(group_map)
+    assert maps.decode(data) == group_map
     for wrong in (data.replace(b'"trees":8', b'"trees":7', 1), data[:-3]):
         with pytest.raises(CorruptionError):
             maps.decode(wrong)

@@ -1,4 +1,4 @@
-"""Searches of a spread table on running nodes, while its groups are split, move, and lose their leaders."""
+"""Searches of a sharded table on running nodes, while its groups are split, move, and lose their leaders."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def test_no_row_counts_twice_during_a_split_or_after_it(
 ) -> None:
     assert search_on_each_node(three, calls) == IN_GROUPS
     with monkeypatch.context() as patch:
-        patch.setattr("phantomdb.cluster.groups.splits.drop_trees", lambda *_: None)
+        patch.setattr("phantomdb.cluster.groups.splits.drop_hash_slots", lambda *_: None)
         begin_split(three, 8)
         eventually(lambda: search_on_each_node(three, calls) and len(status(three.any)["spread"]["groups"]) == 5)
         assert "bm25" in search_on_each_node(three, calls)

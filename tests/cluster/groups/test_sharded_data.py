@@ -201,7 +201,7 @@ def test_one_survivor_of_three_has_all_rows(three: Cluster) -> None:
 
 
 @pytest.mark.parametrize(("name", "groups"), [("spread", [0, 8, 16, 24]), ("split", [0, 4, 8, 12, 16, 24])])
-def test_a_stored_spread_cluster_starts_with_its_groups_and_rows(tmp_path: Path, name: str, groups: list[int]) -> None:
+def test_a_stored_sharded_cluster_starts_with_its_groups_and_rows(tmp_path: Path, name: str, groups: list[int]) -> None:
     with tarfile.open(TESTS / "samples" / f"{name}-nodes.tar.xz") as archive:
         archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
     with closing(Cluster(tmp_path / "nodes")) as stored:

@@ -1,4 +1,4 @@
-"""Five processes with spread tables, under kill -9, SIGSTOP and cut links: what clients see keeps every promise."""
+"""Five processes with sharded tables, under kill -9, SIGSTOP and cut links: what clients see keeps every promise."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ import pytest
 
 from phantomdb.cluster.transactions.draining import DRAIN_S
 from phantomdb.cluster.transactions.messages import Moved
-from phantomdb.cluster.transactions.serving import Serving
+from phantomdb.cluster.transactions.serving import ParticipantServer
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.history import Key
@@ -49,7 +49,7 @@ def test_a_split_waits_for_a_prepared_transaction_and_lets_others_pass() -> None
         assert scene.look(U1, B1) == [record.number] * 2 and UPPER in scene.places and not was_split
 
 
-def test_a_split_waits_for_claims() -> None:
+def test_a_split_waits_for_intents() -> None:
     with splitting() as (scene, splits):
         record, go_on = scene.paused([U1], [U1], isolation="read committed")
         splits.wish(A)
@@ -61,7 +61,7 @@ def test_a_split_waits_for_claims() -> None:
         assert scene.look(U1) == [record.number] and UPPER in scene.places
 
 
-def test_a_split_succeeds_in_a_group_that_always_has_claims() -> None:
+def test_a_split_succeeds_in_a_group_that_always_has_intents() -> None:
     with splitting() as (scene, splits):
         _, go_on = scene.paused([], [A1], isolation="read committed")
         splits.wish(A)
@@ -111,7 +111,7 @@ def test_a_split_without_a_majority_is_taken_back() -> None:
         assert scene.look(U1) == [record.number] and UPPER in scene.places
 
 
-def test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs() -> None:
+def test_a_primary_with_an_old_map_keeps_the_outcome_that_the_new_group_needs() -> None:
     with splitting() as (scene, splits):
         splits.unaware.add(4)
         splits.wish(A)
@@ -132,7 +132,7 @@ def test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs() 
     ("mutant", "case"),
     [
         (
-            Mutant(Participant, "_keep", "if_unclaimed and", "False and", "atomic|reads|replicas|liveness"),
+            Mutant(Participant, "_keep", "if_no_intents and", "False and", "atomic|reads|replicas|liveness"),
             test_a_split_waits_for_a_prepared_transaction_and_lets_others_pass,
         ),
         (
@@ -142,8 +142,8 @@ def test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs() 
             partial(test_a_node_with_an_old_map_is_refused_by_each_leader, 3),
         ),
         (
-            Mutant(Serving, "_prepared", "asked.count > participant.tree_count", "False", "atomic"),
-            test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs,
+            Mutant(ParticipantServer, "_prepared", "asked.count > participant.hash_slot_count", "False", "atomic"),
+            test_a_primary_with_an_old_map_keeps_the_outcome_that_the_new_group_needs,
         ),
     ],
 )

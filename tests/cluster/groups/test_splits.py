@@ -196,7 +196,9 @@ def test_a_lone_survivor_recovers_all_rows(three: Cluster, monkeypatch: pytest.M
     else:
         if survivor == "has not heard of it":
             three.change_map(
-                lambda known: replace(known.with_group(replace(known.by_number[8], leader=1)), is_paused=True)
+                lambda group_map: replace(
+                    group_map.with_group(replace(group_map.by_number[8], leader=1)), is_paused=True
+                )
             )
             eventually(three.leaders_are_as_mapped)
             three.groups(3).replica(8).freeze()

@@ -16,7 +16,7 @@ from tests.support.cluster.servers import eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import SETUP
 
-# way: the tables that are spread, and the nodes of a test's clients. Node 1 leads the root.
+# way: the tables that are sharded, and the nodes of a test's clients. Node 1 leads the root.
 WAYS = {
     "followers": ((), (2, 3, 1)),
     "spread": (("account", "entry", "note"), (2, 3, 1)),

@@ -1,4 +1,4 @@
-"""The schedules of one server's tests give the same results at the nodes of a cluster, spread or not."""
+"""The schedules of one server's tests give the same results at the nodes of a cluster, sharded or not."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Exclusion constraints hold at the nodes of a cluster, on spread tables too, and under a new leader."""
+"""Exclusion constraints hold at the nodes of a cluster, on sharded tables too, and under a new leader."""
 
 from __future__ import annotations
 

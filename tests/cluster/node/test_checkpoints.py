@@ -103,7 +103,7 @@ def test_pieces_leave_at_a_limited_rate(monkeypatch: pytest.MonkeyPatch) -> None
     waited: list[float] = []
     monkeypatch.setattr(copying, "sleep", waited.append)
     sent: list[Any] = []
-    node = copying.Copying(1, Source(a=b"x" * 1000), Target(), sent.append, lambda _checkpoint: None, 500)
+    node = copying.CheckpointTransfer(1, Source(a=b"x" * 1000), Target(), sent.append, lambda _checkpoint: None, 500)
     node._work(Request(2, 1))
     node._work(Request(2, 1, sent[0].checkpoint.key, 0, 0, 1000))
     assert len(sent[1].data) == 1000 and waited == [2.0]

@@ -177,7 +177,7 @@ def lets_in(identity: identities.Identity, keys: Keys, attempts: int) -> bool:
     transport = Transport(bytes.fromhex(identity.cluster), "127.0.0.1:0", keys)
     try:
         transport.connect(1, identity.locations[identity.replica].peer)
-        return any(transport.there() or transport.sockets()[0].poll(10) for _ in range(attempts))
+        return any(transport.connected() or transport.sockets()[0].poll(10) for _ in range(attempts))
     finally:
         transport.close()
 

@@ -41,7 +41,7 @@ def connected(source: Transport, target: Transport, seconds: float, address: str
     link, deadline = source._links[2], time.monotonic() + seconds
     while time.monotonic() < deadline:
         assert list(target.receive()) == []
-        if 2 in source.there() and link.bulk.is_up and (link.takes_pieces or source._head != target._head):
+        if 2 in source.connected() and link.bulk.is_up and (link.takes_pieces or source._head != target._head):
             return True
         time.sleep(0.002)
     return False
@@ -56,7 +56,7 @@ def passes(
         assert source.send(messages) == []
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline and len(arrived) < len(messages):
-            source.there()
+            source.connected()
             arrived += target.receive()
             time.sleep(0.002)
     return arrived
@@ -158,7 +158,7 @@ def test_the_sender_learns_how_much_has_arrived(make: Make, monkeypatch: pytest.
     for expected in ({2: pieces.PIECE_BYTES}, {2: 2 * pieces.PIECE_BYTES}, {2: 3 * pieces.PIECE_BYTES}, {}):
         assert target.sockets()[0].poll(20_000)
         assert len(list(target.receive())) == (not expected)
-        eventually(lambda expected=expected: source.there() and source.arriving() == expected)
+        eventually(lambda expected=expected: source.connected() and source.arriving() == expected)
 
 
 def test_a_node_that_sends_no_receipt_gets_whole_frames(make: Make) -> None:
@@ -239,7 +239,7 @@ def test_a_name_is_followed_to_its_new_address(make: Make, hosts: dict[str, list
     hosts["node.test"] = ["127.0.0.1"]
     assert passes(source, before, [message], PATIENCE_S, f"node.test:{port}") == [message]
     hosts["node.test"] = ips
-    eventually(lambda: 2 not in source.there())
+    eventually(lambda: 2 not in source.connected())
     assert passes(source, after, [message], PATIENCE_S, f"node.test:{port}") == [message]
 
 
@@ -264,7 +264,7 @@ def test_a_node_that_listens_with_new_keys_ends_connections_made_with_the_old(ma
         assert passes(source, target, [message], PATIENCE_S) == [message]
     target.use_keys((new, old))
     for source in (informed, left_out):
-        eventually(lambda source=source: not list(target.receive()) and 2 not in source.there())
+        eventually(lambda source=source: not list(target.receive()) and 2 not in source.connected())
     assert passes(informed, target, [message], PATIENCE_S) == [message]
     assert passes(left_out, target, [message], 0.5) == []
 
@@ -281,7 +281,7 @@ def test_both_ends_know_of_a_link_that_works_one_way(make: Make) -> None:
 
     def is_there() -> list[bool]:
         assert not [*one.receive(), *other.receive()]
-        return [2 in one.there(), 2 in other.there()]
+        return [2 in one.connected(), 2 in other.connected()]
 
     eventually(lambda: is_there() == [False, False])
     assert other._links[2].control.is_up

@@ -89,7 +89,7 @@ def test_a_client_that_cannot_reach_the_leader_stays_at_a_follower(
         assert db.kv.get(b"key") == b"value"
 
 
-def test_a_follower_sends_clients_to_the_leader_until_tables_are_spread(cluster: list[Nearby]) -> None:
+def test_a_follower_sends_clients_to_the_leader_until_tables_are_sharded(cluster: list[Nearby]) -> None:
     lead(cluster, 1)
     follower = cluster[1]
     assert Raw(follower, unreachable=[]).is_welcome == follower.host.member.is_sharded
@@ -279,7 +279,7 @@ def test_rules_hold_at_every_node_as_soon_as_they_are_committed(at: list[Any]) -
                 ada.sql("SELECT id FROM memo WHERE id = ?", [1])
 
 
-def test_a_client_of_an_older_version_connects_without_a_commit_until_tables_are_spread(cluster: list[Nearby]) -> None:
+def test_a_client_of_an_older_version_connects_without_a_commit_until_tables_are_sharded(cluster: list[Nearby]) -> None:
     lead(cluster, 1)
     identity, database = os.urandom(16), cluster[0].host.database
     assert Raw(cluster[0], session=identity).is_welcome

@@ -105,8 +105,8 @@ def test_a_follower_that_differs_serves_nobody_until_it_is_rebuilt(
         db.kv.put(b"meanwhile", b"1")
     eventually(lambda: is_rebuilt(nodes[2]) and status(nodes[0])["survives"] == 1)
     assert figures(nodes[2])["rebuilds_total", ""] == 1
-    with phantomdb.connect(f"phantomdb://{nodes[2].address}?read=nearest") as there:
-        assert dict(there.kv.scan()) == {**ROWS, b"key 0200": b"right again", b"meanwhile": b"1"}
+    with phantomdb.connect(f"phantomdb://{nodes[2].address}?read=nearest") as connected:
+        assert dict(connected.kv.scan()) == {**ROWS, b"key 0200": b"right again", b"meanwhile": b"1"}
     assert [node.host.member.comparison.rebuilds for node in nodes] == [0, 0, 1]
 
 

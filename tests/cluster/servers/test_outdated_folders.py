@@ -97,8 +97,8 @@ def test_a_first_node_without_its_disk_ends_and_then_joins(tmp_path: Path, ports
     assert db.kv.get(b"a") == b"1"
     eventually(lambda: status(others[0])["survives"] == 0)
     first.start("--join", others[0].address)
-    with phantomdb.connect(f"phantomdb://{first.address}?read=nearest") as there:
-        assert eventually(lambda: there.kv.get(b"a")) == b"1"
+    with phantomdb.connect(f"phantomdb://{first.address}?read=nearest") as connected:
+        assert eventually(lambda: connected.kv.get(b"a")) == b"1"
 
 
 @pytest.mark.parametrize("was_node", [False, True], ids=["from before the cluster", "of the only voter"])

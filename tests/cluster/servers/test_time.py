@@ -27,14 +27,14 @@ SESSIONS = """
 
 
 class Clocks:
-    """One node's ClusterTime among three voters. Clocks are given in seconds ahead of this machine's, and settle()
+    """One node's ClusterTime among three voters. Clocks are given in seconds ahead of this machine's, and update()
     returns the cluster's time in minutes ahead of it."""
 
     def __init__(self, own_s: float) -> None:
         self.own_s, self._epoch_ns = own_s, machine_epoch_ns()
         self.time = ClusterTime(1, lambda: self._epoch_ns + round(self.own_s * SECOND_NS))
 
-    def settle(
+    def update(
         self, *others: float, agreed_s: float | None = None, commit_s: float = -10, voters: int = 3
     ) -> int | None:
         members = Members(tuple(range(1, voters + 1)), newest_id=voters)
@@ -42,37 +42,37 @@ class Clocks:
         for node, ahead_s in enumerate(others, 2):
             asked_ns, now_s = time.monotonic_ns(), time.time()
             self.time.note(node, now_s + ahead_s, None if agreed_s is None else now_s + agreed_s, asked_ns)
-        self.time.settle(members, newest_commit_ns)
+        self.time.update(members, newest_commit_ns)
         epoch_ns = self.time.epoch_ns
         return None if epoch_ns is None else round((epoch_ns - self._epoch_ns) / SECOND_NS / 60)
 
 
 @pytest.mark.parametrize("wrong_s", [2 * HOUR_S, -2 * HOUR_S])
 def test_one_wrong_clock_of_three_never_decides(wrong_s: float) -> None:
-    assert Clocks(wrong_s).settle() is None, "it has heard of no majority"
-    assert Clocks(wrong_s).settle(0, 0) == Clocks(0).settle(wrong_s, 0) == 0
-    assert Clocks(wrong_s).settle(0, agreed_s=0) == Clocks(0).settle(wrong_s, agreed_s=0) == 0, "one has the time"
-    assert Clocks(wrong_s).settle(0) == Clocks(0).settle(wrong_s) == 0, "the newest commit decides"
-    assert Clocks(0).settle(HOUR_S, -HOUR_S) == 0
+    assert Clocks(wrong_s).update() is None, "it has heard of no majority"
+    assert Clocks(wrong_s).update(0, 0) == Clocks(0).update(wrong_s, 0) == 0
+    assert Clocks(wrong_s).update(0, agreed_s=0) == Clocks(0).update(wrong_s, agreed_s=0) == 0, "one has the time"
+    assert Clocks(wrong_s).update(0) == Clocks(0).update(wrong_s) == 0, "the newest commit decides"
+    assert Clocks(0).update(HOUR_S, -HOUR_S) == 0
 
 
 @pytest.mark.parametrize("wrong_s", [2 * HOUR_S, -2 * HOUR_S])
 def test_a_jump_counts_only_if_most_clocks_jump(wrong_s: float, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cluster_time, "ASK_AGAIN_NS", 0)
     clocks = Clocks(0)
-    assert clocks.settle(0, 0) == 0
+    assert clocks.update(0, 0) == 0
     clocks.own_s = wrong_s
-    assert clocks.settle() == clocks.settle(0) == clocks.settle(0, 0) == 0
+    assert clocks.update() == clocks.update(0) == clocks.update(0, 0) == 0
     assert clocks.time.ahead_s == pytest.approx(wrong_s, abs=60)
-    assert clocks.settle(wrong_s, 0) == wrong_s / 60
+    assert clocks.update(wrong_s, 0) == wrong_s / 60
     assert clocks.time.ahead_s == 0
 
 
 def test_the_only_node_follows_its_clock() -> None:
     clocks = Clocks(0)
-    assert clocks.settle(voters=1) == 0
+    assert clocks.update(voters=1) == 0
     clocks.own_s = HOUR_S
-    assert clocks.settle(voters=1) == 60
+    assert clocks.update(voters=1) == 60
 
 
 @pytest.fixture

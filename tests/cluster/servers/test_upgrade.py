@@ -97,7 +97,7 @@ def test_a_rolling_upgrade_loses_no_acknowledged_write(
     assert len(digests) == 3 and len({*digests.values()}) == 1 and None not in digests.values()
 
 
-def test_an_upgraded_cluster_spreads_tables_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
+def test_an_upgraded_cluster_shards_tables_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
     released = built(BEFORE_GROUPS)
     servers, url = three_nodes(released, tmp_path, stack)
     workload = Workload(url, tmp_path / "history", ["serializable", "snapshot", "statement"], released.python)
@@ -132,7 +132,7 @@ def test_an_upgraded_cluster_spreads_tables_after_finalize(tmp_path: Path, stack
     assert_equal_groups(url)
 
 
-def test_a_rolling_upgrade_keeps_spread_tables_whole(tmp_path: Path, stack: ExitStack) -> None:
+def test_a_rolling_upgrade_keeps_sharded_tables_whole(tmp_path: Path, stack: ExitStack) -> None:
     """Old and new nodes coordinate commits over each other's groups, at all levels, under a root of either version."""
     released = built(WITH_GROUPS)
     servers, url = three_nodes(released, tmp_path, stack)

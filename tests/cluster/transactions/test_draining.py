@@ -25,7 +25,7 @@ def has_left(scene: Script, group: int) -> bool:
     return scene.leader_of(group) is scene.machines[3]
 
 
-def test_draining_waits_for_claims_and_lets_others_pass() -> None:
+def test_draining_waits_for_intents_and_lets_others_pass() -> None:
     with script() as scene:
         record, go_on = scene.paused([A1], [A1], isolation="read committed")
         leave(scene, A)

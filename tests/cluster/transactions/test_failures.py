@@ -12,14 +12,14 @@ from unittest import mock
 import pytest
 
 from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.transactions.clock import Clock, _Term
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.horizon import REPORT_S, SILENT_S, Horizons
 from phantomdb.cluster.transactions.recovery import Recovery
-from phantomdb.cluster.transactions.serving import Serving
-from phantomdb.cluster.transactions.sweeping import SWEEP_S, Sweeping
+from phantomdb.cluster.transactions.serving import ParticipantServer
+from phantomdb.cluster.transactions.sweeping import SWEEP_S, OutcomeSweeper
 from phantomdb.cluster.transactions.tasks import Future
-from phantomdb.cluster.transactions.ticks import Ticks
+from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
+from phantomdb.cluster.transactions.timestamp_oracle import TimestampOracle, _OracleTerm
 from phantomdb.core.errors import CommitUnknown, GroupUnavailable, RetryableConflict, SnapshotTooOld
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import Step
@@ -108,7 +108,7 @@ def test_a_commit_without_an_answer_is_fenced_before_it_is_called_failed() -> No
         assert scene.look(A1) == [1]
 
 
-def test_a_commit_whose_anchor_stays_out_of_reach_is_unknown() -> None:
+def test_a_commit_whose_primary_stays_out_of_reach_is_unknown() -> None:
     with script() as scene:
         scene.hold("commit")
         record = scene.start_change([], [A1, B1])
@@ -155,7 +155,7 @@ def test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry(
         assert scene.world.now - died < FREE_S
 
 
-def test_a_finish_is_taken_back_and_repeated() -> None:
+def test_a_resolution_is_taken_back_and_repeated() -> None:
     """Its versions are older than the entries before it, and the deposed leader has them in its memtables."""
     with script() as scene:
         scene.hold("finish")
@@ -220,7 +220,7 @@ def test_a_read_waits_for_a_prepared_writer_and_for_a_majority() -> None:
         assert (scene.end_of(record), scene.end_of(reader), reader.reads[0][2]) == ("committed",) * 2 + (record.number,)
 
 
-def test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_finish() -> None:
+def test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_resolution() -> None:
     async def steps(session: Session) -> None:
         await session.begin()
         session.record.snapshot, session.record.is_past = writer.told_ts, True
@@ -256,7 +256,7 @@ def test_the_roots_leader_sees_what_groups_have_committed() -> None:
             assert scene.look(B1, node=1) == [record.number]
 
 
-def test_a_call_does_not_take_a_tick_that_was_asked_for_before_it() -> None:
+def test_a_call_does_not_take_a_grant_that_was_asked_for_before_it() -> None:
     with script() as scene:
         scene.network.slow[1, 5] = 0.3
         scene.start_change([], [])
@@ -265,7 +265,7 @@ def test_a_call_does_not_take_a_tick_that_was_asked_for_before_it() -> None:
         assert scene.look(B1, node=5) == [record.number]
 
 
-def test_a_tick_waits_for_the_roots_entries_before_it() -> None:
+def test_a_grant_waits_for_the_roots_entries_before_it() -> None:
     with script() as scene:
         scene.hold("commit")
         record = scene.start_change([], [R1])
@@ -306,11 +306,11 @@ def test_a_commit_fails_when_the_term_of_its_locks_has_ended() -> None:
 # -------------------------------------------------------------------- failures are local
 
 
-def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_it_as_anchor() -> None:
+def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_it_as_primary() -> None:
     with script() as scene:
         scene.lead(ROOT, 5)
         scene.hold("commit")
-        anchored = scene.start_change([], [A1, B1])
+        decided = scene.start_change([], [A1, B1])
         scene.until(lambda: scene.held)
         scene.machines[1].crash()
         scene.machines[2].crash()
@@ -319,7 +319,7 @@ def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_
             assert (scene.end_of(record, 15), type(record.error)) == ("aborted", GroupUnavailable)
             assert f"group {A} has no leader" in str(record.error)
             assert "no connection to 1, 2" in str(record.error)
-        assert scene.end_of(anchored) == "unknown"
+        assert scene.end_of(decided) == "unknown"
         began = scene.world.now
         assert scene.change([B2, R1], [B2, R1]).outcome == "committed"
         assert scene.world.now - began < 0.1
@@ -329,7 +329,7 @@ def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_
 
 
 @pytest.mark.parametrize("group", [A, B, ROOT], ids=["written", "read", "the root"])
-def test_a_leader_change_drops_claims_and_aborts_their_transaction(group: int) -> None:
+def test_a_leader_change_drops_intents_and_aborts_their_transaction(group: int) -> None:
     with script() as scene:
         record, commit = scene.paused([B1, R1], [A1], isolation="read committed")
         assert [scene.change([], [key], node=3).outcome for key in (A1, B1, R1)] == ["aborted"] * 3
@@ -339,7 +339,7 @@ def test_a_leader_change_drops_claims_and_aborts_their_transaction(group: int) -
         assert (scene.end_of(record), type(record.error)) == ("aborted", RetryableConflict)
 
 
-def test_claims_last_as_long_as_their_coordinator() -> None:
+def test_intents_last_as_long_as_their_coordinator() -> None:
     with script() as scene:
         scene.paused([B1, R1], [A1], isolation="read committed")
         scene.wait(20)
@@ -350,7 +350,7 @@ def test_claims_last_as_long_as_their_coordinator() -> None:
         assert scene.change([], [A1, B1, R1], node=3).outcome == "committed"
 
 
-def test_claims_in_the_root_last_until_the_decision() -> None:
+def test_intents_in_the_root_last_until_the_decision() -> None:
     with script() as scene:
         _, commit = scene.paused([R1], [A1], isolation="read committed")
         scene.hold("commit")
@@ -366,14 +366,14 @@ def test_claims_in_the_root_last_until_the_decision() -> None:
         assert scene.look(A1) == [1]
 
 
-def test_a_delayed_settle_does_not_bring_lost_claims_back() -> None:
+def test_a_delayed_lock_request_does_not_bring_lost_intents_back() -> None:
     with script() as scene:
         pause: Future[None] = Future()
 
         async def steps(session: Session) -> None:
             for key in (B1, B2):
                 await session.begin()
-                assert await session.settle([key])
+                assert await session.validate_and_lock([key])
             await pause
             await session.commit()
 
@@ -391,15 +391,17 @@ def test_a_delayed_settle_does_not_bring_lost_claims_back() -> None:
         assert scene.end_of(record) == "aborted"
 
 
-def test_the_settling_of_a_cancelled_statement_does_not_bring_lost_claims_back() -> None:
+def test_the_locking_of_a_cancelled_statement_does_not_bring_lost_intents_back() -> None:
     with script() as scene:
         pause: Future[None] = Future()
 
         async def steps(session: Session) -> None:
             await session.begin()
-            session.node.agent.tasks.start(session.node.agent.coordinator.settle(session._work({B1}), Step()))
+            session.node.agent.tasks.start(
+                session.node.agent.coordinator.validate_and_lock(session._work({B1}), Step())
+            )
             await session.node.agent.tasks.sleep(0.2)
-            assert await session.settle([B2])
+            assert await session.validate_and_lock([B2])
             await pause
             await session.commit()
 
@@ -490,39 +492,47 @@ def test_groups_keep_the_versions_of_a_snapshot_unless_its_node_is_silent(is_sil
 
 MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
     # time
-    "a call takes a tick that was asked for before it": (
-        Mutant(Ticks, "_ask", "future.set(tick)", "future.set(tick); self._next and self._next.set(tick)", "real time"),
-        test_a_call_does_not_take_a_tick_that_was_asked_for_before_it,
-    ),
-    "a tick is answered while the root's entries before it lack a majority": (
-        Mutant(_Term, "_issue", "await leadership.committed(index)", "index = leadership.replica.visible", "reads"),
-        test_a_tick_waits_for_the_roots_entries_before_it,
-    ),
-    "a tick is used before the root's replica has its entry": (
+    "a call takes a grant that was asked for before it": (
         Mutant(
-            Ticks,
+            TimestampGrants,
+            "_ask",
+            "future.set(grant)",
+            "future.set(grant); self._next and self._next.set(grant)",
+            "real time",
+        ),
+        test_a_call_does_not_take_a_grant_that_was_asked_for_before_it,
+    ),
+    "a grant is answered while the root's entries before it lack a majority": (
+        Mutant(
+            _OracleTerm, "_issue", "await leadership.committed(index)", "index = leadership.replica.visible", "reads"
+        ),
+        test_a_grant_waits_for_the_roots_entries_before_it,
+    ),
+    "a grant is used before the root's replica has its entry": (
+        Mutant(
+            TimestampGrants,
             "adopt",
-            "root.visible < tick.index",
-            "self._host.number != 4 and root.visible < tick.index",
+            "root.visible < grant.index",
+            "self._host.number != 4 and root.visible < grant.index",
             "isolation",
         ),
         test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition,
     ),
     "a new leader of the root ignores the bound": (
-        Mutant(Clock, "before_leading", "if rows else 0", "if False else 0", "real time|timestamps"),
+        Mutant(TimestampOracle, "before_leading", "if rows else 0", "if False else 0", "real time|timestamps"),
         test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock,
     ),
     "the root's leader takes its newest entry for the present": (
-        Mutant(_Term, "_issue", "self._ticks.advance(ts + ROOM - 2)", "pass", "real time"),
+        Mutant(_OracleTerm, "_issue", "self._grants.advance(ts + TIMESTAMP_RANGE - 2)", "pass", "real time"),
         test_the_roots_leader_sees_what_groups_have_committed,
     ),
     "a group's new leader takes no tick": (
-        Mutant(Serving, "_begin", "(await self._ticks.take(needs_room=True)).ts", "0", "reads"),
+        Mutant(ParticipantServer, "_begin", "(await self._grants.take(needs_range=True)).ts", "0", "reads"),
         test_a_new_leader_stamps_above_what_the_old_one_let_be_read,
     ),
     # reads
     "a leader reads without its lease": (
-        Mutant(Serving, "_read", "await leadership.confirm()", "pass", "reads"),
+        Mutant(ParticipantServer, "_read", "await leadership.confirm()", "pass", "reads"),
         test_a_deposed_leader_answers_no_read,
     ),
     "a read waits neither for a prepared writer nor for a majority": (
@@ -536,20 +546,22 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         test_a_read_waits_for_a_prepared_writer_and_for_a_majority,
     ),
     # commits
-    "the anchor may stamp below a prepare": (
-        Mutant(Serving, "_commit", "commit.above,", "0,", "reads"),
-        test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_finish,
+    "the primary may stamp below a prepare": (
+        Mutant(ParticipantServer, "_commit", "commit.above,", "0,", "reads"),
+        test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_resolution,
     ),
-    "the anchor does not validate what was read in the root": (
-        Mutant(Serving, "_commit", "commit.root_part is None", "True", "isolation"),
+    "the primary does not validate what was read in the root": (
+        Mutant(ParticipantServer, "_commit", "commit.root_part is None", "True", "isolation"),
         test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition,
     ),
-    "a finish gives its versions a timestamp of its own": (
-        Mutant(Serving, "finish", "name, outcome.ts)", "name, outcome.ts and outcome.ts + 2)", "atomic"),
-        test_a_finish_is_taken_back_and_repeated,
+    "a resolution gives its versions a timestamp of its own": (
+        Mutant(
+            ParticipantServer, "resolve_intents", "name, outcome.ts)", "name, outcome.ts and outcome.ts + 2)", "atomic"
+        ),
+        test_a_resolution_is_taken_back_and_repeated,
     ),
     "a prepare is answered before it has a majority": (
-        Mutant(Serving, "_prepare", "await leadership.committed(ts)", "pass", "atomic"),
+        Mutant(ParticipantServer, "_prepare", "await leadership.committed(ts)", "pass", "atomic"),
         partial(test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry, "prepare", B, False),
     ),
     # recovery
@@ -563,12 +575,14 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         ),
         partial(test_a_new_leader_holds_what_was_prepared, B2),
     ),
-    "the anchor says aborted, and writes nothing": (
-        Mutant(Participant, "resolve", "entry = encode([(key, None)], self._slot)", "return 0, last", "atomic"),
+    "the primary says aborted, and writes nothing": (
+        Mutant(
+            Participant, "check_outcome", "entry = encode([(key, None)], self._hash_prefix)", "return 0, last", "atomic"
+        ),
         test_a_commit_that_arrives_after_recovery_changes_nothing,
     ),
-    "a coordinator aborts when the anchor does not answer": (
-        Mutant(Coordinator, "_decide", "await self._resolve(anchor, attempt.name)", "ABORTED", "outcome|atomic"),
+    "a coordinator aborts when the primary does not answer": (
+        Mutant(Coordinator, "_decide", "await self._check_outcome(primary, attempt.name)", "ABORTED", "outcome|atomic"),
         test_a_commit_without_an_answer_is_fenced_before_it_is_called_failed,
     ),
     "nobody asks for a transaction that stays prepared": (
@@ -576,17 +590,17 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         test_a_commit_that_arrives_after_recovery_changes_nothing,
     ),
     "outcomes are swept while a group is prepared": (
-        Mutant(Sweeping, "sweep", " and name not in needed", "", "atomic"),
+        Mutant(OutcomeSweeper, "sweep", " and name not in needed", "", "atomic"),
         test_an_outcome_stays_while_a_group_is_prepared,
     ),
     "an outcome that was swept counts as an abort": (
-        Mutant(Coordinator, "_resolve", "not resolved.is_certain", "False", "outcome"),
+        Mutant(Coordinator, "_check_outcome", "not resolved.is_certain", "False", "outcome"),
         test_a_coordinator_that_asks_after_the_sweep_is_not_told_aborted,
     ),
     # read committed
-    "claims count whichever request has taken them": (
-        Mutant(Coordinator, "_claims", "self._tokens.get(work.holder, {}).get(group, 0)", "0", "isolation"),
-        test_a_delayed_settle_does_not_bring_lost_claims_back,
+    "intents count whichever request has taken them": (
+        Mutant(Coordinator, "_intents", "self._tokens.get(work.holder, {}).get(group, 0)", "0", "isolation"),
+        test_a_delayed_lock_request_does_not_bring_lost_intents_back,
     ),
     "the tokens of a cancelled statement count": (
         Mutant(
@@ -596,11 +610,11 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
             "self._tokens.get(holder, {})",
             "isolation",
         ),
-        test_the_settling_of_a_cancelled_statement_does_not_bring_lost_claims_back,
+        test_the_locking_of_a_cancelled_statement_does_not_bring_lost_intents_back,
     ),
-    "a group decides a transaction that has claims in the root": (
-        Mutant(Coordinator, "_decide", "_anchor_of(work)", "work.written[0]", "isolation"),
-        test_claims_in_the_root_last_until_the_decision,
+    "a group decides a transaction that has intents in the root": (
+        Mutant(Coordinator, "_decide", "_primary_of(work)", "work.written[0]", "isolation"),
+        test_intents_in_the_root_last_until_the_decision,
     ),
 }
 FIRSTS = {mutant.complaint: name for name, (mutant, _) in reversed(MUTANTS.items())}.values()  # one for each checker
@@ -633,6 +647,6 @@ def test_the_simulation_reports_an_exception_in_a_task_as_a_violation() -> None:
     with (
         pytest.raises(Violation, match=r"^errors: KeyError"),
         script() as scene,
-        mock.patch.object(Participant, "finish", side_effect=KeyError),
+        mock.patch.object(Participant, "resolve_intents", side_effect=KeyError),
     ):
         scene.wait(scene.change([], [A1, B1]).began + 0.1 - scene.world.now)

@@ -1,4 +1,4 @@
-"""A change of one group runs at its leader before the node has a tick, and is committed in a batch after it."""
+"""A change of one group runs at its leader before the node has a grant, and is committed in a batch after it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from phantomdb.cluster.messages import AnyMessage, Append
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.local_commits import Done, LocalCommits
-from phantomdb.core._ext.spread.placer import SmallCommit
+from phantomdb.core._ext.sharding.placer import SmallCommit
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict
@@ -58,9 +58,9 @@ class Client:
         self.early: list[SmallCommit] = []
         add = LocalCommits.add
 
-        def note(commits: LocalCommits, commit: SmallCommit, done: Done, needs_tick: bool) -> bool:
-            if is_added := add(commits, commit, done, needs_tick):
-                self.early += [commit] * needs_tick
+        def note(commits: LocalCommits, commit: SmallCommit, done: Done, needs_grant: bool) -> bool:
+            if is_added := add(commits, commit, done, needs_grant):
+                self.early += [commit] * needs_grant
             return is_added
 
         monkeypatch.setattr(LocalCommits, "add", note)
@@ -96,8 +96,8 @@ class Client:
         patch.setattr(LocalCommits, "add", then_catch_up(LocalCommits.add))
         patch.setattr(
             Peer,
-            "_awaits_tick",
-            lambda peer, body, awaits=Peer._awaits_tick: (
+            "_awaits_grant",
+            lambda peer, body, awaits=Peer._awaits_grant: (
                 peer.calls._identity == self.session and has_run.set(),
                 awaits(peer, body),
             )[1],
@@ -149,7 +149,7 @@ def test_a_local_commit_is_refused_for_a_session_that_has_moved(client: Client) 
     assert client.rows() == []
 
 
-def test_a_local_commit_waits_for_its_tick_where_reads_are_not_validated(client: Client) -> None:
+def test_a_local_commit_waits_for_its_grant_where_reads_are_not_validated(client: Client) -> None:
     client.call("isolation", "snapshot")
     client.early.clear()
     for _ in range(3):

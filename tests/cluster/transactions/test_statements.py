@@ -1,4 +1,4 @@
-"""Statements over spread tables on running nodes, where the simulator has no threads, clients or SQL."""
+"""Statements over sharded tables on running nodes, where the simulator has no threads, clients or SQL."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def test_write_skew_between_two_nodes_and_all_groups_is_refused(cluster: list[Ne
         second.commit()
 
 
-def test_a_statement_whose_claims_could_not_be_asked_for_leaves_no_write(
+def test_a_statement_whose_intents_could_not_be_asked_for_leaves_no_write(
     cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The server's loop tries a statement without waiting, and then has a thread run it again."""

@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.spread.batches import writes_of
+from phantomdb.core._ext.sharding.batches import writes_of
 from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.errors import FeatureNotSupported
 from phantomdb.testing.local_groups import LocalGroups

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import phantomdb
-from phantomdb.core._ext.storage.hashing import slot_of
+from phantomdb.core._ext.storage.hashing import hash_prefix_of
 from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import picker
@@ -54,7 +54,7 @@ def test_a_range_delete_hides_only_what_is_older_in_every_partition() -> None:
                 db.store.control.rotate_memtable(2)
                 db.store.background.flush_all()
             compact_one(db, 2)
-            assert any(slot_of(key) * 4 >> 16 == 2 for key in keys[40:60])
+            assert any(hash_prefix_of(key) * 4 >> 16 == 2 for key in keys[40:60])
             assert dict(db.kv.scan()) == expected
             assert {key: value for key in keys if (value := db.kv.get(key)) is not None} == expected
             db.compact()

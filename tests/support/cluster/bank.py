@@ -1,4 +1,4 @@
-"""Clients at every node that move money between the groups of a spread table, and auditors beside them."""
+"""Clients at every node that move money between the groups of a sharded table, and auditors beside them."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ STEPS: dict[str, tuple[object, str, Callable[..., object]]] = {
         manager.Splits,
         "reported",
         lambda splits, group, last: (
-            last and last[1] < splits._folders.made[group].trees and splits._last[group].is_handing_over
+            last and last[1] < splits._folders.made[group].hash_slot_count and splits._last[group].is_handing_over
         ),
     ),
     "one file is linked": (checkpoint, "link_or_copy", lambda _files, _source, target, *_: "leaving" not in target),
@@ -60,11 +60,11 @@ def die_after(marker: Path, owner: object, name: str, applies: Callable[..., obj
 
 
 def main(folder: Path) -> None:
-    def next_step(known: Any, view: Any) -> Any:
+    def next_step(group_map: Any, view: Any) -> Any:
         with suppress(FileNotFoundError):
-            if len(known.groups) >= int((folder / LIMIT).read_text() or 0):
+            if len(group_map.groups) >= int((folder / LIMIT).read_text() or 0):
                 return None
-        return unlimited(known, view)
+        return unlimited(group_map, view)
 
     unlimited, balancer.next_step = balancer.next_step, next_step
     for step, place in STEPS.items():

@@ -1,9 +1,9 @@
 """Clients that append to lists and claim names, and write down what they were told.
 
-Arguments: URL LEVELS [spread]. With the last, the tables are spread by their ids, so unique names lie in other groups.
+Arguments: URL LEVELS [spread]. With the last, the tables are sharded by their ids, so unique names lie in other groups.
 
 They work until the standard input ends. Each line of the output is a transaction as isolation_checker.py reads it, and
-the last one is what the database holds then. It uses only what every released version offers, unless it spreads.
+the last one is what the database holds then. It uses only what every released version offers, unless it shards.
 """
 
 from __future__ import annotations

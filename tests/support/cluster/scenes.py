@@ -30,7 +30,7 @@ SWEPT_S = 3 * SWEEP_S + SILENT_S  # after which no outcome of a finished transac
 
 
 class Script(Scene):
-    """A transaction that writes as much in A as in B has A as its anchor."""
+    """A transaction that writes as much in A as in B has A as its primary."""
 
     def __init__(self) -> None:
         super().__init__(World(0), {ROOT: (1, 2, 3, 4, 5), A: (1, 2, 3), B: (2, 3, 4)}, Settings(held_up_s=5.0))
@@ -109,7 +109,7 @@ class Script(Scene):
             await session.begin()
             await session.read(reads)
             if isolation == "read committed":
-                assert await session.settle(writes)
+                assert await session.validate_and_lock(writes)
             if pause is not None:
                 await pause
             await session.commit(() if isolation == "read committed" else writes)

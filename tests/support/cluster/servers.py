@@ -146,7 +146,7 @@ def groups_are_whole(server: Server | Nearby) -> bool:
 
 def is_whole(found: dict[str, Any] | None) -> bool:
     """Whether each group has a leader and all its replicas, and nothing is under way. A node that has just started may
-    not know yet that its cluster is spread."""
+    not know yet that its cluster is sharded."""
     return found is not None and all(
         group["leader"]
         and len(group["replicas"]) == found["copies"]

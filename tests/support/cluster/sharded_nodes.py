@@ -90,29 +90,31 @@ class Cluster:
         eventually(attempt)
 
     def leaders_are_as_mapped(self) -> bool:
-        known = self.groups(min(self.nodes)).refresh()
+        group_map = self.groups(min(self.nodes)).refresh()
         return all(
-            self.groups(number).leader(group.number) == group.leader for group in known.groups for number in self.nodes
+            self.groups(number).leader(group.number) == group.leader
+            for group in group_map.groups
+            for number in self.nodes
         )
 
 
 def begin_split(cluster: Cluster, number: int) -> None:
-    cluster.change_map(lambda known: known.with_group(replace(known.by_number[number], is_splitting=True)))
+    cluster.change_map(lambda group_map: group_map.with_group(replace(group_map.by_number[number], is_splitting=True)))
 
 
-def is_over(cluster: Cluster, number: int, trees: int) -> bool:
+def is_over(cluster: Cluster, number: int, hash_slot_count: int) -> bool:
     """Whether each replica has dropped the upper half."""
     replicas = cluster.replicas(number)
     splits = [committed_split(replica.store, number) for replica in replicas]
-    return all(split and split[1:] == (trees, False) for split in splits) and not any(
+    return all(split and split[1:] == (hash_slot_count, False) for split in splits) and not any(
         table.entry_count
         for replica in replicas
         for table in replica.store.tree.tables()
-        if table.partition >= number + trees
+        if table.partition >= number + hash_slot_count
     )
 
 
-def split(cluster: Cluster, number: int, trees: int) -> None:
-    """`trees`: of each half."""
+def split(cluster: Cluster, number: int, hash_slot_count: int) -> None:
+    """`hash_slot_count`: of each half."""
     begin_split(cluster, number)
-    eventually(lambda: is_over(cluster, number, trees))
+    eventually(lambda: is_over(cluster, number, hash_slot_count))

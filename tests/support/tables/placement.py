@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import phantomdb
-from phantomdb.core._ext.spread.batches import decode
-from phantomdb.core._ext.spread.leading import LeadingEngine
+from phantomdb.core._ext.sharding.batches import decode
+from phantomdb.core._ext.sharding.leading import LeadingEngine
 from phantomdb.core.catalog.keys import id_range
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.storage.sharding.router import ROOT

@@ -3,7 +3,7 @@
     view, pinned --> a cursor for each source --> merge --> read cursor --> buffer of rows --> (key, value)
 
 Rows are buffered in batches, which start small for the sake of short scans, and then grow. A scan's view and timestamp
-decide what it sees; both are taken when it begins. A range of a spread table has one more source for each group that
+decide what it sees; both are taken when it begins. A range of a sharded table has one more source for each group that
 may have rows of it.
 """
 cimport cython
@@ -25,7 +25,7 @@ from .merge cimport merge_cursor
 from ..platform cimport load_ptr, load_u64
 from .read_cursor cimport ReadCursor, read_cursor_add_watermark, read_cursor_free, read_cursor_new, read_cursor_next
 from ..routed cimport pages_cursor, routes_range, routing_of
-from ..spread cimport TREE_COUNT
+from ..sharding cimport HASH_SLOT_COUNT
 from ..status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
 from ..value_log.values cimport ValuePointer, value_log_read
 from ..tree.view cimport View, view_release, view_retain, view_source_limit, view_sources, view_tombstones
@@ -310,10 +310,10 @@ cdef int scan_sources(Scan scan, View *view, Cursor *extra, const RangeTombstone
 
 cdef Cursor *with_pages(Scan scan, Cursor *extra, uint64_t ts) except NULL:
     """One source of `extra`, which may be NULL, and the scan's pages. Takes ownership of `extra`, even on failure."""
-    cdef Cursor *sources[TREE_COUNT + 1]
+    cdef Cursor *sources[HASH_SLOT_COUNT + 1]
     cdef size_t count = extra != NULL
     sources[0] = extra
-    for fetch in scan.pages[:TREE_COUNT]:
+    for fetch in scan.pages[:HASH_SLOT_COUNT]:
         sources[count] = pages_cursor(scan.engine, &scan.token, <void *> fetch, ts)
         count += 1
     extra = merge_cursor(sources, count)

@@ -1,7 +1,7 @@
 """The file seam: POSIX files, or a Python object that stands in for them."""
 
 import os
-from typing import Any, Final, Protocol, Self, final
+from typing import Final, Protocol, Self, final
 
 from typing_extensions import Buffer
 
@@ -85,9 +85,9 @@ class PosixFileSystem(FileSystem):
 @final
 class BridgedFileSystem(FileSystem):
     """A Python object's files; phantomdb.core.filesystems.FileSystemLike lists the methods it needs."""
-    def __init__(self, target: Any) -> None: ...
+    def __init__(self, target: object) -> None: ...
     @property
-    def target(self) -> Any:
+    def target(self) -> object:
         """The bridged Python object."""
     def list_dir(self, path: str | os.PathLike[str]) -> list[str]:
         """The names in a folder, sorted."""

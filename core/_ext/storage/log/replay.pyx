@@ -91,7 +91,7 @@ cdef int _replay_record(Engine engine, uint64_t segment, uint64_t ts, const char
         p = operation_get(p, end, &operation)
         if p == NULL:
             return fail(CORRUPTION, "log record holds a malformed batch", NULL, <uint64_t> NO_OFFSET)
-        if operation.kind == KIND_POINTER and not engine._is_flushed(engine.partition_of(operation.slot), ts):
+        if operation.kind == KIND_POINTER and not engine._is_flushed(engine.partition_of(operation.hash_prefix), ts):
             status = _check_value(engine, &operation)
             if status != 0:
                 return status

@@ -13,7 +13,7 @@ cdef int entry_pack(Engine engine, uint64_t index, const char *payload, size_t s
 # Parses and checks the next entry from another node. Returns the position after it, or NULL if it is malformed.
 cdef const char *entry_get(const char *p, const char *end, uint64_t *index, const char **payload,
                            size_t *size) noexcept nogil
-# Appends the entry in this engine's form, with the same header: it has the slots of this engine's partitions, and large
-# values go to this engine's value log.
+# Appends the entry in this engine's form, with the same header: it has the hash prefixes of this engine's partitions,
+# and large values go to this engine's value log.
 cdef int entry_localise(Engine engine, uint64_t index, const char *payload, size_t size, Buffer *out,
                         bint *has_values) noexcept nogil

@@ -3,8 +3,8 @@
     entry := index u64 | size u64 | operations (batch.pxd)
 
 Entries are log records, except for two things that only the writing node understands. A large value is sent itself, not
-as a pointer into a value file; and the receiver computes the slots that are 0, as a database with one partition may
-leave them. A received entry is checked completely before any of it is written.
+as a pointer into a value file; and the receiver computes the hash prefixes that are 0, as a database with one partition
+may leave them. A received entry is checked completely before any of it is written.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -15,7 +15,7 @@ from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DEL
 from ..cursors.cursor cimport VersionRef
 from ..engine cimport Engine
 from ..guard cimport guard_enter, guard_exit
-from ..hashing cimport key_hash, slot_of_hash
+from ..hashing cimport key_hash, prefix_of_hash
 from ..keys cimport MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES
 from ..platform cimport get_u64, load_ptr, put_u64
 from ..status cimport CORRUPTION, NOT_FOUND
@@ -36,8 +36,9 @@ cdef int _load_value(Engine engine, const Operation *operation, const ValuePoint
     if status != NOT_FOUND and status != CORRUPTION:
         return status if status < 0 else 1
     token = guard_enter(engine.guard)                       # a compaction has moved it, or dropped the version
-    status = view_get(<View *> load_ptr(<void **> &engine.view), engine.partition_of(operation.slot), operation.key,
-                      operation.key_size, key_hash(operation.key, operation.key_size), index, True, &version)
+    status = view_get(<View *> load_ptr(<void **> &engine.view), engine.partition_of(operation.hash_prefix),
+                      operation.key, operation.key_size, key_hash(operation.key, operation.key_size), index, True,
+                      &version)
     if status == 1 and version.kind == KIND_POINTER and version.value_size == VALUE_POINTER_BYTES:
         memcpy(&moved, version.value, VALUE_POINTER_BYTES)
         status = 0
@@ -85,14 +86,15 @@ cdef int _pack(Engine engine, uint64_t index, const char *payload, size_t size, 
             return status
         target = out.data + out.size
         if operation.kind == KIND_POINTER:
-            target = operation_put(target, KIND_PUT, operation.slot, operation.key, operation.key_size, NULL, 0) - 1
+            target = operation_put(target, KIND_PUT, operation.hash_prefix, operation.key, operation.key_size, NULL,
+                                   0) - 1
             target = varint_put(target, pointer.value_size)
             status = _load_value(engine, &operation, &pointer, index, target)
             if status <= 0:
                 return status if status < 0 else 1
             target += pointer.value_size
         else:
-            target = operation_put(target, operation.kind, operation.slot, operation.key, operation.key_size,
+            target = operation_put(target, operation.kind, operation.hash_prefix, operation.key, operation.key_size,
                                    operation.value, operation.value_size)
         out.size = target - out.data
     put_u64(out.data + start, index)
@@ -133,8 +135,9 @@ cdef int entry_localise(Engine engine, uint64_t index, const char *payload, size
     out.size += ENTRY_HEADER_BYTES
     while p != end and status == 0:
         p = operation_get(p, end, &operation)
-        if engine.partition_count > 1 and operation.slot == 0 and operation.kind != KIND_RANGE_DELETE:
-            operation.slot = slot_of_hash(key_hash(operation.key + PREFIX_BYTES, operation.key_size - PREFIX_BYTES))
+        if engine.partition_count > 1 and operation.hash_prefix == 0 and operation.kind != KIND_RANGE_DELETE:
+            operation.hash_prefix = prefix_of_hash(key_hash(operation.key + PREFIX_BYTES,
+                                                            operation.key_size - PREFIX_BYTES))
         if operation.kind == KIND_PUT and operation.value_size > engine.value_threshold:
             status = value_log_append(engine.values, operation.key, operation.key_size, operation.value,
                                       operation.value_size, <ValuePointer *> pointer)
@@ -143,7 +146,7 @@ cdef int entry_localise(Engine engine, uint64_t index, const char *payload, size
         if status == 0:
             status = buffer_reserve(out, operation_size(operation.key_size, operation.value_size))
         if status == 0:
-            out.size = operation_put(out.data + out.size, operation.kind, operation.slot, operation.key,
+            out.size = operation_put(out.data + out.size, operation.kind, operation.hash_prefix, operation.key,
                                      operation.key_size, operation.value, operation.value_size) - out.data
     if status == 0:
         put_u64(out.data + start, index)

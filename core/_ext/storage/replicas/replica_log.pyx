@@ -81,8 +81,8 @@ cdef int _make_room(Engine engine, const char *payload, size_t size) noexcept no
     while p != end:
         p = operation_get(p, end, &operation)
         if operation.kind != KIND_RANGE_DELETE:
-            needed[engine.partition_of(operation.slot)] += memtable_entry_bytes(operation.key_size,
-                                                                                operation.value_size)
+            needed[engine.partition_of(operation.hash_prefix)] += memtable_entry_bytes(operation.key_size,
+                                                                                       operation.value_size)
         else:
             late_add_room(&operation, needed, engine.partition_count)
     for i in range(engine.partition_count):

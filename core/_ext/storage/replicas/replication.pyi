@@ -35,7 +35,7 @@ class Replica:
     def lead(self, mark: bytes) -> tuple[int, int]:
         """Appends a mark and starts accepting commits. Returns the indexes of the previous entry and of the mark."""
     def follow(self) -> None:
-        """Refuses commits from now on. Open transactions are lost, and their claims end. Commits that already wait
+        """Refuses commits from now on. Open transactions are lost, and their intents end. Commits that already wait
         have a moment to learn their outcome; see expire()."""
     def set_paused(self, is_paused: bool) -> None:
         """Pauses or resumes commits while this node leads."""
@@ -49,7 +49,7 @@ class Replica:
     def set_outcome_fd(self, fd: int, answer: Callable[[], object] | None = None) -> None:
         """Sets the eventfd that is signalled when settled() has outcomes; -1: none. If there are only a few outcomes,
         `answer` is called instead, from any thread."""
-    def expect(self, begun: Iterable[tuple[tuple[int, int], Any]]) -> None:
+    def expect(self, begun: Iterable[tuple[tuple[int, int], object]]) -> None:
         """Registers ((index, end), token) for commits that TransactionCore.begin_commit() has begun, in index order and
         from one thread. settled() returns each token once its commit has an outcome."""
     def prolong(self) -> None: ...

@@ -201,7 +201,7 @@ cdef class Replica:
         return before, index
 
     def follow(self):
-        """Refuses commits from now on. Open transactions are lost, and their claims end. Commits that already wait
+        """Refuses commits from now on. Open transactions are lost, and their intents end. Commits that already wait
         have a moment to learn their outcome; see expire()."""
         cdef Engine engine = self.engine
         store_u64(&self.lease_until_ns, 0)
@@ -210,7 +210,7 @@ cdef class Replica:
             if engine.quorum.leads:
                 self.grace_until_ns = monotonic_ns() + <uint64_t> GRACE_MS * 1000000
             store_u64(&engine.quorum.term, 0)
-            engine.claims = NULL
+            engine.intents = NULL
             engine.quorum.leads, engine.frozen = False, True
             condition_broadcast(&engine.room_condition)
             mutex_unlock(&engine.commit_mutex)

@@ -1,9 +1,10 @@
 """One table file looked at on its own: for verify, inspect and repair."""
 
 from collections.abc import Iterator
-from typing import Any, final
+from typing import final
 
 from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core.storage.tree import TableProperties
 
 @final
 class TableFile:
@@ -15,7 +16,7 @@ class TableFile:
     def path(self) -> str:
         """Where the file is."""
     @property
-    def properties(self) -> dict[str, Any]:
+    def properties(self) -> TableProperties:
         """The properties that the writer recorded, under the same names as in its summary."""
     @property
     def block_count(self) -> int:
@@ -25,7 +26,7 @@ class TableFile:
         """The range tombstones, as (start, stop, ts) tuples."""
     def read_block(self, number: int) -> list[tuple[bytes, int, int, bytes]]:
         """The entries of data block `number`; a damaged one raises and the others can still be read."""
-    def blocks(self) -> list[dict[str, Any]]:
+    def blocks(self) -> list[dict[str, int | bytes]]:
         """A dict for each data block: number, offset, stored and raw bytes, entries and first key."""
     def verify(self) -> None:
         """Check every byte, and that all parts agree; CorruptionError names the file and the offset."""

@@ -1,9 +1,10 @@
 """Sorted tables of the tree: point reads, and a bound on how many files are open."""
 
 from collections.abc import Iterator
-from typing import Any, final
+from typing import final
 
 from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core.storage.tree import TableProperties
 
 @final
 class TableCacheHandle:
@@ -24,10 +25,10 @@ class TableHandle:
     """One reference to a table of the tree."""
 
     @staticmethod
-    def create(tables: TableCacheHandle, path: str, properties: dict[str, Any]) -> TableHandle:
+    def create(tables: TableCacheHandle, path: str, properties: TableProperties) -> TableHandle:
         """The table at `path`, described by the summary that its writer returned (and "number", if it has one)."""
     @property
-    def properties(self) -> dict[str, Any]:
+    def properties(self) -> TableProperties:
         """The description it was created with."""
     @property
     def tombstones(self) -> list[tuple[bytes, bytes, int]]:

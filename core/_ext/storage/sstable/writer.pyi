@@ -1,9 +1,9 @@
 """Writing sorted tables."""
 
 from collections.abc import Iterable
-from typing import Any
 
 from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core.storage.tree import TableProperties
 
 def write_table(
     file_system: FileSystem,
@@ -12,5 +12,5 @@ def write_table(
     tombstones: Iterable[tuple[bytes, bytes, int]] = (),
     block_bytes: int = 4096,
     compress: bool = True,
-) -> dict[str, Any]:
+) -> TableProperties:
     """Write (key, ts, kind, value) entries, in order, and (start, stop, ts) tombstones; returns the summary."""

@@ -1,10 +1,11 @@
 """The commit of a transaction that must stay open if it cannot commit at once, in two halves around the wait for the
-disk. Its claims last until the second, so that whoever waits for them finds the commit visible."""
+disk. Its intents last until the second, so that whoever waits for them finds the commit visible."""
 from libc.stdint cimport uint64_t
 
 from .read_set cimport read_set_key_count, read_set_range_count
 from ..status cimport error_detail
-from .transaction cimport TRANSACTION_COMMITTED, TRANSACTION_OPEN, TRANSACTION_ROLLED_BACK, TransactionCore, settles
+from .transaction cimport (TRANSACTION_COMMITTED, TRANSACTION_OPEN, TRANSACTION_ROLLED_BACK, TransactionCore,
+                           is_pessimistic)
 
 cdef enum:                           # a larger transaction takes too long for a thread that serves many clients
     PAYLOAD_BYTES_MAX = 65536
@@ -18,7 +19,7 @@ def log_commit(TransactionCore core not None):
     if (core.writes.runs != NULL or core.writes.payload_size > PAYLOAD_BYTES_MAX or core.writes.has_range_deletes
             or read_set_key_count(core.reads) + read_set_range_count(core.reads) > READS_MAX or core.is_routed()):
         return None
-    if settles(core) and (core.settled_bytes != core.writes.payload_size or read_set_key_count(core.reads)
+    if is_pessimistic(core) and (core.validated_bytes != core.writes.payload_size or read_set_key_count(core.reads)
                           or read_set_range_count(core.reads)):
         return None
     with nogil:

@@ -18,7 +18,7 @@ cdef struct ReadKey:
     uint64_t hash_value
     uint64_t offset                  # in the arena
     uint32_t size
-    uint16_t slot
+    uint16_t hash_prefix
     uint16_t flags                   # READ_VALUE and READ_EXISTS; in a set of locks, their modes
 
 cdef struct ReadRange:
@@ -53,10 +53,10 @@ cdef void read_set_free(ReadSet *read_set) noexcept nogil                       
 cdef bint read_set_clear(ReadSet *read_set) noexcept nogil
 # Adds a key; a duplicate costs nothing. TOO_LARGE: a limit is exceeded, and the key was not added.
 cdef int read_set_add_key(ReadSet *read_set, const char *key, size_t key_size, uint64_t hash_value,
-                          uint32_t slot) noexcept nogil
+                          uint32_t hash_prefix) noexcept nogil
 # The same with other flags than READ_VALUE. They are added to those that the key has.
-cdef int read_set_flag_key(ReadSet *read_set, const char *key, size_t key_size, uint64_t hash_value, uint32_t slot,
-                           uint32_t flags) noexcept nogil
+cdef int read_set_flag_key(ReadSet *read_set, const char *key, size_t key_size, uint64_t hash_value,
+                           uint32_t hash_prefix, uint32_t flags) noexcept nogil
 # NULL: the set lacks the key. Borrowed until the next call that adds something.
 cdef ReadKey *read_set_find(const ReadSet *read_set, const char *key, size_t key_size,
                             uint64_t hash_value) noexcept nogil
@@ -83,11 +83,11 @@ cdef inline size_t read_set_range_count(const ReadSet *read_set) noexcept nogil:
 
 # The results of these two functions are borrowed until the next call that adds something.
 cdef inline void read_set_key(const ReadSet *read_set, size_t i, const char **key, size_t *size,
-                              uint64_t *hash_value, uint32_t *slot) noexcept nogil:
+                              uint64_t *hash_value, uint32_t *hash_prefix) noexcept nogil:
     key[0] = read_set.arena + read_set.keys[i].offset
     size[0] = read_set.keys[i].size
     hash_value[0] = read_set.keys[i].hash_value
-    slot[0] = read_set.keys[i].slot
+    hash_prefix[0] = read_set.keys[i].hash_prefix
 
 cdef inline void read_set_range(const ReadSet *read_set, size_t i, const char **start, size_t *start_size,
                                 const char **stop, size_t *stop_size) noexcept nogil:

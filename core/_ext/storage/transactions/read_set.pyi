@@ -11,7 +11,7 @@ class ReadSetProbe:
     def lower_range(self, index: int, start: bytes) -> None:
         """Move the start of a range down."""
     def keys_read(self) -> list[tuple[bytes, int, int]]:
-        """[(key, hash, slot)] in the order of first reading."""
+        """[(key, hash, hash prefix)] in the order of first reading."""
     def ranges_read(self) -> list[tuple[bytes, bytes | None]]:
         """[(start, stop or None)] in the order they began."""
     def arena_bytes(self) -> int:

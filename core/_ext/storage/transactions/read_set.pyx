@@ -26,7 +26,7 @@ from libc.string cimport memcmp, memcpy, memset
 from ..budget cimport counted_free, counted_realloc
 from ..census cimport READ_SET, count_birth, count_death
 from ..cursors.cursor cimport compare_keys
-from ..hashing cimport key_hash, slot_of_hash
+from ..hashing cimport key_hash, prefix_of_hash
 from ..owned_bytes cimport OwnedBytes, key_after, owned_set
 from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
@@ -227,12 +227,12 @@ cdef int _join_keys(ReadSet *read_set) noexcept nogil:
 
 
 cdef int read_set_add_key(ReadSet *read_set, const char *key, size_t key_size, uint64_t hash_value,
-                          uint32_t slot) noexcept nogil:
-    return read_set_flag_key(read_set, key, key_size, hash_value, slot, READ_VALUE)
+                          uint32_t hash_prefix) noexcept nogil:
+    return read_set_flag_key(read_set, key, key_size, hash_value, hash_prefix, READ_VALUE)
 
 
-cdef int read_set_flag_key(ReadSet *read_set, const char *key, size_t key_size, uint64_t hash_value, uint32_t slot,
-                           uint32_t flags) noexcept nogil:
+cdef int read_set_flag_key(ReadSet *read_set, const char *key, size_t key_size, uint64_t hash_value,
+                           uint32_t hash_prefix, uint32_t flags) noexcept nogil:
     cdef int status = OK
     read_set.flags |= flags
     if (read_set.key_count >= read_set.limit_keys
@@ -265,7 +265,7 @@ cdef int read_set_flag_key(ReadSet *read_set, const char *key, size_t key_size, 
         return status
     added.hash_value = hash_value
     added.size = <uint32_t> key_size
-    added.slot, added.flags = <uint16_t> slot, <uint16_t> flags
+    added.hash_prefix, added.flags = <uint16_t> hash_prefix, <uint16_t> flags
     read_set.key_count += 1
     read_set.table[position] = <uint32_t> read_set.key_count
     return OK
@@ -414,7 +414,7 @@ cdef class ReadSetProbe:
     def add_key(self, bytes key not None, hash_value=None):
         """Remember one key. `hash_value` stands in for its hash, to make keys collide."""
         cdef uint64_t hashed = key_hash(<const char *> key, len(key)) if hash_value is None else hash_value
-        cdef int status = read_set_add_key(self._read_set, key, len(key), hashed, slot_of_hash(hashed))
+        cdef int status = read_set_add_key(self._read_set, key, len(key), hashed, prefix_of_hash(hashed))
         if status < 0:
             raise_status(status)
 
@@ -447,15 +447,15 @@ cdef class ReadSetProbe:
             raise_status(status)
 
     def keys_read(self):
-        """[(key, hash, slot)] in the order of first reading."""
+        """[(key, hash, hash prefix)] in the order of first reading."""
         cdef const char *key
         cdef size_t size, i
         cdef uint64_t hash_value
-        cdef uint32_t slot
+        cdef uint32_t hash_prefix
         cdef list keys = []
         for i in range(read_set_key_count(self._read_set)):
-            read_set_key(self._read_set, i, &key, &size, &hash_value, &slot)
-            keys.append((key[:size], hash_value, slot))
+            read_set_key(self._read_set, i, &key, &size, &hash_value, &hash_prefix)
+            keys.append((key[:size], hash_value, hash_prefix))
         return keys
 
     def ranges_read(self):

@@ -1,12 +1,12 @@
-# What row_locks.pyx does to the claims of one transaction. The last two need the engine's commit_mutex.
+# What row_locks.pyx does to the intents of one transaction. The last two need the engine's commit_mutex.
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
-from .claims cimport Claims
+from .intents cimport Intents
 from .transaction cimport TransactionCore
 
 cdef uint32_t bit_of(int row_mode) except 0                 # from a RowMode to FOR_UPDATE and the like
-cdef Claims *claims_of(TransactionCore core, uint64_t number) except NULL   # it makes them if there are none
-cdef tuple marks_of(const Claims *claims)
-cdef int return_to(Claims *claims, tuple marks) except -1
-cdef void unlock(Claims *claims, const char *key, size_t key_size, uint32_t mode) noexcept nogil
+cdef Intents *intents_of(TransactionCore core, uint64_t number) except NULL   # it makes them if there are none
+cdef tuple marks_of(const Intents *intents)
+cdef int return_to(Intents *intents, tuple marks) except -1
+cdef void unlock(Intents *intents, const char *key, size_t key_size, uint32_t mode) noexcept nogil

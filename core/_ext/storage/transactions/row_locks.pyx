@@ -1,21 +1,22 @@
-"""The locks that a transaction asks for, and the way back to a savepoint (claims.pxd).
+"""The locks that a transaction asks for, and the way back to a savepoint (intents.pxd).
 
-A lock that is given back leaves its key in the set, without that mode. All other claims are only appended, so a mark is
-how many there are. The last range is the exception: it may be joined with the next, and so a mark has its bounds, too.
+A lock that is given back leaves its key in the set, without that mode. All other intents are only appended, so a mark
+is how many there are. The last range is the exception: it may be joined with the next, and so a mark has its bounds,
+too.
 """
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 from libc.string cimport memcpy
 
-from .claims cimport (FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_SHARE, FOR_UPDATE, Claims, claims_lock, claims_modes,
-                      claims_new)
+from .intents cimport (FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_SHARE, FOR_UPDATE, Intents, intents_lock, intents_modes,
+                       intents_new)
 from ..cursors.cursor cimport compare_keys
 from ..engine cimport Engine, Validation
 from ..hashing cimport key_hash
 from ..platform cimport load_u64, mutex_lock, mutex_unlock
 from .read_set cimport ReadKey, ReadRange, ReadSet, read_set_begin_range, read_set_find, read_set_range
 from ..status cimport CONFLICT, NO_OFFSET, error_detail, raise_status
-from .transaction cimport TransactionCore, is_holding, settles
+from .transaction cimport TransactionCore, is_holding, is_pessimistic
 from .write_set cimport write_set_count, write_set_mark
 
 cdef size_t EARLY_READS_MAX = 256                           # more are validated only once, by the commit
@@ -28,41 +29,41 @@ cdef uint32_t bit_of(int row_mode) except 0:
 
 # -------------------------------------------------------------------- locks
 
-cdef Claims *claims_of(TransactionCore core, uint64_t number) except NULL:
+cdef Intents *intents_of(TransactionCore core, uint64_t number) except NULL:
     core.require_open()
-    if core.claims == NULL:
-        core.claims = claims_new(number)
-        if core.claims == NULL:
+    if core.intents == NULL:
+        core.intents = intents_new(number)
+        if core.intents == NULL:
             raise MemoryError()
-        core.claims.only_locks = True
-    return core.claims
+        core.intents.only_locks = True
+    return core.intents
 
 
-cdef inline void enlist(Engine engine, Claims *claims) noexcept nogil:
-    if not claims.is_listed:
-        claims.next, claims.is_listed, engine.claims = engine.claims, True, claims
+cdef inline void enlist(Engine engine, Intents *intents) noexcept nogil:
+    if not intents.is_listed:
+        intents.next, intents.is_listed, engine.intents = engine.intents, True, intents
 
 
-cdef void unlock(Claims *claims, const char *key, size_t key_size, uint32_t mode) noexcept nogil:
-    cdef ReadKey *found = read_set_find(claims.locked, key, key_size, key_hash(key, key_size))
+cdef void unlock(Intents *intents, const char *key, size_t key_size, uint32_t mode) noexcept nogil:
+    cdef ReadKey *found = read_set_find(intents.locked, key, key_size, key_hash(key, key_size))
     if found != NULL:
         found.flags &= ~mode
 
 
-cdef int set_ranges(Claims *claims, list ranges) except -1:
+cdef int set_ranges(Intents *intents, list ranges) except -1:
     cdef bytes start, stop
     cdef size_t index
     cdef int status
-    claims.locked.range_count = 0
+    intents.locked.range_count = 0
     for start, stop in ranges:
-        status = read_set_begin_range(claims.locked, start, len(start), stop, len(stop), &index)
+        status = read_set_begin_range(intents.locked, start, len(start), stop, len(stop), &index)
         if status < 0:
             return raise_status(status)
     return 0
 
 
 def lock_key(TransactionCore core not None, uint64_t number, bytes key not None, int row_mode):
-    cdef Claims *claims = claims_of(core, number)
+    cdef Intents *intents = intents_of(core, number)
     cdef Engine engine = core.engine
     cdef const char *data = key
     cdef size_t size = len(key)
@@ -70,8 +71,8 @@ def lock_key(TransactionCore core not None, uint64_t number, bytes key not None,
     cdef int status
     with nogil:
         mutex_lock(&engine.commit_mutex)
-        enlist(engine, claims)
-        status = claims_lock(engine.claims, claims, data, size, mode)
+        enlist(engine, intents)
+        status = intents_lock(engine.intents, intents, data, size, mode)
         mutex_unlock(&engine.commit_mutex)
     if status == CONFLICT:
         error_detail().status = 0
@@ -80,19 +81,20 @@ def lock_key(TransactionCore core not None, uint64_t number, bytes key not None,
 
 
 def lock_ranges(TransactionCore core not None, uint64_t number, list ranges not None):
-    cdef Claims *claims = claims_of(core, number)
+    cdef Intents *intents = intents_of(core, number)
     cdef Engine engine = core.engine
     with nogil:
         mutex_lock(&engine.commit_mutex)
     try:
-        enlist(engine, claims)
-        set_ranges(claims, ranges)
+        enlist(engine, intents)
+        set_ranges(intents, ranges)
     finally:
         mutex_unlock(&engine.commit_mutex)
 
 
 def holds_key(TransactionCore core not None, bytes key not None):
-    return core.claims != NULL and claims_modes(core.claims, key, len(key), key_hash(<const char *> key, len(key))) != 0
+    return core.intents != NULL and intents_modes(core.intents, key, len(key),
+                                                  key_hash(<const char *> key, len(key))) != 0
 
 
 def locks_reads(TransactionCore core not None):
@@ -100,23 +102,24 @@ def locks_reads(TransactionCore core not None):
 
 
 def is_optimistic(TransactionCore core not None):
-    return not settles(core)
+    return not is_pessimistic(core)
 
 
-def stop_settling(TransactionCore core not None):
+def make_optimistic(TransactionCore core not None):
     core.require_open()
-    if core.claims != NULL:
-        core.claims.only_locks = True
+    if core.intents != NULL:
+        core.intents.only_locks = True
 
 
 def is_outdated(TransactionCore core not None):
     cdef Validation validation
     cdef int status
     core.require_open()
-    if (settles(core) or not write_set_count(core.writes) or load_u64(&core.engine.visible_ts) == core.snapshot_ts
+    if (is_pessimistic(core) or not write_set_count(core.writes)
+            or load_u64(&core.engine.visible_ts) == core.snapshot_ts
             or core.reads.key_count + core.reads.range_count > EARLY_READS_MAX):
         return False
-    validation.since, validation.reads, validation.own = core.snapshot_ts, core.reads, core.claims
+    validation.since, validation.reads, validation.own = core.snapshot_ts, core.reads, core.intents
     validation.written_keys, validation.term = False, core.term
     with nogil:
         status = core.engine.check_writes(&validation, NULL, 0)
@@ -182,51 +185,51 @@ cdef void cut(ReadSet *keys, const Mark *mark) noexcept nogil:
         last.stop_size, last.open_end = mark.stop_size, False
 
 
-cdef tuple marks_of(const Claims *claims):
-    return mark_of(claims.exclusive), mark_of(claims.deleted), mark_of(claims.referenced), mark_of(claims.shared)
+cdef tuple marks_of(const Intents *intents):
+    return mark_of(intents.exclusive), mark_of(intents.deleted), mark_of(intents.referenced), mark_of(intents.shared)
 
 
-cdef int return_to(Claims *claims, tuple marks) except -1:
+cdef int return_to(Intents *intents, tuple marks) except -1:
     cdef Mark exclusive = borrowed(marks[0]), deleted = borrowed(marks[1])
     cdef Mark referenced = borrowed(marks[2]), shared = borrowed(marks[3])
-    cut(claims.exclusive, &exclusive)
-    cut(claims.deleted, &deleted)
-    cut(claims.referenced, &referenced)
-    cut(claims.shared, &shared)
+    cut(intents.exclusive, &exclusive)
+    cut(intents.deleted, &deleted)
+    cut(intents.referenced, &referenced)
+    cut(intents.shared, &shared)
     return 0
 
 
-cdef bint has_own_claims(TransactionCore core) noexcept:
-    """Whether it has claims, and none stands for a read that the commit would have to validate."""
-    return settles(core) and not is_holding(core)
+cdef bint has_own_intents(TransactionCore core) noexcept:
+    """Whether it has intents, and none stands for a read that the commit would have to validate."""
+    return is_pessimistic(core) and not is_holding(core)
 
 
-def mark_claims(TransactionCore core not None):
-    if not has_own_claims(core) or core.settled != write_set_mark(core.writes) and (
-            core.settled_bytes != core.writes.payload_size or core.writes.runs != NULL):
+def mark_intents(TransactionCore core not None):
+    if not has_own_intents(core) or core.validated_mark != write_set_mark(core.writes) and (
+            core.validated_bytes != core.writes.payload_size or core.writes.runs != NULL):
         return None
-    return marks_of(core.claims)
+    return marks_of(core.intents)
 
 
-def has_claims_since(TransactionCore core not None, tuple marks):
-    return marks is not None and has_own_claims(core) and marks != marks_of(core.claims)
+def has_intents_since(TransactionCore core not None, tuple marks):
+    return marks is not None and has_own_intents(core) and marks != marks_of(core.intents)
 
 
 def give_back(TransactionCore core not None, uint64_t number, list keys not None, list ranges not None, tuple marks):
-    cdef Claims *claims = claims_of(core, number)
+    cdef Intents *intents = intents_of(core, number)
     cdef Engine engine = core.engine
     cdef bytes key
-    if marks is not None and not has_own_claims(core):
+    if marks is not None and not has_own_intents(core):
         raise ValueError("the transaction has no claims of its own")
     with nogil:
         mutex_lock(&engine.commit_mutex)
     try:
-        core.require_open()                                 # another thread may have ended it, and freed the claims
+        core.require_open()                                 # another thread may have ended it, and freed the intents
         for key, row_mode in keys:
-            unlock(claims, key, len(key), bit_of(row_mode))
-        set_ranges(claims, ranges)
+            unlock(intents, key, len(key), bit_of(row_mode))
+        set_ranges(intents, ranges)
         if marks is not None:
-            return_to(claims, marks)
-        claims.number = number
+            return_to(intents, marks)
+        intents.number = number
     finally:
         mutex_unlock(&engine.commit_mutex)

@@ -3,7 +3,7 @@
     run      entries --in parts, as operations without values--> Engine.check_writes
     memory   payload -------------------------------------------> the same
 
-At "read committed" the writes are claimed first, by ranges, and then checked, so no commit in between is missed.
+At "read committed" the writes are locked first, by ranges, and then checked, so no commit in between is missed.
 """
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
@@ -13,7 +13,7 @@ from ..batch cimport operation_put, operation_size
 from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
 from ..cursors.cursor cimport Cursor
 from ..engine cimport Engine, Validation
-from ..hashing cimport key_hash, slot_of_hash
+from ..hashing cimport key_hash, prefix_of_hash
 from ..keys cimport PREFIX_BYTES
 from ..owned_bytes cimport OwnedBytes, key_after, owned_set
 from .runs cimport Run
@@ -30,12 +30,12 @@ cdef enum:
 cdef int _add(Buffer *out, int kind, const char *key, size_t key_size, const char *stop,
               size_t stop_size) noexcept nogil:
     cdef size_t size = operation_size(key_size, stop_size)
-    cdef uint64_t slot = 0
+    cdef uint64_t hash_prefix = 0
     if buffer_reserve(out, size) < 0:
         return fail(NO_MEMORY, "validation", NULL, <uint64_t> NO_OFFSET)
     if kind != KIND_RANGE_DELETE:
-        slot = slot_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
-    operation_put(out.data + out.size, kind, slot, key, key_size, stop, stop_size)
+        hash_prefix = prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
+    operation_put(out.data + out.size, kind, hash_prefix, key, key_size, stop, stop_size)
     out.size += size
     return 0
 
@@ -74,7 +74,7 @@ cdef int check_spilled(Engine engine, WriteSet *writes, uint64_t mark, Validatio
     write_set_payload(writes, &data, &size)
     status = engine.check_writes(validation, data, size)
     validation.reads = NULL
-    if writes.runs != NULL and (validation.written_keys or engine.claims != NULL):
+    if writes.runs != NULL and (validation.written_keys or engine.intents != NULL):
         for i in range(writes.runs.count):
             if status == 0 and writes.runs.runs[i].last > mark:
                 status = _check_run(engine, writes, &writes.runs.runs[i], mark, validation, &part)
@@ -126,7 +126,8 @@ cdef int _add_ranges(Run *run, Buffer *out) noexcept nogil:
     return min(moved, 0) if status == 0 else status
 
 
-cdef int settle_spilled(Engine engine, WriteSet *writes, uint64_t mark, Validation *validation) noexcept nogil:
+cdef int validate_and_lock_spilled(Engine engine, WriteSet *writes, uint64_t mark,
+                                   Validation *validation) noexcept nogil:
     cdef Buffer ranges
     cdef const char *data
     cdef size_t size, i
@@ -136,9 +137,9 @@ cdef int settle_spilled(Engine engine, WriteSet *writes, uint64_t mark, Validati
         if status == 0 and writes.runs.runs[i].last > mark:
             status = _add_ranges(&writes.runs.runs[i], &ranges)
     if status == 0:
-        status = engine.add_claims(validation.own, validation.reads, ranges.data, ranges.size)
+        status = engine.add_intents(validation.own, validation.reads, ranges.data, ranges.size)
     buffer_free(&ranges)
     write_set_payload(writes, &data, &size)
     if status == 0:
-        status = engine.add_claims(validation.own, validation.reads, data, size)
+        status = engine.add_intents(validation.own, validation.reads, data, size)
     return check_spilled(engine, writes, mark, validation) if status == 0 else status

@@ -2,7 +2,7 @@
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .claims cimport Claims
+from .intents cimport Intents
 from ..engine cimport Engine
 from ..keys cimport Key
 from .read_set cimport ReadSet
@@ -23,12 +23,12 @@ cdef class TransactionCore:
     cdef uint64_t term               # Quorum.term at its start: it is lost when that term ends. 0: there was none
     cdef uint64_t committed_ts       # 0 until committed
     cdef int state
-    cdef Claims *claims              # its locks on rows; NULL: it is optimistic, and has none
-    cdef uint64_t settled            # the mark up to which the writes are claimed
-    cdef size_t settled_bytes        # their size in the payload
+    cdef Intents *intents              # its locks on rows; NULL: it is optimistic, and has none
+    cdef uint64_t validated_mark            # the mark up to which the writes are locked
+    cdef size_t validated_bytes        # their size in the payload
     cdef bint has_read               # the snapshot may not move any more
     cdef uint32_t value_turn         # from engine.begin_values(); 0: no writes yet
-    cdef public object routed        # where it has claims on other nodes; None: nowhere
+    cdef public object routed        # where it has intents on other nodes; None: nowhere
     cdef int start(self, bint serializable, uint64_t as_of) except -1
     cdef bint start_again(self, bint serializable) except -1
     cdef bint commit_now(self) except -1
@@ -36,19 +36,19 @@ cdef class TransactionCore:
     cdef bint is_routed(self) noexcept
     cdef int log_quickly(self, uint64_t *end_lsn) noexcept nogil
     cdef int require_open(self) except -1
-    cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t slot) except -1
+    cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t hash_prefix) except -1
     cdef int add_write(self, uint8_t prefix, object key, object value) except -1
     cdef int forget_reads(self) except -1
     cdef bint move_snapshot(self) except -1
     cdef int finish(self, int state) except -1
     cdef int log_writes(self, bint may_wait, uint64_t *end_lsn) noexcept nogil
 
-# Whether each statement ends with settle(), and whether that also locks what the statement has read.
-cdef inline bint settles(TransactionCore core) noexcept:
-    return core.claims != NULL and not core.claims.only_locks
+# Whether each statement ends with validate_and_lock(), and whether that also locks what the statement has read.
+cdef inline bint is_pessimistic(TransactionCore core) noexcept:
+    return core.intents != NULL and not core.intents.only_locks
 
 cdef inline bint is_holding(TransactionCore core) noexcept:
-    return core.claims != NULL and core.claims.locks_reads
+    return core.intents != NULL and core.intents.locks_reads
 
 cdef class TransactionKeySpace:
     cdef TransactionCore core

@@ -6,7 +6,7 @@ from typing import Self, TypeAlias
 from typing_extensions import Buffer
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core.storage.sharding.claimed import Claimed
+from phantomdb.core.storage.sharding.remote_intents import RemoteIntents
 
 _Pairs: TypeAlias = Mapping[bytes, Buffer | None] | Iterable[tuple[Buffer, Buffer | None]]
 
@@ -36,26 +36,26 @@ class TransactionCore:
     def track_reads(self, enabled: bool) -> bool:
         """Sets whether the commit validates all further reads, or only those that ask for it. Returns the old
         setting."""
-    def claim(self, number: int) -> None:
-        """From now on each statement ends with settle(). Others know the transaction by `number`, which must not be 0.
-        If it tracks its reads, settle() also locks them against changes."""
+    def make_pessimistic(self, number: int) -> None:
+        """From now on each statement ends with validate_and_lock(). Others know the transaction by `number`, which must
+        not be 0. If it tracks its reads, validate_and_lock() also locks them against changes."""
 
     def renew(self) -> bool:
         """Moves the snapshot to the present for the next statement at "read committed", and forgets earlier reads.
         Returns whether the snapshot moved."""
 
-    def settle(self) -> int:
+    def validate_and_lock(self) -> int:
         """Ends a statement. Returns 0 if its writes are safe from others until the transaction ends, or if the
         transaction is optimistic. Otherwise the statement must be rolled back and retried: the result is -1 if
-        others have changed what it read, or the number of the transaction with a conflicting claim."""
+        others have changed what it read, or the number of the transaction with a conflicting lock."""
 
     def commit(self) -> int:
         """Validates and applies the writes; the commit timestamp. RetryableConflict: rolled back, run it again."""
     def may_commit(self) -> bool:
         """Validates a spilled transaction while commits are paused; returns whether it may commit."""
-    routed: Claimed | None
-    """Where it has claims on other nodes; its end releases them."""
-    def written_tree(self) -> int:
+    routed: RemoteIntents | None
+    """Where it has intents on other nodes; its end releases them."""
+    def written_hash_slot(self) -> int:
         """A tree of a group that it writes; -1 if it writes to the root, or to nothing."""
     def range_deletes(self) -> list[tuple[bytes, bytes]]:
         """(start, stop) of its range deletes, as internal keys."""

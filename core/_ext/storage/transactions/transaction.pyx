@@ -9,12 +9,13 @@ So a committed transaction could have run alone at c, where it would have read t
 optimistic methods for concurrency control", 1981, backward validation). Ranges are recorded as far as they were read,
 gaps included, so phantoms are conflicts too. With isolation "snapshot" only the written keys are validated (first
 committer wins), and write skew is possible. At "read committed" each statement has its own snapshot and is validated
-when it ends (`settle`); from then on, claims keep others from committing conflicting writes (claims.pxd).
+when it ends (`validate_and_lock`); from then on, intents keep others from committing conflicting writes (intents.pxd).
 
 A transaction that only read needs no validation: it is serial at s.
 
 In a cluster a transaction belongs to the term in which it began, since the next leader knows nothing of its locks and
-claims. One that began on a follower, or that touches spread tables, is settled and committed by the engine's routing.
+intents. One that began on a follower, or that touches sharded tables, is validated and committed by the engine's
+routing.
 """
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -25,11 +26,11 @@ from libc.string cimport memset
 
 from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
-from .claims cimport Claims, claims_new
+from .intents cimport Intents, intents_new
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from ..engine cimport DURABILITY_COMMIT, Engine, Validation
 from ..cursors.gaps cimport gaps_clear
-from ..hashing cimport key_hash, slot_of_hash
+from ..hashing cimport key_hash, prefix_of_hash
 from ..keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
 from ..keyspace cimport Payload, load_value, payload_add, read_key
 from ..limits cimport MAX_READ_BYTES, MAX_READ_KEYS
@@ -39,7 +40,7 @@ from .read_set cimport (read_set_add_key, read_set_begin_range, read_set_clear, 
                         read_set_free, read_set_key_count, read_set_lower_range, read_set_new, read_set_range_count)
 from ..routed cimport routes_commit, routing_of
 from ..cursors.scan cimport Scan, open_scan
-from .spilled cimport check_spilled, settle_spilled
+from .spilled cimport check_spilled, validate_and_lock_spilled
 from ..status cimport BUSY, CLOSED, CONFLICT, NO_OFFSET, TOO_LARGE, error_detail, raise_status
 from .write_set cimport (write_set_add, write_set_clear, write_set_count, write_set_free, write_set_get,
                          write_set_is_spilled, write_set_mark, write_set_new, write_set_payload, write_set_rollback,
@@ -63,15 +64,16 @@ cdef bint hold_value(TransactionCore core, uint8_t prefix, object key, object va
     all its writes. False if the transaction began at a leader, or the write set has no room."""
     cdef Key internal_key
     cdef bytes data
-    cdef uint32_t slot
+    cdef uint32_t hash_prefix
     cdef bint began_at_follower = core.engine.has_router and core.engine.quorum != NULL and core.term == 0
     if not began_at_follower:
         return False
     data = bytes(value)
     key_build(&internal_key, prefix, key)
     try:
-        slot = slot_of_hash(key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES))
-        return write_set_add(core.writes, KIND_PUT, slot, internal_key.data, internal_key.size, data, len(data)) >= 0
+        hash_prefix = prefix_of_hash(key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES))
+        return write_set_add(core.writes, KIND_PUT, hash_prefix, internal_key.data, internal_key.size, data,
+                             len(data)) >= 0
     finally:
         key_free(&internal_key)
 
@@ -106,12 +108,12 @@ cdef class TransactionCore:
         """Reuses an ended transaction as a new one; False if that is not possible."""
         if self.state == TRANSACTION_OPEN or not write_set_clear(self.writes) or not read_set_clear(self.reads):
             return False
-        self.committed_ts = self.settled = self.settled_bytes = 0
+        self.committed_ts = self.validated_mark = self.validated_bytes = 0
         self.start(serializable, 0)
         return True
 
     def __dealloc__(self):
-        if self.engine is not None and self.state == TRANSACTION_OPEN and (self.snapshot_ts or self.claims != NULL):
+        if self.engine is not None and self.state == TRANSACTION_OPEN and (self.snapshot_ts or self.intents != NULL):
             self.finish(TRANSACTION_ROLLED_BACK)
         if self.writes != NULL and self.writes.runs != NULL and self.engine.in_child:
             return                                          # the files are the parent's
@@ -133,10 +135,10 @@ cdef class TransactionCore:
         """Raises if the transaction has ended; scans call it."""
         self.require_open()
 
-    cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t slot) except -1:
+    cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t hash_prefix) except -1:
         cdef int status
         self.has_read = True
-        status = read_set_add_key(self.reads, key.data, key.size, hash_value, slot)
+        status = read_set_add_key(self.reads, key.data, key.size, hash_value, hash_prefix)
         if status < 0:
             return raise_status(status)
         return 0
@@ -158,8 +160,8 @@ cdef class TransactionCore:
                     return 0
                 raise
             operation_get(encoded.data, encoded.data + encoded.size, &operation)
-            status = write_set_add(self.writes, operation.kind, operation.slot, operation.key, operation.key_size,
-                                   operation.value, operation.value_size)
+            status = write_set_add(self.writes, operation.kind, operation.hash_prefix, operation.key,
+                                   operation.key_size, operation.value, operation.value_size)
         finally:
             free(encoded.data)
         if status < 0:
@@ -167,13 +169,13 @@ cdef class TransactionCore:
         return 0
 
     cdef int finish(self, int state) except -1:
-        cdef Claims *claims = self.claims
+        cdef Intents *intents = self.intents
         self.state = state
         self.engine.close_snapshot(self.snapshot_ts)
-        if claims != NULL:
-            self.claims = NULL
+        if intents != NULL:
+            self.intents = NULL
             with nogil:
-                self.engine.release(claims)
+                self.engine.release(intents)
         self.engine.end_values(self.value_turn)
         self.value_turn = 0
         if self.routed is not None:
@@ -182,11 +184,11 @@ cdef class TransactionCore:
         return 0
 
     cdef bint is_routed(self) noexcept:
-        """False if this engine can certainly settle and commit the transaction by itself."""
+        """False if this engine can certainly validate and commit the transaction by itself."""
         return (self.engine.has_router or self.engine.has_rules) and (
             self.routed is not None or self.writes.runs != NULL or routes_commit(
-                self.engine, self.term, self.reads, self.writes.payload + self.settled_bytes,
-                self.writes.payload_size - self.settled_bytes))
+                self.engine, self.term, self.reads, self.writes.payload + self.validated_bytes,
+                self.writes.payload_size - self.validated_bytes))
 
     cdef bint move_snapshot(self) except -1:
         """Moves the snapshot to the present. Returns True."""
@@ -211,14 +213,14 @@ cdef class TransactionCore:
         self.tracks_reads = enabled
         return before
 
-    def claim(self, uint64_t number):
-        """From now on each statement ends with settle(). Others know the transaction by `number`, which must not be 0.
-        If it tracks its reads, settle() also locks them against changes."""
-        if self.claims == NULL:
-            self.claims = claims_new(number)
-        if self.claims == NULL:
+    def make_pessimistic(self, uint64_t number):
+        """From now on each statement ends with validate_and_lock(). Others know the transaction by `number`, which must
+        not be 0. If it tracks its reads, validate_and_lock() also locks them against changes."""
+        if self.intents == NULL:
+            self.intents = intents_new(number)
+        if self.intents == NULL:
             raise MemoryError()
-        self.claims.locks_reads, self.claims.only_locks = self.tracks_reads, False
+        self.intents.locks_reads, self.intents.only_locks = self.tracks_reads, False
 
     cdef int forget_reads(self) except -1:
         if not read_set_clear(self.reads):
@@ -238,42 +240,43 @@ cdef class TransactionCore:
             self.move_snapshot()
         return self.snapshot_ts != before
 
-    def settle(self):
+    def validate_and_lock(self):
         """Ends a statement. Returns 0 if its writes are safe from others until the transaction ends, or if the
         transaction is optimistic. Otherwise the statement must be rolled back and retried: the result is -1 if
-        others have changed what it read, or the number of the transaction with a conflicting claim."""
+        others have changed what it read, or the number of the transaction with a conflicting lock."""
         cdef Validation validation
         cdef const char *data
         cdef size_t size
         cdef uint64_t holder
         cdef int status
         self.require_open()
-        if not settles(self):
+        if not is_pessimistic(self):
             return 0
         write_set_payload(self.writes, &data, &size)
-        if (write_set_mark(self.writes) == self.settled and not read_set_key_count(self.reads)
+        if (write_set_mark(self.writes) == self.validated_mark and not read_set_key_count(self.reads)
                 and not read_set_range_count(self.reads)):
             return 0
-        if self.is_routed() and (outcome := routing_of(self.engine).settle(self)) is not None:
+        if self.is_routed() and (outcome := routing_of(self.engine).validate_and_lock(self)) is not None:
             if outcome:
                 return outcome
         elif self.engine.quorum != NULL and not self.term and write_set_count(self.writes) == 0:
-            return self.forget_reads()                      # a follower has nothing to claim
+            return self.forget_reads()                      # a follower has nothing to lock
         else:
             validation.since, validation.reads, validation.term = self.snapshot_ts, self.reads, self.term
-            validation.written_keys, validation.own = True, self.claims
+            validation.written_keys, validation.own = True, self.intents
             with nogil:
-                if write_set_is_spilled(self.writes, self.settled):
-                    status = settle_spilled(self.engine, self.writes, self.settled, &validation)
+                if write_set_is_spilled(self.writes, self.validated_mark):
+                    status = validate_and_lock_spilled(self.engine, self.writes, self.validated_mark, &validation)
                 else:
-                    status = self.engine.settle(&validation, data + self.settled_bytes, size - self.settled_bytes)
+                    status = self.engine.validate_and_lock(&validation, data + self.validated_bytes,
+                                                           size - self.validated_bytes)
             if status == CONFLICT:
                 holder = error_detail().offset
                 error_detail().status = 0
                 return -1 if holder == <uint64_t> NO_OFFSET else holder
             if status < 0:
                 raise_status(status)
-        self.settled, self.settled_bytes = write_set_mark(self.writes), size
+        self.validated_mark, self.validated_bytes = write_set_mark(self.writes), size
         self.forget_reads()
         return 0
 
@@ -289,7 +292,7 @@ cdef class TransactionCore:
         cdef uint64_t end_lsn = 0
         cdef int status
         self.require_open()
-        if settles(self) and self.settle() != 0:
+        if is_pessimistic(self) and self.validate_and_lock() != 0:
             self.finish(TRANSACTION_ROLLED_BACK)
             return False
         if write_set_count(self.writes) == 0:
@@ -334,9 +337,9 @@ cdef class TransactionCore:
         """Validates a spilled transaction while commits are paused; returns whether it may commit."""
         cdef Validation validation
         cdef int status
-        if settles(self):
+        if is_pessimistic(self):
             return True
-        validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, self.claims
+        validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, self.intents
         validation.written_keys, validation.term = not self.tracks_reads, self.term
         with nogil:
             status = check_spilled(self.engine, self.writes, 0, &validation)
@@ -356,7 +359,7 @@ cdef class TransactionCore:
         cdef Validation validation
         cdef const char *data
         cdef size_t size
-        validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, self.claims
+        validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, self.intents
         validation.written_keys, validation.term = not self.tracks_reads, self.term
         write_set_payload(self.writes, &data, &size)
         return self.engine.commit(data, size, &validation, may_wait, &self.committed_ts, end_lsn)
@@ -366,7 +369,7 @@ cdef class TransactionCore:
         before reporting success. None: it would have had to wait, or was in conflict, and is rolled back."""
         cdef uint64_t end_lsn = 0
         cdef int status
-        if self.claims != NULL:
+        if self.intents != NULL:
             return None
         self.require_open()
         if self.writes.runs != NULL or (self.is_routed() and routing_of(self.engine).committer(self) is not None):
@@ -384,9 +387,9 @@ cdef class TransactionCore:
         if self.state == TRANSACTION_OPEN:
             self.finish(TRANSACTION_ROLLED_BACK)
 
-    def written_tree(self):
+    def written_hash_slot(self):
         """A tree of a group that it writes; -1 if it writes to the root, or to nothing."""
-        return routing_of(self.engine).written_tree(self) if self.engine.has_rules else -1
+        return routing_of(self.engine).written_hash_slot(self) if self.engine.has_rules else -1
 
     def range_deletes(self):
         """[(start, stop)] of its range deletes, as internal keys."""
@@ -412,8 +415,8 @@ cdef class TransactionCore:
         status = write_set_rollback(self.writes, mark)
         if status < 0:
             raise_status(status)
-        if mark < self.settled:
-            self.settled, self.settled_bytes = mark, self.writes.payload_size
+        if mark < self.validated_mark:
+            self.validated_mark, self.validated_bytes = mark, self.writes.payload_size
 
     @property
     def is_open(self):
@@ -478,7 +481,7 @@ cdef class TransactionKeySpace:
                                                                            version.value, version.value_size)
             self.core.has_read = True
             if is_validated:
-                self.core.remember_key(&internal_key, hash_value, slot_of_hash(
+                self.core.remember_key(&internal_key, hash_value, prefix_of_hash(
                     key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES)))
             return read_key(self.core.engine, self.prefix, key, self.core.snapshot_ts)
         finally:
@@ -520,7 +523,7 @@ cdef class TransactionKeySpace:
         while moved == 1 and status == 0 and compare_keys(own.key, own.key_size, high.data, high.size) < 0:
             if own.kind != KIND_DELETE:
                 status = write_set_add(self.core.writes, KIND_DELETE,
-                                       slot_of_hash(key_hash(own.key + PREFIX_BYTES, own.key_size - PREFIX_BYTES)),
+                                       prefix_of_hash(key_hash(own.key + PREFIX_BYTES, own.key_size - PREFIX_BYTES)),
                                        own.key, own.key_size, NULL, 0)
             moved = own.next(own)
         own.free(own)

@@ -2,7 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from .claims cimport Claims
+from .intents cimport Intents
 from ..cursors.gaps cimport Gaps
 from .read_set cimport ReadSet
 from ..tree.view cimport View
@@ -12,9 +12,9 @@ cdef struct Validation:
     uint64_t since                   # the transaction's snapshot
     ReadSet *reads                   # serializable: what it read. NULL: nothing to check
     bint written_keys                # snapshot isolation: the keys it writes
-    Claims *own                      # "read committed": the transaction's own claims, or NULL
+    Intents *own                      # "read committed": the transaction's own intents, or NULL
     uint64_t term                    # Quorum.term when the transaction began; 0 without a quorum
 
-# Inside the guard. 0, CONFLICT, or BUSY if it needs the disk but may not block. `spread`: Engine.spread.
-cdef int validate(View *view, Gaps *gaps, const Claims *claims, const void *spread, const Validation *validation,
+# Inside the guard. 0, CONFLICT, or BUSY if it needs the disk but may not block. `sharding`: Engine.sharding.
+cdef int validate(View *view, Gaps *gaps, const Intents *intents, const void *sharding, const Validation *validation,
                   const char *payload, size_t size, bint may_block) noexcept nogil

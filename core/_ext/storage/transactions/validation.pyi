@@ -1,1 +1,1 @@
-"""Validation of a transaction against newer versions and claims; it has no Python interface."""
+"""Validation of a transaction against newer versions and intents; it has no Python interface."""

@@ -75,7 +75,7 @@ cdef void write_set_free(WriteSet *write_set) noexcept nogil           # NULL is
 cdef bint write_set_clear(WriteSet *write_set) noexcept nogil
 # Copies key and value. A KIND_DELETE has value_size 0; for a KIND_RANGE_DELETE the key is the start and the value the
 # stop (exclusive). TOO_LARGE: over the limit, and nothing was added. It may release the GIL to write a run.
-cdef int write_set_add(WriteSet *write_set, int kind, uint32_t slot, const char *key, size_t key_size,
+cdef int write_set_add(WriteSet *write_set, int kind, uint32_t hash_prefix, const char *key, size_t key_size,
                        const char *value, size_t value_size) noexcept nogil
 # 1: the latest own write of this key in `out`, its ts the sequence number; a covering range delete
 # that came later counts as KIND_DELETE. 0: not written here. The value is borrowed until the next

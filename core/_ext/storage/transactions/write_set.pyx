@@ -32,7 +32,7 @@ from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DEL
 from ..census cimport WRITE_SET, count_birth, count_death
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from ..cursors.gaps cimport gaps_clear, gaps_cut, gaps_free
-from ..hashing cimport key_hash, slot_of_hash
+from ..hashing cimport key_hash, prefix_of_hash
 from ..interpreter cimport PyThreadState, release_gil, restore_gil
 from ..memtable.memtable cimport (memtable_add_tombstone, memtable_cursor, memtable_defer_order, memtable_get,
                                   memtable_insert, memtable_new, memtable_release, memtable_restore_order)
@@ -198,12 +198,12 @@ cdef bint write_set_may_have(const WriteSet *write_set, const char *start, size_
     return False
 
 
-cdef int write_set_add(WriteSet *write_set, int kind, uint32_t slot, const char *key, size_t key_size,
+cdef int write_set_add(WriteSet *write_set, int kind, uint32_t hash_prefix, const char *key, size_t key_size,
                        const char *value, size_t value_size) noexcept nogil:
     cdef size_t size
     cdef size_t left = write_set.limit_bytes
     cdef int status
-    if kind < KIND_PUT or kind > KIND_RANGE_DELETE or slot > 0xFFFF:
+    if kind < KIND_PUT or kind > KIND_RANGE_DELETE or hash_prefix > 0xFFFF:
         return fail(INVALID, "not a kind of write or not a slot", NULL, <uint64_t> NO_OFFSET)
     if key_size > FIELD_BYTES_MAX or value_size > FIELD_BYTES_MAX:
         return _fail_too_large(write_set)
@@ -220,7 +220,7 @@ cdef int write_set_add(WriteSet *write_set, int kind, uint32_t slot, const char 
         status = _add_step(write_set)
     if status < 0:
         return status
-    operation_put(write_set.payload + write_set.payload_size, kind, slot, key, key_size, value, value_size)
+    operation_put(write_set.payload + write_set.payload_size, kind, hash_prefix, key, key_size, value, value_size)
     write_set.payload_size += size
     write_set.operation_count += 1
     write_set.last_sequence += 1
@@ -412,7 +412,7 @@ cdef int _append(WriteSet *write_set, const Operation *operation) noexcept nogil
     if status == OK:
         status = _add_step(write_set)
     if status == OK:
-        operation_put(write_set.payload + write_set.payload_size, operation.kind, operation.slot, operation.key,
+        operation_put(write_set.payload + write_set.payload_size, operation.kind, operation.hash_prefix, operation.key,
                       operation.key_size, operation.value, operation.value_size)
         write_set.payload_size += size
         write_set.operation_count += 1
@@ -602,8 +602,8 @@ cdef class WriteSetProbe:
         self._add(KIND_RANGE_DELETE, start, stop)
 
     cdef int _add(self, int kind, bytes key, bytes value) except -1:
-        cdef uint32_t slot = slot_of_hash(key_hash(<const char *> key, len(key)))
-        cdef int status = write_set_add(self._write_set, kind, slot, key, len(key), value, len(value))
+        cdef uint32_t hash_prefix = prefix_of_hash(key_hash(<const char *> key, len(key)))
+        cdef int status = write_set_add(self._write_set, kind, hash_prefix, key, len(key), value, len(value))
         if status < 0:
             raise_status(status)
         return 0

@@ -1,29 +1,14 @@
 """Flush and compaction: several sorted sources become new tables, without what nobody may read any more."""
 
 from collections.abc import Callable, Collection, Iterable
-from typing import TypeAlias, TypedDict, final
+from typing import TypeAlias, final
 
 from phantomdb.core._ext.storage.disk.files import FileSystem
 from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
 from phantomdb.core._ext.storage.sstable.table import TableHandle
+from phantomdb.core.storage.tree import TableProperties
 
 _Source: TypeAlias = MemtableHandle | list[TableHandle]
-
-class _Table(TypedDict):
-    number: int
-    path: str
-    file_size: int
-    entry_count: int
-    key_count: int
-    delete_count: int
-    tombstone_count: int
-    raw_bytes: int
-    min_ts: int
-    max_ts: int
-    value_log_bytes: int
-    smallest: bytes
-    largest: bytes
-    value_files: dict[int, int]
 
 class CompactionCancelled(Exception):
     """The compaction was cancelled; it left no files behind."""
@@ -60,7 +45,7 @@ class ValueLogHandle:
 class CompactionResult:
     """The outputs and statistics of a run."""
 
-    tables: list[_Table]
+    tables: list[TableProperties]
     """In key order. `largest` is inclusive; see the module's text on range tombstones."""
     garbage: dict[int, int]
     """Value file number -> bytes of its records that no output points to any more."""

@@ -1,10 +1,11 @@
 """Writes sorted pairs as finished tables, bypassing log and memtable."""
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, final
+from typing import final
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core.storage.tree import TableProperties
 
 @final
 class IngestWriter:
@@ -15,7 +16,7 @@ class IngestWriter:
     def count(self) -> int:
         """Pairs so far."""
     @property
-    def tables(self) -> list[dict[str, Any]]:
+    def tables(self) -> list[TableProperties]:
         """The summary of each finished table, with its number and partition."""
     @property
     def first(self) -> bytes:

@@ -1,6 +1,6 @@
 """Writes sorted pairs as finished tables, bypassing log and memtable; storage/ingest.py installs them.
 
-    pairs --in key order--> slot -> partition -> its open table --full--> finished, synced, another is begun
+    pairs --in key order--> hash prefix -> partition -> its open table --full--> finished, synced, another is begun
                        \\-> value log, for values over the threshold
     spilled writes of a transaction: the same, except that their large values are already in the value log
 
@@ -19,7 +19,7 @@ from ..sstable.block cimport KIND_POINTER, KIND_PUT
 from ..cursors.cursor cimport Cursor, compare_keys
 from ..engine cimport Engine
 from ..disk.files cimport fs_unlink
-from ..hashing cimport key_hash, slot_of_hash
+from ..hashing cimport key_hash, prefix_of_hash
 from ..keys cimport Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, input_close, input_open, key_build, key_free
 from ..transactions.own_rows cimport own_rows_cursor
 from ..platform cimport add_u64
@@ -116,7 +116,7 @@ cdef class IngestWriter:
                 kind = KIND_POINTER
             if self.engine.partition_count > 1:
                 partition = self.engine.partition_of(
-                    slot_of_hash(key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES)))
+                    prefix_of_hash(key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES)))
             output = &self.outputs[partition]
             if output.writer != NULL and sst_writer_size(output.writer) >= self.target_bytes:
                 self.finish_table(partition)
@@ -174,7 +174,7 @@ cdef class IngestWriter:
         while status >= 0 and moved == 1 and count < ROWS_AT_A_TIME:
             if self.engine.partition_count > 1:
                 partition = self.engine.partition_of(
-                    slot_of_hash(key_hash(source.key + PREFIX_BYTES, source.key_size - PREFIX_BYTES)))
+                    prefix_of_hash(key_hash(source.key + PREFIX_BYTES, source.key_size - PREFIX_BYTES)))
             output = &self.outputs[partition]
             if output.writer == NULL or sst_writer_size(output.writer) >= self.target_bytes:
                 full[0] = partition

@@ -26,7 +26,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
 from ..cursors.cursor cimport RangeTombstone, compare_keys
-from ..spread cimport LATE_PREFIX
+from ..sharding cimport LATE_PREFIX
 
 
 cdef void *_allocate(size_t size) except NULL:

@@ -1,4 +1,4 @@
-"""A server's part in the groups of spread tables, above cluster/groups/.
+"""A server's part in the groups of sharded tables, above cluster/groups/.
 
 sharding.py     `cluster spread`: makes the groups, and moves the declared tables into them
 comparison.py    finds a replica whose data differs; `cluster verify`

@@ -1,6 +1,6 @@
 """The replicas of each group compare their data, as those of the root do (../comparison.py).
 
-a group's leader    a slice as of one moment --> its digest on every replica --> the next slice, or group ...
+a group's leader    a slice at one timestamp --> its digest on every replica --> the next slice, or group ...
 a replica           that a majority outvotes twice on one slice --> is given up, and the map names a successor
 """
 
@@ -21,9 +21,9 @@ from phantomdb.cluster.messages import Number
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
-from phantomdb.core.storage.sharding.splits import trees_at
+from phantomdb.core.storage.sharding.splits import hash_slots_at
 from phantomdb.server.cluster.comparison import DAMAGED, PAUSE_S, SHARE, SLICE_BYTES, WAIT_MS, Result
-from phantomdb.server.cluster.digest import OF_GROUP, Moment, digest, moment_of, slice_digest
+from phantomdb.server.cluster.digest import OF_GROUP, SyncPoint, digest, slice_digest, sync_point_of
 
 if TYPE_CHECKING:
     from phantomdb.cluster.groups.manager import GroupManager
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 PASS_PAUSE_S = 20.0  # after the last slice of a group
-VERIFY_WAIT_MS = 10_000  # for a replica to have the entries of a moment
+VERIFY_WAIT_MS = 10_000  # for a replica to have the entries of a SyncPoint
 log = logging.getLogger("phantomdb.server")
 
 
@@ -43,13 +43,13 @@ class Which(Struct, frozen=True, array_like=True):
 
 class Slice(Struct, frozen=True, array_like=True):
     which: Which
-    moment: Moment
+    point: SyncPoint
     start: bytes
 
 
 COMPARE = Method("groups.compare", Slice, tuple[bytes, bytes], is_repeatable=True)  # the answer is a Result
 GIVE_UP = Method("groups.give_up", Which, bool, is_repeatable=True)
-MOMENT = Method("groups.moment", int, Moment, is_repeatable=True)
+SYNC_POINT = Method("groups.moment", int, SyncPoint, is_repeatable=True)
 
 
 class GroupComparison:
@@ -64,7 +64,7 @@ class GroupComparison:
         self._is_undecided = False  # a slice of this pass had no majority
         transactions.serve_blocking(COMPARE, self._answer)
         transactions.serve_blocking(GIVE_UP, self._give_up)
-        transactions.serve_blocking(MOMENT, self._moment)
+        transactions.serve_blocking(SYNC_POINT, self._sync_point)
 
     def turn(self) -> None:
         led = {replica.group: replica for replica in self._groups.held() if replica.is_leading}
@@ -78,18 +78,18 @@ class GroupComparison:
         self._compare(led[self._group])
 
     def _compare(self, leader: LocalReplica) -> None:
-        group, own, moment = leader.group, leader.raft.replica, self._moment(0, leader.group)
+        group, own, point = leader.group, leader.raft.replica, self._sync_point(0, leader.group)
         began = time.thread_time()
-        results = {own: self._answer(0, Slice(Which(group, own), moment, self._position))}
+        results = {own: self._answer(0, Slice(Which(group, own), point, self._position))}
         pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
         for replica in {*leader.call(lambda raft, _now: reconciler.current(raft))} - {own}:
             with suppress(PhantomError):  # it misses this slice
                 results[replica] = self._transactions.ask(
-                    node_of(replica), COMPARE, Slice(Which(group, replica), moment, self._position)
+                    node_of(replica), COMPARE, Slice(Which(group, replica), point, self._position)
                 )
         usual, _ = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
         odd = {replica for replica, result in results.items() if result != usual}
-        if odd and odd != self._suspects:  # once more, at a later moment
+        if odd and odd != self._suspects:  # once more, at a later timestamp
             self._suspects, self.pause_s = odd, PAUSE_S
             return
         self._suspects = set()
@@ -126,26 +126,26 @@ class GroupComparison:
             raise NotLeader("this node does not hold that replica")
         return replica
 
-    def _moment(self, _node: int, group: int) -> Moment:
+    def _sync_point(self, _node: int, group: int) -> SyncPoint:
         replica = self._groups.replica(group)
-        if replica is None or not replica.is_leading or (moment := moment_of(replica.store, is_root=False)) is None:
+        if replica is None or not replica.is_leading or (point := sync_point_of(replica.store, is_root=False)) is None:
             raise NotLeader
-        return moment
+        return point
 
     def _answer(self, _node: int, asked: Slice) -> Result:
         replica = self._held(asked.which)
         store = replica.store
-        if not replica.log.replica.wait(asked.moment.entry, WAIT_MS):
+        if not replica.log.replica.wait(asked.point.entry, WAIT_MS):
             raise NotLeader("this replica has not caught up with its group yet")
-        if not asked.moment.timestamp:  # nothing was ever written
+        if not asked.point.timestamp:  # nothing was ever written
             return b"empty", b""
         try:
-            trees = trees_at(store, replica.group, asked.moment.timestamp)
-            result = slice_digest(store, asked.moment.timestamp, asked.start, SLICE_BYTES, OF_GROUP, trees)
+            hash_slots = hash_slots_at(store, replica.group, asked.point.timestamp)
+            result = slice_digest(store, asked.point.timestamp, asked.start, SLICE_BYTES, OF_GROUP, hash_slots)
         except (CorruptionError, FileMissing) as error:
             log.error("cluster", extra={"facts": {"node": self._groups.node.number, "cannot_read": error.path}})
             return DAMAGED
-        if trees != trees_at(store, replica.group):
+        if hash_slots != hash_slots_at(store, replica.group):
             raise NotLeader("the group has been split since")
         return result
 
@@ -165,39 +165,39 @@ class GroupComparison:
 
     # ---------------------------------------------------------------- cluster verify
 
-    def moments(self) -> list[tuple[int, int, int]]:
+    def sync_points(self) -> list[tuple[int, int, int]]:
         """(group, index, timestamp) for digests(). Raises GroupUnavailable."""
         return [
-            (group.number, *self._transactions.ask_leader(group.number, MOMENT, group.number))
+            (group.number, *self._transactions.ask_leader(group.number, SYNC_POINT, group.number))
             for group in self._groups.refresh().groups
         ]
 
-    def digests(self, moments: list[tuple[int, int, int]]) -> list[tuple[int, str | None]]:
+    def digests(self, points: list[tuple[int, int, int]]) -> list[tuple[int, str | None]]:
         """(group, the digest of all its data) for this node's replicas; None for one that lags, or has been split
         since."""
         held = [
-            (group, replica, Moment(index, timestamp))
-            for group, index, timestamp in moments
+            (group, replica, SyncPoint(index, timestamp))
+            for group, index, timestamp in points
             if (replica := self._groups.replica(group))
         ]
         with ExitStack() as snapshots:
             stores = {
                 group: replica.store
-                for group, replica, moment in held
-                if replica.log.replica.wait(moment.entry, VERIFY_WAIT_MS)
+                for group, replica, point in held
+                if replica.log.replica.wait(point.entry, VERIFY_WAIT_MS)
             }
-            for group, _, moment in held:  # first: reading all may outlast the retention
+            for group, _, point in held:  # first: reading all may outlast the retention
                 if group in stores:
-                    snapshots.enter_context(KeySpace(stores[group].engine, 0).snapshot_at(moment.timestamp))
+                    snapshots.enter_context(KeySpace(stores[group].engine, 0).snapshot_at(point.timestamp))
             return [
-                (group, _digest(stores[group], group, moment.timestamp) if group in stores else None)
-                for group, _, moment in held
+                (group, _digest(stores[group], group, point.timestamp) if group in stores else None)
+                for group, _, point in held
             ]
 
 
 def _digest(store: LocalStore, group: int, timestamp: int) -> str | None:
     if not timestamp:
         return digest(store, timestamp, b"")
-    trees = trees_at(store, group, timestamp)
-    result = digest(store, timestamp, OF_GROUP, trees)
-    return result if trees == trees_at(store, group) else None
+    hash_slots = hash_slots_at(store, group, timestamp)
+    result = digest(store, timestamp, OF_GROUP, hash_slots)
+    return result if hash_slots == hash_slots_at(store, group) else None

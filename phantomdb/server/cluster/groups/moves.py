@@ -39,8 +39,8 @@ class Move(Struct):
 
 
 class Split(Struct):
-    """`group` gives the upper half of its trees to `new_group`. `step`: waiting, for a moment at which no transaction
-    holds anything in it; electing, the new group's replicas are made and elect a leader."""
+    """`group` gives the upper half of its hash slots to `new_group`. `step`: waiting, for a moment at which no
+    transaction holds anything in it; electing, the new group's replicas are made and elect a leader."""
 
     group: int
     new_group: int
@@ -62,12 +62,13 @@ class Balance(Struct):
 
 
 def run_command(groups: GroupManager, name: str, *arguments: object) -> None:
-    """For the root's leader: commit what is asked for; the cluster does the rest. Raises InvalidArgument."""
+    """Commit the change of the map that a command asks for; the cluster does the rest. Only for the root's leader.
+    Raises InvalidArgument if the command cannot be carried out."""
     deadline = time.monotonic() + REPORT_S
     while True:
-        known, view = groups.refresh(), groups.view()
+        group_map, view = groups.refresh(), groups.view()
         try:
-            if (changed := ADMIN_COMMANDS[name](known, view, *arguments)) != known:
+            if (changed := ADMIN_COMMANDS[name](group_map, view, *arguments)) != group_map:
                 groups.change(changed)
             return
         except RetryableConflict:  # with a step of the balancer
@@ -75,34 +76,35 @@ def run_command(groups: GroupManager, name: str, *arguments: object) -> None:
                 raise
         except InvalidArgument:
             # A node that has just joined, or a group that is just changing its leader, is no reason to refuse.
-            is_known = len(view.led) == len(known.groups) and all(
+            is_known = len(view.led) == len(group_map.groups) and all(
                 view.answers(node)
                 for node in view.silent_s
-                if node in groups.node.there or node not in groups.reports.last()
+                if node in groups.node.connected or node not in groups.reports.last()
             )
-            if is_known or not known.groups or time.monotonic() > deadline:
+            if is_known or not group_map.groups or time.monotonic() > deadline:
                 raise
         time.sleep(PAUSE_S)
 
 
-def seen(groups: GroupManager, known: GroupMap) -> Balance:
+def seen(groups: GroupManager, group_map: GroupMap) -> Balance:
+    """Return what is moving, and what holds it up."""
     view = groups.view()
-    moves = [move for group in known.groups for move in _moves(groups, group, view)]
+    moves = [move for group in group_map.groups for move in _moves(groups, group, view)]
     handing_over = sum(
         groups.leader(group.number) != group.leader and group.leader in map(node_of, view.sound(group))
-        for group in known.groups
+        for group in group_map.groups
         if view.is_stable(group)
     )
     splits = [
         Split(group.parent, group.number, "electing")
         if group.is_new
-        else Split(group.number, group.number + group.trees // 2, "waiting")
-        for group in known.groups
+        else Split(group.number, group.number + group.hash_slot_count // 2, "waiting")
+        for group in group_map.groups
         if group.is_new or group.is_splitting
     ]
-    steps = len(moves) + len(splits) + handing_over + sum(1 for _ in balancer.steps_ahead(known, view))
+    steps = len(moves) + len(splits) + handing_over + sum(1 for _ in balancer.steps_ahead(group_map, view))
     waits = [
-        *_waits(known, view, moves),
+        *_waits(group_map, view, moves),
         *(
             f"node {node} cannot hold a group: {report.problem}"
             for node, report in groups.reports.recent().items()
@@ -116,14 +118,14 @@ def seen(groups: GroupManager, known: GroupMap) -> Balance:
         ),
     ]
     return Balance(
-        known.is_paused,
-        known.replace_after_s,
-        [*known.draining],
+        group_map.is_paused,
+        group_map.replace_after_s,
+        [*group_map.draining],
         moves,
         splits,
         steps,
         waits,
-        not steps and (known.is_paused or balancer.is_calm(known, view)),
+        not steps and (group_map.is_paused or balancer.is_calm(group_map, view)),
     )
 
 
@@ -140,32 +142,32 @@ def _moves(groups: GroupManager, group: Group, view: View) -> Iterator[Move]:
         yield Move(group.number, source, None, size, size)
 
 
-def _waits(known: GroupMap, view: View, moves: list[Move]) -> Iterator[str]:
-    holders = {node_of(replica) for group in known.groups for replica in group.replicas}
+def _waits(group_map: GroupMap, view: View, moves: list[Move]) -> Iterator[str]:
+    holders = {node_of(replica) for group in group_map.groups for replica in group.replicas}
     for node, silent_s in sorted(view.silent_s.items()):
         if silent_s and any(move.target == node for move in moves):
             yield (
                 f"node {node} does not answer; the move to it is given up after "
-                f"{min(balancer.GIVE_UP_S, known.replace_after_s):g} s"
+                f"{min(balancer.GIVE_UP_S, group_map.replace_after_s):g} s"
             )
-        elif silent_s and not view.is_dead(known, node):
+        elif silent_s and not view.is_dead(group_map, node):
             yield (
-                f"node {node} does not answer; after {known.replace_after_s:g} s "
+                f"node {node} does not answer; after {group_map.replace_after_s:g} s "
                 + ("its replicas are replaced" if node in holders else "the others even out without it")
             )
     if stopped := [
         group.number
-        for group in known.groups
+        for group in group_map.groups
         if group.number not in view.led and not (group.is_new and all(map(view.answers, group.nodes)))
     ]:
         yield f"nothing can move without a leader in {_groups(stopped)}"
     if homeless := [
         group.number
-        for group in known.groups
-        if not balancer.places(known, view, group)
+        for group in group_map.groups
+        if not balancer.places(group_map, view, group)
         and (
-            len(group.replicas) < known.copies
-            or any(node in known.draining or view.is_dead(known, node) for node in map(node_of, group.replicas))
+            len(group.replicas) < group_map.copies
+            or any(node in group_map.draining or view.is_dead(group_map, node) for node in map(node_of, group.replicas))
         )
         and not group.leaving
     ]:

@@ -39,7 +39,7 @@ Pair = tuple[bytes, bytes]
 
 
 class Restoring:
-    """Of one node. Other threads may read `done` and `total`, the bytes of rows."""
+    """Restores backups through one node. Other threads may read `done` and `total`, which count the bytes of rows."""
 
     def __init__(self) -> None:
         self.done = self.total = 0
@@ -47,7 +47,8 @@ class Restoring:
         self._finished: list[str] = []  # the paths
 
     def restore(self, database: Database, path: object) -> None:
-        """`path`: a backup on this machine. Raises InvalidArgument, and the errors of opening and of commits."""
+        """Load the backup at `path` on this machine into the cluster. Raises InvalidArgument if the cluster has been
+        used, and the errors of opening and of commits."""
         if not isinstance(path, str) or not os.path.isabs(path):
             raise InvalidArgument("the path of a backup has to be absolute: it begins with /")
         finished_before = len(self._finished)

@@ -42,8 +42,10 @@ class Progress(Struct):
 
 
 class Sharding:
-    """`rewrite` moves the declared tables that are still in the root, and tells its argument before each one the name,
-    how many are done, and how many there are. It may be called again after any interruption."""
+    """Takes the cluster through the phases of `cluster spread`.
+
+    `rewrite` moves the declared tables that are still in the root. Before each table it calls its argument with the
+    table's name, how many are done, and how many there are. It may be called again after any interruption."""
 
     def __init__(self, groups: GroupManager, rewrite: Rewrite) -> None:
         self._groups, self._rewrite = groups, rewrite
@@ -52,18 +54,19 @@ class Sharding:
         self._problem = ""
 
     def ask(self, copies: int | None) -> Progress:
-        """For the root's leader: begin, unless that has happened; say how far it has come. Raises InvalidArgument."""
-        known = self._groups.refresh()
-        if not known.groups:
+        """Begin to shard unless that has begun, and return the progress. Only for the root's leader. Raises
+        InvalidArgument if the cluster cannot have that many `copies`."""
+        group_map = self._groups.refresh()
+        if not group_map.groups:
             with suppress(RetryableConflict):  # the same command, from somebody else
                 self._groups.change(self._first_map(placement.COPIES[0] if copies is None else copies))
-            known = self._groups.refresh()
-        if copies not in (None, known.copies):
-            raise InvalidArgument(f"this cluster is spread already, with {known.copies} replicas of each group")
-        progress = Progress(known.phase, len(known.groups), known.copies, problem=self._problem)
-        if known.phase == "founding":
-            progress.done, progress.total = self._founded(known), len(known.groups)
-        elif known.phase == "rewriting":
+            group_map = self._groups.refresh()
+        if copies not in (None, group_map.copies):
+            raise InvalidArgument(f"this cluster is spread already, with {group_map.copies} replicas of each group")
+        progress = Progress(group_map.phase, len(group_map.groups), group_map.copies, problem=self._problem)
+        if group_map.phase == "founding":
+            progress.done, progress.total = self._founded(group_map), len(group_map.groups)
+        elif group_map.phase == "rewriting":
             progress.table, progress.done, progress.total = self._rewritten
         return progress
 
@@ -82,28 +85,29 @@ class Sharding:
                 f"{copies} replicas take {copies} nodes, and this cluster has {len(members.all)}: let more join first"
             )
         others = [other for other in members.all if other != node.number]
-        if silent := [str(other) for other in others if other not in node.there]:
+        if silent := [str(other) for other in others if other not in node.connected]:
             raise InvalidArgument(f"these nodes do not answer: {', '.join(silent)}. Start them first, or remove them")
         first = placement.first_map([*others, node.number], copies)  # the root's leader has other work
         zones = self._groups.view().zones
-        return balancer.kept_apart(first, {other: zones.get(other, "") for other in members.all})
+        return balancer.across_zones(first, {other: zones.get(other, "") for other in members.all})
 
-    def _founded(self, known: GroupMap) -> int:
+    def _founded(self, group_map: GroupMap) -> int:
         """How many groups have the leader that they should have; any leader counts if that node is down or unfit."""
         node = self._groups.node
-        leaders, fit = self._groups.reports.of_leaders(), {*node.there, node.number} - node.unfit
+        leaders, fit = self._groups.reports.of_leaders(), {*node.connected, node.number} - node.unfit
         return sum(
             group.number in leaders
             and (node_of(leaders[group.number].replica) == group.leader or group.leader not in fit)
-            for group in known.groups
+            for group in group_map.groups
         )
 
     def tick(self) -> None:
-        """For the root's leader, several times a second. Raises the errors of a commit."""
-        known = self._groups.map
-        if known.groups and known.phase == "founding" and self._founded(known) == len(known.groups):
-            known = self._groups.change(replace(known, phase="rewriting"))
-        if known.phase == "rewriting" and not (self._thread and self._thread.is_alive()):
+        """Go on to the next phase when it is due. The root's leader calls this several times a second. Raises the
+        errors of a commit."""
+        group_map = self._groups.map
+        if group_map.groups and group_map.phase == "founding" and self._founded(group_map) == len(group_map.groups):
+            group_map = self._groups.change(replace(group_map, phase="rewriting"))
+        if group_map.phase == "rewriting" and not (self._thread and self._thread.is_alive()):
             self._thread = threading.Thread(target=self._finish, name="phantomdb-spread", daemon=True)
             self._thread.start()
 

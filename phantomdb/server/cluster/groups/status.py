@@ -1,4 +1,4 @@
-"""The groups of spread tables, as their nodes have reported them."""
+"""The groups of sharded tables, as their nodes have reported them."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ class ReplicaStatus(Struct):
 
 
 class GroupStatus(Struct):
-    """`group`: the first of its `trees`. `planned_leader` takes over whenever it can. `survives`: how many more of its
-    nodes may fail; null: it has no leader."""
+    """`group`: the first of its `trees`, which are hash slots. `planned_leader` takes over whenever it can. `survives`:
+    how many more of its nodes may fail; null: it has no leader."""
 
     group: int
     trees: int
@@ -50,7 +50,7 @@ class GroupStatus(Struct):
 
 
 class Spread(Struct):
-    """`survives`: how many more nodes may fail before some rows of spread tables stop; null: some have stopped."""
+    """`survives`: how many more nodes may fail before some rows of sharded tables stop; null: some have stopped."""
 
     phase: Phase
     copies: int
@@ -60,22 +60,22 @@ class Spread(Struct):
 
 
 def seen(groups: GroupManager, faults: Mapping[int, Fault]) -> Spread | None:
-    """None: the cluster is not spread. Every node sees about the same."""
-    known, reports = groups.map, groups.reports
-    if not known.groups:
+    """Return the status of all groups, or None if the cluster is not sharded. Every node sees about the same."""
+    group_map, reports = groups.map, groups.reports
+    if not group_map.groups:
         return None
     replicas = {(one.group, one.replica): one for report in reports.last().values() for one in report.replicas}
     leaders, alive = reports.of_leaders(), {*reports.recent()}
-    shown = [_group(group, leaders.get(group.number), replicas, alive, faults) for group in known.groups]
+    shown = [_group(group, leaders.get(group.number), replicas, alive, faults) for group in group_map.groups]
     members = groups.node.raft.members
     counts = [group.survives for group in shown if group.survives is not None]
     of_root = failures_survived(alive, (members.voters, members.outgoing), faults)
     return Spread(
-        known.phase,
-        known.copies,
+        group_map.phase,
+        group_map.copies,
         min(of_root, *counts) if len(counts) == len(shown) else None,
         shown,
-        moves.seen(groups, known),
+        moves.seen(groups, group_map),
     )
 
 
@@ -110,7 +110,7 @@ def _group(
         shown.append(status)
     return GroupStatus(
         group.number,
-        group.trees,
+        group.hash_slot_count,
         node_of(leader.replica) if leader else None,
         group.leader,
         failures_survived(sound, (voters, outgoing), faults) if leader else None,
@@ -121,8 +121,8 @@ def _group(
 def require_dispensable(groups: GroupManager, node: int) -> None:
     """Raises InvalidArgument if a group could not replace its replica on this node, once the node is removed."""
     leaders, alive = groups.reports.of_leaders(), {*groups.reports.recent()} - {node}
-    known, members = groups.refresh(), groups.node.raft.members.all
-    for group in known.groups:
+    group_map, members = groups.refresh(), groups.node.raft.members.all
+    for group in group_map.groups:
         leader = leaders.get(group.number)
         if node in group.nodes and not (
             leader
@@ -135,9 +135,9 @@ def require_dispensable(groups: GroupManager, node: int) -> None:
                 f"{others}). Start those that are down, let another node join, or wait until the group has its copies; "
                 "if its majority is lost for good, see phantomdb cluster recover"
             )
-    is_running = node == groups.node.number or node in groups.node.there
-    if known.groups and is_running and node in members and len(members) <= known.copies:
+    is_running = node == groups.node.number or node in groups.node.connected
+    if group_map.groups and is_running and node in members and len(members) <= group_map.copies:
         raise InvalidArgument(
-            f"its groups have no place to go: {known.copies} replicas take as many nodes, and "
+            f"its groups have no place to go: {group_map.copies} replicas take as many nodes, and "
             f"{len(members) - 1} would be left. Let another node join first"
         )

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.hashing import slot_of
+from phantomdb.core._ext.storage.hashing import hash_prefix_of
 from phantomdb.core._ext.storage.transactions.write_set import WriteSetProbe
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 
@@ -27,7 +27,9 @@ def varint(number: int) -> bytes:
 
 
 def encoded(kind: int, key: bytes, value: bytes) -> bytes:
-    return bytes([kind]) + slot_of(key).to_bytes(2, "little") + varint(len(key)) + key + varint(len(value)) + value
+    return (
+        bytes([kind]) + hash_prefix_of(key).to_bytes(2, "little") + varint(len(key)) + key + varint(len(value)) + value
+    )
 
 
 class Model:

@@ -82,7 +82,7 @@ def test_tables_partitioned_by_equal_keys_share_their_groups(db: phantomdb.Datab
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
-def test_a_table_is_spread_and_gathered_within_transactions(
+def test_a_table_is_sharded_and_gathered_within_transactions(
     db: phantomdb.Database, groups: LocalGroups, isolation: str
 ) -> None:
     db.sql(ORDERS.partition("PARTITION")[0])
@@ -103,7 +103,7 @@ def test_a_table_is_spread_and_gathered_within_transactions(
         assert db.sql(f"SELECT * FROM orders AS OF SYSTEM TIME {moment} ORDER BY id").fetchall() == ROWS
 
 
-def test_a_table_stays_spread_if_its_alteration_is_rolled_back(db: phantomdb.Database, groups: LocalGroups) -> None:
+def test_a_table_stays_sharded_if_its_alteration_is_rolled_back(db: phantomdb.Database, groups: LocalGroups) -> None:
     db.sql(ORDERS)
     with db.transaction() as txn:
         with pytest.raises(ZeroDivisionError), txn.savepoint():
@@ -180,7 +180,7 @@ def test_cluster_spread_moves_the_declared_tables_while_they_are_written(
     assert counts(plain, groups, "other") == {ROOT: 1} and plain.sql(ALL).fetchall() == ROWS
 
 
-def test_loaded_rows_are_spread_over_the_groups(db: phantomdb.Database, groups: LocalGroups) -> None:
+def test_loaded_rows_are_sharded_over_the_groups(db: phantomdb.Database, groups: LocalGroups) -> None:
     db.sql("CREATE TABLE t (id int PRIMARY KEY) PARTITION BY HASH (id)")
     db.load("t", pa.table({"id": range(25_000)}))
     assert is_sharded(counts(db, groups, "t"), 25_000)

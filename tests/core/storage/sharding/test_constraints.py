@@ -1,4 +1,4 @@
-"""A statement takes its claims in one group after the other. Whatever another transaction does between two of these
+"""A statement takes its intents in one group after the other. Whatever another transaction does between two of these
 steps, foreign and unique keys hold."""
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def attempt(step: Callable[..., object], *arguments: object) -> None:
 def interleave(
     db: phantomdb.Database, groups: LocalGroups, texts: list[str], isolation: Isolation, step: int, runs_early: bool
 ) -> bool:
-    """The second text runs at "read committed", and before its claims in the `step`th group the first is run or
+    """The second text runs at "read committed", and before its intents in the `step`th group the first is run or
     committed. Returns whether it had so many steps. One thread has both, so each wait ends by its time limit."""
     first, second = db.transaction(isolation=isolation), db.transaction(isolation="read committed")
     steps, ask, has_come = count(), groups._ask, False

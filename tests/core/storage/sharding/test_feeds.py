@@ -68,7 +68,7 @@ def test_the_feed_equals_the_history(db: phantomdb.Database, source: str, monkey
     assert seen(watch_rows(db.queries.tables, None, commits[39][0], timeout_s=0)) == commits[40:]
 
 
-def test_a_subscriber_goes_on_while_its_table_is_spread(plain: phantomdb.Database, groups: LocalGroups) -> None:
+def test_a_subscriber_goes_on_while_its_table_is_sharded(plain: phantomdb.Database, groups: LocalGroups) -> None:
     plain.sql(SETUP)
     with plain.changes(timeout_s=120) as stream:
         before = history(plain, 2)
@@ -85,16 +85,16 @@ def test_a_commit_that_is_finished_late_keeps_its_place(
 ) -> None:
     db.sql(SETUP)
     monkeypatch.setattr(changes, "PAGE_BYTES", page_bytes)
-    start, finish, held = db.timestamp, Participant.finish, []
+    start, resolve_intents, held = db.timestamp, Participant.resolve_intents, []
 
     def finish_late(participant: Participant, **arguments: Any) -> int:
         if not held:
             held.append(True)
             for key in range(100, 120):  # these come before it in the group's log
                 db.sql("INSERT INTO account VALUES (?, 0, '')", [key])
-        return finish(participant, **arguments)
+        return resolve_intents(participant, **arguments)
 
-    monkeypatch.setattr(Participant, "finish", finish_late)
+    monkeypatch.setattr(Participant, "resolve_intents", finish_late)
     db.sql("INSERT INTO account SELECT n, 0, '' FROM generate_series(1, 20) n")
     with closing(open_feed(db.store, ROWS_PREFIX, start)) as feed:
         assert [len(writes) for _, writes in drained(feed)] == [20] + [1] * 20
@@ -149,7 +149,7 @@ def test_a_backup_is_an_ordinary_database_with_all_rows(db: phantomdb.Database) 
 
 
 @pytest.mark.parametrize("path", [":memory:", "/copy"])
-def test_a_copy_has_the_spread_rows_of_now_or_of_a_moment(db: phantomdb.Database, path: str) -> None:
+def test_a_copy_has_the_sharded_rows_of_now_or_of_a_moment(db: phantomdb.Database, path: str) -> None:
     query = "SELECT * FROM account ORDER BY id"
     db.sql(SETUP)
     history(db, 1)

@@ -10,17 +10,17 @@ import pytest
 
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core._ext.spread.batches import encode, encode_range
-from phantomdb.core._ext.spread.own_data import own_rows
-from phantomdb.core._ext.spread.state import ROOM
+from phantomdb.core._ext.sharding.batches import encode, encode_range
+from phantomdb.core._ext.sharding.own_data import own_rows
+from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE
 from phantomdb.core.options import Options
 from phantomdb.core.storage.file_names import UNFINISHED
 from phantomdb.core.storage.manifest import database_exists
 from phantomdb.core.storage.memory_disk import MemoryFileSystem
 from phantomdb.core.storage.sharding.messages import Part, Read, encode_request
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.core.storage.sharding.router import SLOTS_PER_TREE, MustWait, Step, TreesMoved
-from phantomdb.core.storage.sharding.splits import TreesChanged, copy_trees, drop_trees
+from phantomdb.core.storage.sharding.router import PREFIXES_PER_HASH_SLOT, HashSlotsMoved, MustWait, Step
+from phantomdb.core.storage.sharding.splits import HashSlotsChanged, copy_hash_slots, drop_hash_slots
 from phantomdb.core.storage.store import LocalStore, commit_clock_ts
 
 LOWER, UPPER, ALL = range(2), range(2, 4), range(32)
@@ -42,20 +42,21 @@ def opened(disk: MemoryFileSystem, path: str) -> LocalStore:
     )
 
 
-def rows_of(store: LocalStore, trees: range = ALL, timestamp: int = 0) -> dict[bytes, bytes]:
-    return dict(own_rows(store.engine, ord("t"), b"", timestamp or store.engine.visible_timestamp, trees))
+def rows_of(store: LocalStore, hash_slots: range = ALL, timestamp: int = 0) -> dict[bytes, bytes]:
+    return dict(own_rows(store.engine, ord("t"), b"", timestamp or store.engine.visible_timestamp, hash_slots))
 
 
 class Group:
-    """Group 0 with four trees, alone. It has rows in tables, value files and memtables, and a range delete between."""
+    """Group 0 with four hash slots, alone. It has rows in tables, value files and memtables, and a range delete
+    between."""
 
     def __init__(self) -> None:
         self.disk, self._random = MemoryFileSystem(), random.Random(0)
         self.store = opened(self.disk, "/parent")
         self._log = StoreLog(self.store)
         self._log.lead(1, Members((1,), newest_id=1))
-        self._tick = commit_clock_ts()
-        self.participant = Participant(self.store, 0, self._tick, 0b1111)
+        self._grant = commit_clock_ts()
+        self.participant = Participant(self.store, 0, self._grant, 0b1111)
         self.put(range(4), range(20))
         self.store.flush()
         self.past = self.store.engine.visible_timestamp
@@ -63,26 +64,26 @@ class Group:
         self.put(range(4), range(15, 25))
 
     def do(self, step: Callable[[bool], int]) -> int:
-        self._tick += ROOM
-        self.participant.adopt(self._tick)
+        self._grant += TIMESTAMP_RANGE
+        self.participant.adopt(self._grant)
         stamp = step(True)
         self._log.sync()
         self._log.commit(stamp)
         return stamp
 
-    def commit(self, trees: int, writes: bytes) -> None:
-        part = Part(self._tick, 0, trees, 0, b"", writes).encode()
+    def commit(self, hash_slots: int, writes: bytes) -> None:
+        part = Part(self._grant, 0, hash_slots, 0, b"", writes).encode()
         self.do(lambda may_block: self.participant.commit(part, may_block=may_block))
 
-    def put(self, trees: range, numbers: range) -> None:
+    def put(self, hash_slots: range, numbers: range) -> None:
         self.commit(
-            sum(1 << tree for tree in trees),
+            sum(1 << hash_slot for hash_slot in hash_slots),
             b"".join(
                 encode(
-                    [(b"t%c%c" % (number, tree), self._random.randbytes(self._random.choice([10, 500])))],
-                    tree * SLOTS_PER_TREE | 1,
+                    [(b"t%c%c" % (number, hash_slot), self._random.randbytes(self._random.choice([10, 500])))],
+                    hash_slot * PREFIXES_PER_HASH_SLOT | 1,
                 )
-                for tree in trees
+                for hash_slot in hash_slots
                 for number in numbers
             ),
         )
@@ -109,11 +110,11 @@ def test_each_half_has_its_rows_their_past_and_their_values_only(group: Group) -
     stamp = group.do(group.participant.split)
     group.put(LOWER, range(30))
     lower = rows_of(group.store, LOWER)
-    drop_trees(group.store, 0)
+    drop_hash_slots(group.store, 0)
     assert rows_of(group.store, UPPER) == upper, "not before the hand-over"
-    copy_trees(group.store, "/child", UPPER, stamp)
+    copy_hash_slots(group.store, "/child", UPPER, stamp)
     group.do(group.participant.hand_over)
-    drop_trees(group.store, 0)
+    drop_hash_slots(group.store, 0)
     group.store.compact()
     with closing(opened(group.disk, "/child")) as child:
         assert (rows_of(child), rows_of(child, ALL, group.past)) == (upper, past) and len(upper) == 44
@@ -126,8 +127,8 @@ def test_each_half_has_its_rows_their_past_and_their_values_only(group: Group) -
             )
         child.compact()
         assert rows_of(child) == upper
-    with pytest.raises(TreesChanged):
-        copy_trees(group.store, "/late", UPPER, stamp)
+    with pytest.raises(HashSlotsChanged):
+        copy_hash_slots(group.store, "/late", UPPER, stamp)
 
 
 def test_a_range_delete_waits_for_the_hand_over_and_then_forbids_a_copy(group: Group) -> None:
@@ -136,30 +137,35 @@ def test_a_range_delete_waits_for_the_hand_over_and_then_forbids_a_copy(group: G
         group.commit(0b11, EVERYTHING)
     group.do(group.participant.hand_over)
     group.commit(0b11, EVERYTHING)
-    with pytest.raises(TreesChanged):
-        copy_trees(group.store, "/child", UPPER, stamp)
+    with pytest.raises(HashSlotsChanged):
+        copy_hash_slots(group.store, "/child", UPPER, stamp)
     assert not group.disk.list_dir("/child")
 
 
-@pytest.mark.parametrize("call", ["commit", "prepare", "settle", "read"])
+@pytest.mark.parametrize("call", ["commit", "prepare", "validate_and_lock", "read"])
 def test_a_call_that_a_split_overtakes_is_refused(group: Group, monkeypatch: pytest.MonkeyPatch, call: str) -> None:
-    participant, require = group.participant, group.participant._require_trees
+    participant, require = group.participant, group.participant._require_hash_slots
 
-    def overtaken(trees: int) -> None:
-        require(trees)
+    def overtaken(hash_slots: int) -> None:
+        require(hash_slots)
         monkeypatch.undo()
         group.do(participant.split)
 
     part = Part(
-        group.participant.last, 7 * (call == "settle"), 0b100, 0, b"", encode([(b"tkey", b"")], 2 * SLOTS_PER_TREE | 1)
+        group.participant.last,
+        7 * (call == "validate_and_lock"),
+        0b100,
+        0,
+        b"",
+        encode([(b"tkey", b"")], 2 * PREFIXES_PER_HASH_SLOT | 1),
     ).encode()
     arguments = {
         "prepare": (b"name", 16, part),
-        "settle": (part, Step()),
+        "validate_and_lock": (part, Step()),
         "read": (encode_request(Read.PAGE, 0b100, group.past, 9, EVERYTHING),),
     }
-    monkeypatch.setattr(participant, "_require_trees", overtaken)
-    for refusal in (TreesMoved if call == "read" else MustWait, TreesMoved):
+    monkeypatch.setattr(participant, "_require_hash_slots", overtaken)
+    for refusal in (HashSlotsMoved if call == "read" else MustWait, HashSlotsMoved):
         with pytest.raises(refusal):
             getattr(participant, call)(*arguments.get(call, (part,)), may_block=True)
 
@@ -168,9 +174,9 @@ def test_a_call_that_a_split_overtakes_is_refused(group: Group, monkeypatch: pyt
 def test_after_a_crash_at_any_moment_the_upper_half_is_whole_or_known_to_be_gone(group: Group, step: int) -> None:
     lower, upper = rows_of(group.store, LOWER), rows_of(group.store, UPPER)
     stamp = group.do(group.participant.split)
-    copying = group.images_during(lambda: copy_trees(group.store, "/child", UPPER, stamp))
+    copying = group.images_during(lambda: copy_hash_slots(group.store, "/child", UPPER, stamp))
     group.do(group.participant.hand_over)
-    dropping = group.images_during(lambda: drop_trees(group.store, 0))
+    dropping = group.images_during(lambda: drop_hash_slots(group.store, 0))
     seen = set()
     for image in (copying + dropping)[::-step]:
         with closing(opened(image, "/parent")) as parent:
@@ -179,9 +185,9 @@ def test_after_a_crash_at_any_moment_the_upper_half_is_whole_or_known_to_be_gone
             folders = ["/child"] * (database_exists(image, "/child") and not image.exists(f"/child/{UNFINISHED}"))
             assert folders or image in copying[:-1]
             try:
-                copy_trees(parent, "/again", UPPER, stamp)
+                copy_hash_slots(parent, "/again", UPPER, stamp)
                 folders.append("/again")
-            except TreesChanged:
+            except HashSlotsChanged:
                 assert image in dropping
         for folder in folders:
             with closing(opened(image, folder)) as child:

@@ -1,4 +1,4 @@
-"""Keys of types and inverted indexes in spread tables."""
+"""Keys of types and inverted indexes in sharded tables."""
 
 from __future__ import annotations
 

@@ -79,15 +79,15 @@ def test_a_half_finished_commit_stays_atomic_after_a_leader_change(
 
     def finish_two_pieces(asked: Iterable[int], transaction: bytes, commit_ts: int) -> None:
         for participant in [groups.participants[group] for group in asked] * 2:
-            groups._call(participant, lambda one=participant: one.finish(transaction, commit_ts, True))
+            groups._call(participant, lambda one=participant: one.resolve_intents(transaction, commit_ts, True))
 
     with monkeypatch.context() as patch:
-        patch.setattr(groups, "_finish", finish_two_pieces)
+        patch.setattr(groups, "_resolve_intents", finish_two_pieces)
         db.sql(CHANGE)
     for group, old in groups.participants.items():  # the next leaders have only the rows
         old.prepared.clear()
         store = db.store if group == ROOT else groups.stores[group]
-        groups.participants[group] = Participant(store, group, groups.now(), old.trees)
+        groups.participants[group] = Participant(store, group, groups.now(), old.hash_slots)
     assert any(one.prepared for one in groups.participants.values())
     db.sql("INSERT INTO other VALUES (1)")
     assert older.sql(f"SELECT n FROM t WHERE id = {ROWS}").fetchall() == [(0,)]

@@ -1,6 +1,6 @@
 """Versions that are older than their log entry, on the real engine: flushes, compactions, cuts, crashes, followers.
 
-A test plays consensus and the anchor. After each step every node must show, at every timestamp, what its log says.
+A test plays consensus and the primary. After each step every node must show, at every timestamp, what its log says.
 """
 
 from __future__ import annotations
@@ -11,13 +11,13 @@ from contextlib import ExitStack
 
 import pytest
 
-from phantomdb.core._ext.spread.batches import decode, encode, encode_range
-from phantomdb.core._ext.spread.state import ROOM
+from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
+from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding.messages import BY_RANGES, Part, Read, decode_page, encode_request
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.core.storage.sharding.router import MustWait, NeedsTick
+from phantomdb.core.storage.sharding.router import MustWait, NeedsGrant
 from phantomdb.core.storage.store import commit_clock_ts
 from tests.support.storage.replicas import Node
 
@@ -37,7 +37,7 @@ class Group:
         self.nodes = [self.keep(Node(**{"retention_s": 3600, "partitions": 2, **options})) for _ in range(count)]
         self.history: list[tuple[int, int, list[Write]]] = []  # (index, timestamp, writes)
         self.pieces: dict[bytes, list[list[Write]]] = {}
-        self.term, self.tick = 0, commit_clock_ts()
+        self.term, self.grant_ts = 0, commit_clock_ts()
         self.elect(self.nodes[0])
 
     def keep(self, node: Node) -> Node:
@@ -56,11 +56,11 @@ class Group:
         self.leader = node
         node.lead(self.term)
         self.replicate()
-        self.participant = Participant(node.db.store, 0, self.next_tick())
+        self.participant = Participant(node.db.store, 0, self.next_grant())
 
-    def next_tick(self) -> int:
-        self.tick += 2 * ROOM
-        return self.tick
+    def next_grant(self) -> int:
+        self.grant_ts += 2 * TIMESTAMP_RANGE
+        return self.grant_ts
 
     def replicate(self) -> None:
         for node in self.nodes:
@@ -71,8 +71,8 @@ class Group:
             node.commit()
 
     def part(self, writes: list[Write], flags: int = 0) -> bytes:
-        self.participant.adopt(self.next_tick())
-        return Part(self.tick, 0, 0, flags, b"", batch(writes)).encode()
+        self.participant.adopt(self.next_grant())
+        return Part(self.grant_ts, 0, 0, flags, b"", batch(writes)).encode()
 
     def commit(self, *writes: Write) -> int:
         stamp = self.participant.commit(self.part(list(writes)), may_block=True)
@@ -80,22 +80,22 @@ class Group:
         return stamp
 
     def prepare(self, name: bytes, *writes: Write) -> int:
-        """Returns the timestamp at which the anchor commits."""
+        """Returns the timestamp at which the primary commits."""
         self.participant.prepare(name, 16, self.part(list(writes)), True)
         self.pieces[name] = [list(writes)]
-        return self.next_tick()
+        return self.next_grant()
 
     def prepare_in_pieces(self, name: bytes, *pieces: list[Write]) -> int:
         self.pieces[name] = [*pieces, []]
         for piece in pieces:
             self.participant.stage(name, 16, self.part(piece, BY_RANGES if piece[0][2] is None else 0), True)
         self.participant.prepare(name, 16, self.part([]), True)
-        return self.next_tick()
+        return self.next_grant()
 
     def finish_piece(self, name: bytes, commit_ts: int) -> None:
-        self.participant.adopt(self.next_tick())
+        self.participant.adopt(self.next_grant())
         number = self.participant.prepared[name].pieces[0]
-        stamp = self.participant.finish(name, commit_ts, True)
+        stamp = self.participant.resolve_intents(name, commit_ts, True)
         assert stamp > commit_ts
         if commit_ts:
             self.history.append((stamp, commit_ts, self.pieces[name][number]))
@@ -191,18 +191,18 @@ def test_gaps_and_watermarks_hide_no_late_version(stack: ExitStack) -> None:
     group.replicate()
     assert len(group.read(before)) == 1300  # it learns a gap and a watermark
     with pytest.raises(MustWait):
-        group.read(group.tick)
+        group.read(group.grant_ts)
     group.finish_piece(b"1", decided)
     group.replicate()
-    for moment in (decided, group.tick + ROOM, before):
+    for moment in (decided, group.grant_ts + TIMESTAMP_RANGE, before):
         assert group.read(moment) == group.expected(group.leader, moment)
 
 
 def test_a_commit_after_a_read_is_stamped_later_than_that_read(stack: ExitStack) -> None:
     group = Group(stack)
-    part, moment = group.part([put("a", "1")]), group.tick + ROOM + 100
+    part, moment = group.part([put("a", "1")]), group.grant_ts + TIMESTAMP_RANGE + 100
     assert group.read(moment) == {}
-    with pytest.raises(NeedsTick):
+    with pytest.raises(NeedsGrant):
         group.participant.commit(part)
     stamp = group.commit(put("a", "1"))
     assert stamp > moment and stamp // 2 % 32 == 0

@@ -1,4 +1,4 @@
-"""Each group searches its own entries of an index, and the answers are those of a table that is not spread."""
+"""Each group searches its own entries of an index, and the answers are those of a table that is not sharded."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from msgspec import msgpack
 
 import phantomdb
-from phantomdb.core._ext.spread.batches import encode_range
+from phantomdb.core._ext.sharding.batches import encode_range
 from phantomdb.core.indexes.sharding import answering, asking
 from phantomdb.core.indexes.sharding.messages import Attachment, Request, Task
 from phantomdb.core.storage.sharding import searches
@@ -103,7 +103,7 @@ def test_a_search_waits_for_a_prepared_writer(
     assert column(db, text) == []
     unfinished, call = [], groups._call
     with monkeypatch.context() as patch:
-        patch.setattr(groups, "_finish", lambda *arguments: unfinished.append(arguments))
+        patch.setattr(groups, "_resolve_intents", lambda *arguments: unfinished.append(arguments))
         db.sql("UPDATE doc SET body = 'rare' WHERE id < 20")
 
     def finish_for_a_waiter(participant, work):
@@ -111,7 +111,7 @@ def test_a_search_waits_for_a_prepared_writer(
             return work()
         except MustWait:
             groups._call = call
-            groups._finish(*unfinished.pop())
+            groups._resolve_intents(*unfinished.pop())
             return call(participant, work)
 
     groups._call = finish_for_a_waiter

@@ -32,7 +32,7 @@ KEYS = ", ".join(str(i * 7 % 1009) for i in range(1000))
 
 @pytest.fixture(scope="module")
 def both() -> Iterator[Both]:
-    """The same rows in a database that is spread and in one that is not."""
+    """The same rows in a database that is sharded and in one that is not."""
     with (
         phantomdb.open("/a", file_system=MemoryFileSystem()) as spread,
         phantomdb.open("/b", file_system=MemoryFileSystem()) as whole,
@@ -87,7 +87,7 @@ def test_a_thousand_rows_take_few_requests(both: Both, monkeypatch: pytest.Monke
     monkeypatch.setattr(fetching, "SINGLE_TRIPS", 10**9)
     expected = run_undone(whole, text)
     assert run_undone(spread, text) == expected != []
-    groups.participants[0].adopt(groups._tick())  # another snapshot: nothing is at hand
+    groups.participants[0].adopt(groups._grant())  # another snapshot: nothing is at hand
     assert 0 < requests_of(groups, lambda: run_undone(spread, text))["read"] <= most
 
 

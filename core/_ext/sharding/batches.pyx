@@ -10,13 +10,13 @@ from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_R
 from ..storage.cursors.cursor cimport Cursor, compare_keys
 from ..storage.engine cimport Engine
 from ..storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_pack
-from ..storage.hashing cimport key_hash, slot_of_hash
+from ..storage.hashing cimport key_hash, prefix_of_hash
 from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
 from ..storage.transactions.own_rows cimport own_rows_cursor
 from ..storage.transactions.read_set cimport (READ_VALUE, read_set_key, read_set_key_count, read_set_range,
                                               read_set_range_count)
-from ..storage.transactions.row_locks cimport bit_of, claims_of, marks_of
-from ..storage.spread cimport AREA_BYTES
+from ..storage.transactions.row_locks cimport bit_of, intents_of, marks_of
+from ..storage.sharding cimport AREA_BYTES
 from ..storage.status cimport CORRUPTION, INVALID, NO_OFFSET, fail, raise_status
 from ..storage.sstable.format cimport buffer_free, buffer_reserve
 from ..storage.transactions.transaction cimport TransactionCore
@@ -27,35 +27,35 @@ cdef enum:
     MEMTABLE_ENTRY_BYTES = 96        # the most that a write takes there beside its key and value
 
 
-cdef inline uint32_t plain_slot(const char *key, size_t key_size) noexcept nogil:
-    return slot_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
+cdef inline uint32_t plain_hash_prefix(const char *key, size_t key_size) noexcept nogil:
+    return prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
 
 
-cdef int add_operation(Buffer *out, int kind, uint32_t slot, const char *key, size_t key_size, const char *value,
+cdef int add_operation(Buffer *out, int kind, uint32_t hash_prefix, const char *key, size_t key_size, const char *value,
                        size_t value_size) noexcept nogil:
     cdef int status = buffer_reserve(out, operation_size(key_size, value_size))
     if status == 0:
-        out.size = operation_put(out.data + out.size, kind, slot, key, key_size, value, value_size) - out.data
+        out.size = operation_put(out.data + out.size, kind, hash_prefix, key, key_size, value, value_size) - out.data
     return status
 
 
-cdef int add_key(Buffer *out, uint32_t slot, const char *key, size_t key_size, uint32_t flags,
+cdef int add_key(Buffer *out, uint32_t hash_prefix, const char *key, size_t key_size, uint32_t flags,
                  uint32_t modes) noexcept nogil:
     cdef char value[2]
     value[0], value[1] = <char> flags, <char> modes
-    return add_operation(out, KIND_PUT, slot, key, key_size, value, 2)
+    return add_operation(out, KIND_PUT, hash_prefix, key, key_size, value, 2)
 
 
 cdef int add_locks(Buffer *out, const ReadSet *locked) noexcept nogil:
     cdef const char *key
     cdef size_t key_size, i
     cdef uint64_t hash_value
-    cdef uint32_t slot
+    cdef uint32_t hash_prefix
     cdef int status = 0
     for i in range(read_set_key_count(locked)):
-        read_set_key(locked, i, &key, &key_size, &hash_value, &slot)
+        read_set_key(locked, i, &key, &key_size, &hash_value, &hash_prefix)
         if locked.keys[i].flags:
-            status = status or add_key(out, slot, key, key_size, 0, locked.keys[i].flags)
+            status = status or add_key(out, hash_prefix, key, key_size, 0, locked.keys[i].flags)
     return status or add_reads(out, locked, False)
 
 
@@ -64,13 +64,13 @@ cdef int add_reads(Buffer *out, const ReadSet *reads, bint with_keys) noexcept n
     cdef const char *stop
     cdef size_t key_size, stop_size, i
     cdef uint64_t hash_value
-    cdef uint32_t slot
+    cdef uint32_t hash_prefix
     cdef int status = 0
     for i in range(read_set_key_count(reads) if with_keys else 0):
-        read_set_key(reads, i, &key, &key_size, &hash_value, &slot)
-        status = status or (add_operation(out, KIND_DELETE, slot, key, key_size, NULL, 0)
+        read_set_key(reads, i, &key, &key_size, &hash_value, &hash_prefix)
+        status = status or (add_operation(out, KIND_DELETE, hash_prefix, key, key_size, NULL, 0)
                             if reads.keys[i].flags == READ_VALUE
-                            else add_key(out, slot, key, key_size, reads.keys[i].flags, 0))
+                            else add_key(out, hash_prefix, key, key_size, reads.keys[i].flags, 0))
     for i in range(read_set_range_count(reads)):
         read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
         if stop == NULL:
@@ -129,7 +129,7 @@ cdef bytes without_values(const char *p, size_t size):
         p = operation_get(p, end, &operation)
         if operation.kind != KIND_RANGE_DELETE:
             operation.kind, operation.value_size = KIND_DELETE if operation.kind == KIND_DELETE else KIND_PUT, 0
-        status = add_operation(&out, operation.kind, operation.slot, operation.key, operation.key_size,
+        status = add_operation(&out, operation.kind, operation.hash_prefix, operation.key, operation.key_size,
                                operation.value, operation.value_size)
     return take_bytes(&out, status)
 
@@ -147,7 +147,8 @@ def encode_locks(locks):
     cdef int status = 0
     try:
         for key, row_mode in locks:
-            status = status or add_key(&out, plain_slot(key, len(key)), key, len(key), READ_VALUE, bit_of(row_mode))
+            status = status or add_key(&out, plain_hash_prefix(key, len(key)), key, len(key), READ_VALUE,
+                                       bit_of(row_mode))
         return take_bytes(&out, status)
     finally:
         buffer_free(&out)
@@ -155,12 +156,12 @@ def encode_locks(locks):
 
 def begin_locking(TransactionCore core not None, uint64_t number):
     """Gives an optimistic transaction the number under which it holds locks in other engines."""
-    claims_of(core, number)
+    intents_of(core, number)
 
 
 def marks_here(TransactionCore core not None):
-    """What row_locks.give_back() needs to return to the claims that the transaction has in this engine now."""
-    return marks_of(core.claims) if core.claims != NULL else None
+    """What row_locks.give_back() needs to return to the intents that the transaction has in this engine now."""
+    return marks_of(core.intents) if core.intents != NULL else None
 
 
 def writes_of(TransactionCore core not None):
@@ -168,21 +169,21 @@ def writes_of(TransactionCore core not None):
     return None if core.writes.runs != NULL else with_values(core.engine, core.writes.payload, core.writes.payload_size)
 
 
-def unsettled_keys_of(TransactionCore core not None):
-    """The writes that the transaction has not claimed, without their values; None if some have spilled to disk."""
-    if write_set_is_spilled(core.writes, core.settled):
+def unvalidated_keys_of(TransactionCore core not None):
+    """The writes that the transaction has not locked, without their values; None if some have spilled to disk."""
+    if write_set_is_spilled(core.writes, core.validated_mark):
         return None
-    cdef size_t start = 0 if core.writes.runs != NULL else core.settled_bytes
+    cdef size_t start = 0 if core.writes.runs != NULL else core.validated_bytes
     return without_values(core.writes.payload + start, core.writes.payload_size - start)
 
 
 def state_of(TransactionCore core not None):
-    """(its number if it takes claims, else 0; whether it has some in this engine; whether it claims all its reads;
+    """(its number if it takes intents, else 0; whether it has some in this engine; whether it locks all its reads;
     whether it is optimistic but has locks; whether its writes are validated; whether it began while this engine took
     commits)"""
-    cdef bint has_claims = core.claims != NULL
-    return (core.claims.number if has_claims else 0, has_claims and core.claims.is_listed,
-            has_claims and core.claims.locks_reads, has_claims and core.claims.only_locks, not core.tracks_reads,
+    cdef bint has_intents = core.intents != NULL
+    return (core.intents.number if has_intents else 0, has_intents and core.intents.is_listed,
+            has_intents and core.intents.locks_reads, has_intents and core.intents.only_locks, not core.tracks_reads,
             core.engine.quorum == NULL or core.term != 0)
 
 
@@ -230,15 +231,16 @@ cdef class SortedWrites:
                 if source.kind == KIND_POINTER and has_values:
                     memcpy(&pointer, source.value, sizeof(ValuePointer))
                     more += pointer.value_size
-                status = add_operation(&out, source.kind, plain_slot(source.key, source.key_size), source.key,
+                status = add_operation(&out, source.kind, plain_hash_prefix(source.key, source.key_size), source.key,
                                        source.key_size, source.value, source.value_size)
                 self.moved = source.next(source)
         piece = take_bytes(&out, min(status, self.moved))
         return with_values(self.core.engine, piece, len(piece)) if has_values else without_values(piece, len(piece))
 
 
-def encode(operations, int slot=-1):
-    """A batch of (key, value or None for a delete), all with this slot; by default each has that of its whole key."""
+def encode(operations, int hash_prefix=-1):
+    """A batch of (key, value or None for a delete), all with this hash prefix; by default each has that of its whole
+    key."""
     cdef Buffer out = Buffer(NULL, 0, 0)
     cdef bytes key, value
     cdef int status = 0
@@ -247,17 +249,18 @@ def encode(operations, int slot=-1):
             if not key:
                 raise ValueError("an internal key begins with its keyspace")
             status = status or add_operation(
-                &out, KIND_DELETE if value is None else KIND_PUT, plain_slot(key, len(key)) if slot < 0 else slot, key,
+                &out, KIND_DELETE if value is None else KIND_PUT,
+                plain_hash_prefix(key, len(key)) if hash_prefix < 0 else hash_prefix, key,
                 len(key), <const char *> value if value else NULL, len(value) if value else 0)
         return take_bytes(&out, status)
     finally:
         buffer_free(&out)
 
 
-def encode_range(bytes start not None, bytes stop not None, uint32_t slot=0):
+def encode_range(bytes start not None, bytes stop not None, uint32_t hash_prefix=0):
     """A batch of one range delete."""
     cdef Buffer out = Buffer(NULL, 0, 0)
-    return take_bytes(&out, add_operation(&out, KIND_RANGE_DELETE, slot, start, len(start), stop, len(stop)))
+    return take_bytes(&out, add_operation(&out, KIND_RANGE_DELETE, hash_prefix, start, len(start), stop, len(stop)))
 
 
 def decode(bytes batch not None):
@@ -290,7 +293,8 @@ def select(bytes batch not None, bytes prefixes not None):
     try:
         while p != end and status == 0:
             p = next_operation(p, end, &operation)
-            status = add_operation(&out[is_other[<unsigned char> operation.key[0]]], operation.kind, operation.slot,
+            status = add_operation(&out[is_other[<unsigned char> operation.key[0]]], operation.kind,
+                                   operation.hash_prefix,
                                    operation.key, operation.key_size, operation.value, operation.value_size)
         return take_bytes(&out[0], status), take_bytes(&out[1], status)
     finally:

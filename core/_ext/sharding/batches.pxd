@@ -8,7 +8,7 @@ from ..storage.batch cimport Operation
 from ..storage.transactions.read_set cimport ReadSet
 from ..storage.sstable.format cimport Buffer
 
-cdef int add_operation(Buffer *out, int kind, uint32_t slot, const char *key, size_t key_size, const char *value,
+cdef int add_operation(Buffer *out, int kind, uint32_t hash_prefix, const char *key, size_t key_size, const char *value,
                        size_t value_size) noexcept nogil
 cdef int add_reads(Buffer *out, const ReadSet *reads, bint with_keys) noexcept nogil
 cdef int add_locks(Buffer *out, const ReadSet *locked) noexcept nogil

@@ -1,4 +1,4 @@
-# Which tree a key of a spread table lies in.
+# Which hash slot a key of a sharded table lies in.
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
@@ -14,4 +14,4 @@ cdef class Rule:
     cdef KeyColumn columns[MAX_COLUMNS]
     cdef uint32_t hashed[MAX_COLUMNS]        # positions of columns, in the order of hashing
     cdef uint32_t count, hashed_count
-    cdef Py_ssize_t measure(self, const char *key, size_t size, uint32_t *slot) except -1
+    cdef Py_ssize_t measure(self, const char *key, size_t size, uint32_t *hash_prefix) except -1

@@ -7,7 +7,7 @@ from ..storage.engine cimport Engine
 from ..storage.guard cimport guard_enter, guard_exit
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.keyspace cimport load_value
-from ..storage.late cimport LATE_SLOT, late_timestamp
+from ..storage.late cimport LATE_HASH_PREFIX, late_timestamp
 from ..storage.log.writer cimport log_oldest_segment
 from ..storage.log.reader cimport LogCursor, LogRecord, log_cursor_close, log_cursor_open
 from ..storage.replicas.replica_log cimport replica_find, replica_next
@@ -31,12 +31,12 @@ def own_rows(Engine engine not None, uint8_t prefix, bytes start not None, uint6
 
 cdef bint is_late(const Operation *operation) noexcept nogil:
     """Whether it begins or ends late versions."""
-    return (operation.kind == KIND_RANGE_DELETE and operation.slot == LATE_SLOT and operation.key_size == 1
-            and <uint8_t> operation.key[0] == 0xFF)
+    return (operation.kind == KIND_RANGE_DELETE and operation.hash_prefix == LATE_HASH_PREFIX
+            and operation.key_size == 1 and <uint8_t> operation.key[0] == 0xFF)
 
 
 cdef bint begins_move(const Operation *operation) noexcept nogil:
-    """Whether it is the range delete of a move (core/storage/spread/moved_rows.py)."""
+    """Whether it is the range delete of a move (core/storage/sharding/moved_rows.py)."""
     return (operation.kind == KIND_RANGE_DELETE and operation.key_size == PREFIX_BYTES + ID_BYTES + 1
             and operation.key[operation.key_size - 1] == 0)
 

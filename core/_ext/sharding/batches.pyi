@@ -17,16 +17,16 @@ def begin_locking(core: TransactionCore, number: int) -> None:
     """Gives an optimistic transaction the number under which it holds locks in other engines."""
 
 def marks_here(core: TransactionCore) -> tuple[object, ...] | None:
-    """What row_locks.give_back() needs to return to the claims that the transaction has in this engine now."""
+    """What row_locks.give_back() needs to return to the intents that the transaction has in this engine now."""
 
 def writes_of(core: TransactionCore) -> bytes | None:
     """The transaction's writes in their order; None if some have spilled to disk."""
 
-def unsettled_keys_of(core: TransactionCore) -> bytes | None:
-    """The writes that the transaction has not claimed, without their values; None if some have spilled to disk."""
+def unvalidated_keys_of(core: TransactionCore) -> bytes | None:
+    """The writes that the transaction has not locked, without their values; None if some have spilled to disk."""
 
 def state_of(core: TransactionCore) -> tuple[int, bool, bool, bool, bool, bool]:
-    """(its number if it takes claims, else 0; whether it has some in this engine; whether it claims all its reads;
+    """(its number if it takes intents, else 0; whether it has some in this engine; whether it locks all its reads;
     whether it is optimistic but has locks; whether its writes are validated; whether it began while this engine took
     commits)"""
 
@@ -41,10 +41,11 @@ class SortedWrites:
     def take(self, bytes_max: int, has_values: bool) -> bytes:
         """The next piece, which takes about `bytes_max` in a memtable; empty at the end."""
 
-def encode(operations: Iterable[tuple[bytes, bytes | None]], slot: int = -1) -> bytes:
-    """A batch of (key, value or None for a delete), all with this slot; by default each has that of its whole key."""
+def encode(operations: Iterable[tuple[bytes, bytes | None]], hash_prefix: int = -1) -> bytes:
+    """A batch of (key, value or None for a delete), all with this hash prefix; by default each has that of its whole
+    key."""
 
-def encode_range(start: bytes, stop: bytes, slot: int = 0) -> bytes:
+def encode_range(start: bytes, stop: bytes, hash_prefix: int = 0) -> bytes:
     """A batch of one range delete."""
 
 def decode(batch: bytes) -> list[tuple[bytes, bytes | None, bytes | None]]:

@@ -2,10 +2,10 @@
 
     read     commit lock [ no later stamp at or below s; no prepared writer at or below s ] -> no such version that
              lacks its majority -> read
-    append   commit lock [ room in memtables -> stamp -> checks -> log, memtables -> claims ]
+    append   commit lock [ room in memtables -> stamp -> checks -> log, memtables -> intents ]
 
-core/storage/spread/participant.py builds commit, prepare and finish from these. No Python object is made while the
-commit lock is held: the garbage collector could end a transaction, which takes the same lock.
+core/storage/sharding/participant.py builds commit, prepare and resolve_intents from these. No Python object is made
+while the commit lock is held: the garbage collector could end a transaction, which takes the same lock.
 """
 cimport cython
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
@@ -15,8 +15,8 @@ from posix.unistd cimport write
 
 from ..storage.batch cimport Operation, operation_get, operation_size, varint_put
 from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..storage.transactions.claims cimport (Claims, claims_add, claims_check, claims_check_reads, claims_holder,
-                                            claims_cover, claims_modes, claims_new)
+from ..storage.transactions.intents cimport (Intents, intents_add, intents_check, intents_check_reads, intents_holder,
+                                             intents_cover, intents_modes, intents_new)
 from ..storage.cursors.cursor cimport VersionRef
 from ..storage.engine cimport DURABILITY_COMMIT, Engine
 from ..storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
@@ -29,8 +29,8 @@ from ..storage.transactions.read_set cimport (READ_EXISTS, READ_VALUE, ReadSet, 
                                               read_set_free, read_set_key, read_set_key_count, read_set_new)
 from ..storage.transactions.row_locks cimport marks_of, return_to
 from ..storage.cursors.scan cimport Row, Scan, open_local_scan
-from ..storage.spread cimport (CLAIMS_LOST, MUST_WAIT, NEEDS_TICK, ROOM_SIZE, SLOTS_PER_TREE, TREE_COUNT, Spread,
-                               next_stamp)
+from ..storage.sharding cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, TIMESTAMP_RANGE_SIZE, PREFIXES_PER_HASH_SLOT,
+                                 HASH_SLOT_COUNT, Sharding, next_stamp)
 from ..storage.status cimport BUSY, CONFLICT, INVALID, NO_OFFSET, TOO_LARGE, error_detail, fail, raise_status
 from ..storage.sstable.format cimport Buffer, buffer_free, buffer_reserve
 from ..storage.transactions.validation cimport Validation, validate
@@ -41,7 +41,7 @@ from .locking cimport PREPARED, copy_locks, holder_of_locks, lock_ranges, unlock
 
 cdef uint64_t NEWEST = <uint64_t> -2
 cdef size_t NO_LIMIT = <size_t> 1 << 40
-cdef uint64_t RANGE_DELETES = <uint64_t> 1 << TREE_COUNT    # beside the bits of the trees
+cdef uint64_t RANGE_DELETES = <uint64_t> 1 << HASH_SLOT_COUNT    # beside the bits of the hash slots
 
 
 cdef inline int checked(int status) except -1:
@@ -66,31 +66,31 @@ cdef bint has_large_values(Engine engine, bytes batch) except -1:
     return has_any
 
 
-cdef Claims *find_claims(Engine engine, uint64_t number) noexcept nogil:
-    cdef Claims *claims = engine.claims
-    while claims != NULL and claims.number != number:
-        claims = claims.next
-    return claims
+cdef Intents *find_intents(Engine engine, uint64_t number) noexcept nogil:
+    cdef Intents *intents = engine.intents
+    while intents != NULL and intents.number != number:
+        intents = intents.next
+    return intents
 
 
-cdef void list_claims(Engine engine, Claims *claims) noexcept nogil:
-    if not claims.is_listed:
-        claims.next, claims.is_listed, engine.claims = engine.claims, True, claims
+cdef void list_intents(Engine engine, Intents *intents) noexcept nogil:
+    if not intents.is_listed:
+        intents.next, intents.is_listed, engine.intents = engine.intents, True, intents
 
 
-cdef void unlist_claims(Engine engine, Claims *claims) noexcept nogil:
-    cdef Claims **link = &engine.claims
-    while link[0] != claims and link[0] != NULL:
+cdef void unlist_intents(Engine engine, Intents *intents) noexcept nogil:
+    cdef Intents **link = &engine.intents
+    while link[0] != intents and link[0] != NULL:
         link = &link[0].next
     if link[0] != NULL:
-        link[0] = claims.next
-    claims.is_listed = False
+        link[0] = intents.next
+    intents.is_listed = False
 
 
 @cython.final
 cdef class Checks:
     """What a transaction has read and written in one group, and how that is validated. `holder`: its number if it has
-    claims here, which leave nothing to validate unless they are `only_locks`. `trees`: a bit for each that it
+    intents here, which leave nothing to validate unless they are `only_locks`. `hash_slots`: a bit for each that it
     touches."""
     cdef Validation validation
     cdef ReadSet *locks              # the keys that its reads lock, with their modes; NULL: none
@@ -98,18 +98,18 @@ cdef class Checks:
     cdef const char *data
     cdef size_t size
     cdef uint64_t holder
-    cdef uint64_t touched            # its trees, and RANGE_DELETES
+    cdef uint64_t touched            # its hash slots, and RANGE_DELETES
     cdef bint depends                # on its snapshot
     cdef bint only_locks
 
     def __cinit__(self, uint64_t since, bytes reads not None, bytes writes not None, bint validates_writes,
-                  uint64_t holder=0, uint32_t trees=0, bint only_locks=False):
+                  uint64_t holder=0, uint32_t hash_slots=0, bint only_locks=False):
         cdef const char *p = writes
         cdef const char *end = p + len(writes)
         cdef Operation operation
         cdef size_t index
         self.writes, self.data, self.size, self.holder = writes, writes, len(writes), holder
-        self.touched, self.only_locks = trees, only_locks
+        self.touched, self.only_locks = hash_slots, only_locks
         while p != end:
             p = next_operation(p, end, &operation)
             if operation.kind == KIND_RANGE_DELETE:
@@ -135,13 +135,14 @@ cdef class Checks:
         if read.value_size >= 2:
             flags, modes = read.value[0], read.value[1]
         if flags:
-            checked(read_set_flag_key(self.validation.reads, read.key, read.key_size, hash_value, read.slot, flags))
+            checked(read_set_flag_key(self.validation.reads, read.key, read.key_size, hash_value, read.hash_prefix,
+                                      flags))
         if modes and self.locks == NULL:
             self.locks = read_set_new(NO_LIMIT, NO_LIMIT)
             if self.locks == NULL:
                 raise MemoryError()
         if modes:
-            checked(read_set_flag_key(self.locks, read.key, read.key_size, hash_value, read.slot, modes))
+            checked(read_set_flag_key(self.locks, read.key, read.key_size, hash_value, read.hash_prefix, modes))
         return 0
 
     def __dealloc__(self):
@@ -152,58 +153,58 @@ cdef class Checks:
 @cython.final
 @cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
 cdef class Holding:
-    """The claims of a transaction whose coordinator is elsewhere. They end with this object. `number` 0: it is
-    prepared; `is_optimistic` then says that it had no claims before."""
+    """The intents of a transaction whose coordinator is elsewhere. They end with this object. `number` 0: it is
+    prepared; `is_optimistic` then says that it had no intents before."""
     cdef Engine engine
-    cdef Claims *claims
+    cdef Intents *intents
 
     def __cinit__(self, Engine engine not None, uint64_t number, bint locks_reads, bint is_optimistic=False):
-        self.engine, self.claims = engine, claims_new(number or PREPARED)
-        if self.claims == NULL:
+        self.engine, self.intents = engine, intents_new(number or PREPARED)
+        if self.intents == NULL:
             raise MemoryError()
-        self.claims.locks_reads, self.claims.is_optimistic = locks_reads, is_optimistic
-        self.claims.is_committing = number == 0
+        self.intents.locks_reads, self.intents.is_optimistic = locks_reads, is_optimistic
+        self.intents.is_committing = number == 0
 
     def __dealloc__(self):
-        if self.claims != NULL and not self.claims.is_listed:
-            self.engine.release(self.claims)
-        elif self.claims != NULL and self.engine.fork_counter[0] == self.engine.fork_stamp:
+        if self.intents != NULL and not self.intents.is_listed:
+            self.engine.release(self.intents)
+        elif self.intents != NULL and self.engine.fork_counter[0] == self.engine.fork_stamp:
             with nogil:
-                self.engine.release(self.claims)
+                self.engine.release(self.intents)
 
     def end(self):
-        """Ends the claims now."""
+        """Ends the intents now."""
         lock(self.engine)
-        if self.claims.is_listed:
-            unlist_claims(self.engine, self.claims)
+        if self.intents.is_listed:
+            unlist_intents(self.engine, self.intents)
         mutex_unlock(&self.engine.commit_mutex)
 
     def marks(self):
-        """What give_back() needs to return to the claims of this moment."""
-        return marks_of(self.claims)
+        """Returns the marks with which give_back() returns to the present intents."""
+        return marks_of(self.intents)
 
     def give_back(self, uint64_t number, tuple marks, Checks locks not None):
-        """Releases the claims since `marks`, unless that is None, and the locks on the keys of `locks`. Its ranges
+        """Releases the intents since `marks`, unless that is None, and the locks on the keys of `locks`. Its ranges
         become the only ones that are locked. Others know the rest by `number` from now on."""
         cdef int status
         lock(self.engine)
         try:
             if marks is not None:
-                return_to(self.claims, marks)
-            unlock_keys(self.claims, locks.locks)
-            status = lock_ranges(self.claims, locks.validation.reads, False)
-            self.claims.number = number
+                return_to(self.intents, marks)
+            unlock_keys(self.intents, locks.locks)
+            status = lock_ranges(self.intents, locks.validation.reads, False)
+            self.intents.number = number
         finally:
             mutex_unlock(&self.engine.commit_mutex)
         checked(status)
 
 
-cdef int require_unchanged(Engine engine, const Claims *claims, Validation *validation, const char *writes, size_t size,
-                           bint depends, bint may_block) noexcept nogil:
+cdef int require_unchanged(Engine engine, const Intents *intents, Validation *validation, const char *writes,
+                           size_t size, bint depends, bint may_block) noexcept nogil:
     cdef uint32_t token = guard_enter(engine.guard)
     cdef int status = engine.check_usable()
     if status == 0:
-        status = validate(<View *> load_ptr(<void **> &engine.view), engine.gaps, claims, engine.spread, validation,
+        status = validate(<View *> load_ptr(<void **> &engine.view), engine.gaps, intents, engine.sharding, validation,
                           writes, size, may_block)
     guard_exit(engine.guard, token)
     if status == 0 and depends and engine.has_forgotten(validation.since):
@@ -214,7 +215,7 @@ cdef int require_unchanged(Engine engine, const Claims *claims, Validation *vali
 cdef int require_parents(Engine root, const ReadSet *reads, uint64_t stamp, bint may_block) noexcept nogil:
     """A replica of the root may have entries after `stamp`. So it is not enough that a parent is there now: it may have
     been deleted before, and have come back."""
-    cdef uint32_t token = guard_enter(root.guard), slot
+    cdef uint32_t token = guard_enter(root.guard), hash_prefix
     cdef View *view = <View *> load_ptr(<void **> &root.view)
     cdef const char *key
     cdef size_t key_size, i
@@ -223,15 +224,16 @@ cdef int require_parents(Engine root, const ReadSet *reads, uint64_t stamp, bint
     cdef int found = root.check_usable() or 1
     for i in range(read_set_key_count(reads)):
         if found == 1 and reads.keys[i].flags == READ_EXISTS:
-            read_set_key(reads, i, &key, &key_size, &hash_value, &slot)
-            found = view_get(view, root.partition_of(slot), key, key_size, hash_value, stamp, may_block, &version)
+            read_set_key(reads, i, &key, &key_size, &hash_value, &hash_prefix)
+            found = view_get(view, root.partition_of(hash_prefix), key, key_size, hash_value, stamp, may_block,
+                             &version)
     guard_exit(root.guard, token)
     return 0 if found == 1 else found or fail(CONFLICT, NULL, NULL, <uint64_t> NO_OFFSET)
 
 
-cdef int hold_all(Claims *held, Checks claimed) noexcept nogil:
-    return (claims_add(NULL, held, claimed.validation.reads, claimed.data, claimed.size)
-            or copy_locks(held, claimed.locks))
+cdef int hold_all(Intents *held, Checks to_lock) noexcept nogil:
+    return (intents_add(NULL, held, to_lock.validation.reads, to_lock.data, to_lock.size)
+            or copy_locks(held, to_lock.locks))
 
 
 cdef int add_page_row(Buffer *out, char prefix, const char *buffer, const Row *row) noexcept nogil:
@@ -255,10 +257,10 @@ cdef struct Step:                    # the arguments of an append
     size_t size
     uint64_t above
     char *stamp_at                   # where the entry has its own stamp; NULL: nowhere
-    Claims *held                     # of a prepared transaction, or NULL
+    Intents *held                     # of a prepared transaction, or NULL
     bint prepares                    # readers wait for `held` from now on
-    bint finishes                    # `held` ends
-    bint ends_claims                 # those of `Checks.holder` end
+    bint resolves                    # `held` ends
+    bint ends_intents                 # those of `Checks.holder` end
     bint may_block
     uint64_t stamp
     uint64_t end_lsn
@@ -268,43 +270,44 @@ cdef struct Step:                    # the arguments of an append
 cdef class LeadingEngine:
     """An engine in one term as leader. `lane`: the number of its group; -1 for the root."""
     cdef Engine engine
-    cdef Spread *spread
+    cdef Sharding *sharding
     cdef uint64_t term
-    cdef uint64_t closed             # what no entry or claim may touch, as Checks.touched; under the commit lock
+    cdef uint64_t closed             # what no entry or intent may touch, as Checks.touched; under the commit lock
 
     def __cinit__(self, Engine engine not None, int lane, *, bint leads=True):
-        self.engine, self.spread = engine, <Spread *> engine.spread
+        self.engine, self.sharding = engine, <Sharding *> engine.sharding
         self.term = load_u64(&engine.quorum.term) if engine.quorum != NULL else 0
         checked(engine.check_usable() or (engine.check_term(self.term) if leads else 0))
         lock(engine)
-        self.spread.is_group, self.spread.lane = lane >= 0, lane & (TREE_COUNT - 1)
+        self.sharding.is_group, self.sharding.lane = lane >= 0, lane & (HASH_SLOT_COUNT - 1)
         mutex_unlock(&engine.commit_mutex)
 
     # ---------------------------------------------------------------- time
 
-    def adopt(self, uint64_t tick):
-        """All later stamps are above `tick`, and those of a group within the room of its newest."""
-        if tick + ROOM_SIZE > load_u64(&self.spread.limit_ts):
+    def adopt(self, uint64_t grant_ts):
+        """Makes all later stamps lie above `grant_ts`, and those of a group within the range of its newest grant."""
+        if grant_ts + TIMESTAMP_RANGE_SIZE > load_u64(&self.sharding.limit_ts):
             lock(self.engine)
-            self.spread.floor_ts = max(self.spread.floor_ts, (tick | 1) + 1)
-            self.spread.limit_ts = max(self.spread.limit_ts, tick + ROOM_SIZE)
+            self.sharding.floor_ts = max(self.sharding.floor_ts, (grant_ts | 1) + 1)
+            self.sharding.limit_ts = max(self.sharding.limit_ts, grant_ts + TIMESTAMP_RANGE_SIZE)
             mutex_unlock(&self.engine.commit_mutex)
 
-    def reserve_room(self, uint64_t bound):
-        """At the root: (the timestamp of a new tick, the index of the newest entry). The root stamps nothing within
-        the tick's room. If that would reach beyond `bound`, nothing is reserved, and the index is None."""
+    def reserve_range(self, uint64_t bound):
+        """Reserves a timestamp range at the root, and returns (the grant's timestamp, the index of the newest entry).
+        The root stamps nothing within the grant's range. If that would reach beyond `bound`, nothing is reserved, and
+        the index is None."""
         cdef Engine engine = self.engine
-        cdef uint64_t tick, index
+        cdef uint64_t grant_ts, index
         cdef int status
         lock(engine)
         status = engine.check_term(self.term)
-        tick = next_stamp(self.spread, engine.last_ts)
+        grant_ts = next_stamp(self.sharding, engine.last_ts)
         index = max(engine.last_ts, engine.quorum.last_mark) if engine.quorum != NULL else engine.last_ts
-        if status == 0 and tick + ROOM_SIZE <= bound:
-            self.spread.floor_ts = tick + ROOM_SIZE
+        if status == 0 and grant_ts + TIMESTAMP_RANGE_SIZE <= bound:
+            self.sharding.floor_ts = grant_ts + TIMESTAMP_RANGE_SIZE
         mutex_unlock(&engine.commit_mutex)
         checked(status)
-        return tick, index if tick + ROOM_SIZE <= bound else None
+        return grant_ts, index if grant_ts + TIMESTAMP_RANGE_SIZE <= bound else None
 
     @property
     def last(self):
@@ -313,32 +316,32 @@ cdef class LeadingEngine:
 
     # ---------------------------------------------------------------- splits
 
-    def close(self, uint32_t trees, bint to_range_deletes, bint if_unclaimed=False):
-        """From now on, parts that touch these trees or delete ranges get MustWait, and all others pass. With
-        `if_unclaimed` it raises MustWait itself while any transaction is prepared or has claims here."""
+    def close(self, uint32_t hash_slots, bint to_range_deletes, bint if_no_intents=False):
+        """From now on, parts that touch these hash slots or delete ranges get MustWait, and all others pass. With
+        `if_no_intents` it raises MustWait itself while any transaction is prepared or has intents here."""
         cdef int status = 0
         lock(self.engine)
-        if if_unclaimed and self.engine.claims != NULL:
+        if if_no_intents and self.engine.intents != NULL:
             status = MUST_WAIT
         else:
-            self.closed = trees | (RANGE_DELETES if to_range_deletes else 0)
+            self.closed = hash_slots | (RANGE_DELETES if to_range_deletes else 0)
         mutex_unlock(&self.engine.commit_mutex)
         checked(status)
 
     # ---------------------------------------------------------------- reading
 
     cdef bint is_prepared(self, const char *p, const char *end, uint64_t snapshot) noexcept nogil:
-        cdef const Claims *claims = self.engine.claims
+        cdef const Intents *intents = self.engine.intents
         cdef const char *at
         cdef Operation operation
-        while claims != NULL:
-            at = p if 0 < claims.prepared_ts <= snapshot else end
+        while intents != NULL:
+            at = p if 0 < intents.prepared_ts <= snapshot else end
             while at != end:
                 at = operation_get(at, end, &operation)
-                if claims_cover(claims, operation.key, operation.key_size,
+                if intents_cover(intents, operation.key, operation.key_size,
                                 operation.value if operation.kind == KIND_RANGE_DELETE else NULL, operation.value_size):
                     return True
-            claims = claims.next
+            intents = intents.next
         return False
 
     cdef int lacks_majority(self, Engine engine, const char *p, const char *end, uint64_t snapshot) noexcept nogil:
@@ -359,19 +362,21 @@ cdef class LeadingEngine:
                 status = view_changed_range(view, operation.key, operation.key_size, operation.value,
                                             operation.value_size, visible)
             else:
-                status = view_changed_key(view, engine.partition_of(operation.slot), operation.key, operation.key_size,
-                                          key_hash(operation.key, operation.key_size), visible, False)
+                status = view_changed_key(view, engine.partition_of(operation.hash_prefix), operation.key,
+                                          operation.key_size, key_hash(operation.key, operation.key_size), visible,
+                                          False)
         guard_exit(engine.guard, token)
         return 1 if status == BUSY else status
 
     def close_past(self, bytes reads not None, uint64_t snapshot):
-        """Makes sure that these keys and ranges get no more versions at or below `snapshot`. MustWait: they may."""
+        """Makes sure that these keys and ranges get no more versions at or below `snapshot`. Raises MustWait if they
+        may yet get some."""
         cdef const char *p = reads
         cdef int status
         has_large_values(self.engine, reads)
         lock(self.engine)
         status = self.engine.check_usable() or self.engine.check_term(self.term)
-        self.spread.floor_ts = max(self.spread.floor_ts, (snapshot | 1) + 1)
+        self.sharding.floor_ts = max(self.sharding.floor_ts, (snapshot | 1) + 1)
         status = status or self.is_prepared(p, p + len(reads), snapshot)
         mutex_unlock(&self.engine.commit_mutex)
         status = status or self.lacks_majority(self.engine, p, p + len(reads), snapshot)
@@ -400,10 +405,10 @@ cdef class LeadingEngine:
             buffer_free(&out)
             engine.close_snapshot(snapshot)
 
-    def row(self, bytes key not None, uint32_t slot, uint64_t snapshot):
+    def row(self, bytes key not None, uint32_t hash_prefix, uint64_t snapshot):
         """close_past() and get() of one key: its value, or None."""
         cdef Buffer out = Buffer(NULL, 0, 0)
-        cdef bytes batch = take_bytes(&out, add_operation(&out, KIND_DELETE, slot, key, len(key), NULL, 0))
+        cdef bytes batch = take_bytes(&out, add_operation(&out, KIND_DELETE, hash_prefix, key, len(key), NULL, 0))
         cdef const char *p
         cdef Operation found
         self.close_past(batch, snapshot)
@@ -417,7 +422,7 @@ cdef class LeadingEngine:
     cdef int add_row(self, const Operation *key, uint64_t snapshot, bint may_block, Buffer *out) except -1:
         cdef Engine engine = self.engine
         cdef uint64_t hash_value = key_hash(key.key, key.key_size)
-        cdef uint32_t partition = engine.partition_of(key.slot), token = guard_enter(engine.guard)
+        cdef uint32_t partition = engine.partition_of(key.hash_prefix), token = guard_enter(engine.guard)
         cdef View *view = <View *> load_ptr(<void **> &engine.view)
         cdef VersionRef version
         cdef bytes large
@@ -434,17 +439,17 @@ cdef class LeadingEngine:
                 checked(0 if may_block else BUSY)
                 large = load_value(engine, version.kind, version.value, version.value_size)
                 version.value, version.value_size = large, len(large)
-            return checked(add_operation(out, KIND_PUT, key.slot, key.key, key.key_size, version.value,
+            return checked(add_operation(out, KIND_PUT, key.hash_prefix, key.key, key.key_size, version.value,
                                          version.value_size))
         finally:
             guard_exit(engine.guard, token)
 
-    def page(self, bytes start not None, bytes stop not None, bint is_reverse, uint64_t snapshot, uint32_t trees,
+    def page(self, bytes start not None, bytes stop not None, bint is_reverse, uint64_t snapshot, uint32_t hash_slots,
              uint64_t rows_max, size_t bytes_max):
         """(a batch of the first rows of [start, stop) at `snapshot`, as for get(); its last key, or None if no row
-        follows). It reads the run of trees that covers the bits of `trees`; 0: all."""
+        follows). It reads the run of hash slots that covers the bits of `hash_slots`; 0: all."""
         cdef Engine engine = self.engine
-        cdef uint32_t first = 0, last = TREE_COUNT - 1
+        cdef uint32_t first = 0, last = HASH_SLOT_COUNT - 1
         cdef Buffer out = Buffer(NULL, 0, 0)
         cdef const Row *row = NULL
         cdef char prefix
@@ -454,11 +459,12 @@ cdef class LeadingEngine:
         if not start or not stop or not rows_max:
             checked(fail(INVALID, "a page needs bounds and rows", NULL, <uint64_t> NO_OFFSET))
         prefix = start[0]
-        while trees and not trees >> first & 1:
+        while hash_slots and not hash_slots >> first & 1:
             first += 1
-        while trees and not trees >> last & 1:
+        while hash_slots and not hash_slots >> last & 1:
             last -= 1
-        first, last = engine.partition_of(first * SLOTS_PER_TREE), engine.partition_of((last + 1) * SLOTS_PER_TREE - 1)
+        first = engine.partition_of(first * PREFIXES_PER_HASH_SLOT)
+        last = engine.partition_of((last + 1) * PREFIXES_PER_HASH_SLOT - 1)
         snapshot = self.open_snapshot(snapshot)
         try:
             scan = open_local_scan(engine, start, stop, is_reverse, snapshot, first, last - first + 1, rows_max <= 1000)
@@ -476,39 +482,39 @@ cdef class LeadingEngine:
             buffer_free(&out)
             engine.close_snapshot(snapshot)
 
-    # ---------------------------------------------------------------- claims
+    # ---------------------------------------------------------------- intents
 
     def holder(self, bytes key not None, uint64_t other_than):
-        """As Engine.holder(). MustWait: the key is held by a prepared transaction."""
+        """Returns what Engine.holder() does. Raises MustWait if a prepared transaction holds the key."""
         cdef const char *data = key
         cdef size_t size = len(key)
         cdef uint64_t number
         checked(self.engine.check_term(self.term))
         lock(self.engine)
-        number = claims_holder(self.engine.claims, find_claims(self.engine, other_than), data, size)
+        number = intents_holder(self.engine.intents, find_intents(self.engine, other_than), data, size)
         mutex_unlock(&self.engine.commit_mutex)
         checked(MUST_WAIT if number == PREPARED else 0)
         return number
 
-    def settle(self, Checks checks not None, Checks claimed not None, Holding fresh):
-        """Ends a statement at "read committed", as TransactionCore.settle() does: validates `checks`, and claims
-        `claimed`. `fresh`: takes the claims if the transaction has none here; None: it must have some."""
+    def validate_and_lock(self, Checks checks not None, Checks to_lock not None, Holding fresh):
+        """Ends a statement at "read committed", as TransactionCore.validate_and_lock() does: validates `checks`, and
+        locks `to_lock`. `fresh`: takes the intents if the transaction has none here; None: it must have some."""
         cdef Engine engine = self.engine
-        cdef Claims *own = NULL
-        cdef Claims *spare = NULL if fresh is None else fresh.claims
+        cdef Intents *own = NULL
+        cdef Intents *spare = NULL if fresh is None else fresh.intents
         cdef uint64_t holder = <uint64_t> NO_OFFSET
         cdef int status
         lock(engine)
         status = engine.check_term(self.term) or (MUST_WAIT if checks.touched & self.closed else 0)
         if status == 0:
-            own = checks.validation.own = find_claims(engine, checks.holder) or spare
-            status = CLAIMS_LOST if own == NULL else require_unchanged(
-                engine, engine.claims, &checks.validation, checks.data, checks.size, True, True)
+            own = checks.validation.own = find_intents(engine, checks.holder) or spare
+            status = INTENTS_LOST if own == NULL else require_unchanged(
+                engine, engine.intents, &checks.validation, checks.data, checks.size, True, True)
         if status == CONFLICT:
             holder = error_detail().offset
         if status == 0 or (status == CONFLICT and own.locks_reads and holder == <uint64_t> NO_OFFSET):
-            # Stale reads are claimed too, so that the retry cannot be stale.
-            status = engine._add_claims_locked(own, claimed.validation.reads, claimed.data, claimed.size) or status
+            # Stale reads are locked too, so that the retry cannot be stale.
+            status = engine._add_intents_locked(own, to_lock.validation.reads, to_lock.data, to_lock.size) or status
             holder = error_detail().offset
         mutex_unlock(&engine.commit_mutex)
         if status != CONFLICT:
@@ -521,19 +527,19 @@ cdef class LeadingEngine:
         """Whether the transaction holds the key in any mode."""
         cdef const char *data = key
         cdef size_t size = len(key)
-        cdef const Claims *own
+        cdef const Intents *own
         cdef bint is_held
         lock(self.engine)
-        own = find_claims(self.engine, number)
-        is_held = own != NULL and claims_modes(own, data, size, key_hash(data, size)) != 0
+        own = find_intents(self.engine, number)
+        is_held = own != NULL and intents_modes(own, data, size, key_hash(data, size)) != 0
         mutex_unlock(&self.engine.commit_mutex)
         return is_held
 
     def lock(self, Checks checks not None, Holding fresh):
         """Locks the keys and ranges of the reads, all or none; see the stub."""
         cdef Engine engine = self.engine
-        cdef Claims *own = NULL
-        cdef Claims *spare = NULL if fresh is None else fresh.claims
+        cdef Intents *own = NULL
+        cdef Intents *spare = NULL if fresh is None else fresh.intents
         cdef const ReadSet *reads = checks.validation.reads
         cdef uint64_t holder = 0
         cdef bint is_stale = reads.range_count != 0
@@ -541,13 +547,13 @@ cdef class LeadingEngine:
         lock(engine)
         status = engine.check_term(self.term) or (MUST_WAIT if checks.touched & self.closed else 0)
         if status == 0:
-            own = find_claims(engine, checks.holder) or spare
-            status = CLAIMS_LOST if own == NULL else 0
+            own = find_intents(engine, checks.holder) or spare
+            status = INTENTS_LOST if own == NULL else 0
         if status == 0:
-            holder = holder_of_locks(engine.claims, own, checks.locks, reads)
+            holder = holder_of_locks(engine.intents, own, checks.locks, reads)
         if status == 0 and holder == 0:
             status = copy_locks(own, checks.locks) or lock_ranges(own, reads, True)
-            list_claims(engine, own)
+            list_intents(engine, own)
             if status == 0 and not is_stale:
                 status = require_unchanged(engine, NULL, &checks.validation, NULL, 0, True, True)
         mutex_unlock(&engine.commit_mutex)
@@ -557,66 +563,67 @@ cdef class LeadingEngine:
         checked(MUST_WAIT if holder == PREPARED else status)
         return holder or -is_stale
 
-    def claimed_reads(self, uint64_t number):
-        """What the transaction holds here beside the keys that it writes, as reads. ClaimsLost."""
+    def locked_reads(self, uint64_t number):
+        """Returns what the transaction holds here beside the keys that it writes, as reads. Raises IntentsLost if it
+        holds nothing."""
         cdef Buffer out = Buffer(NULL, 0, 0)
-        cdef const Claims *own
+        cdef const Intents *own
         cdef int status
         lock(self.engine)
-        own = find_claims(self.engine, number)
-        status = self.engine.check_term(self.term) or (CLAIMS_LOST if own == NULL else 0)
+        own = find_intents(self.engine, number)
+        status = self.engine.check_term(self.term) or (INTENTS_LOST if own == NULL else 0)
         status = status or add_reads(&out, own.exclusive, False) or add_reads(&out, own.referenced, True)
         status = status or add_reads(&out, own.shared, True) or add_locks(&out, own.locked)
         mutex_unlock(&self.engine.commit_mutex)
         return take_bytes(&out, status)
 
-    def hold(self, Holding holding not None, Checks claimed not None, uint64_t prepared_ts):
-        """Takes the claims of a transaction that an earlier leader has prepared."""
+    def hold(self, Holding holding not None, Checks to_lock not None, uint64_t prepared_ts):
+        """Takes the intents of a transaction that an earlier leader has prepared."""
         cdef int status
         lock(self.engine)
-        status = self.engine.check_term(self.term) or hold_all(holding.claims, claimed)
+        status = self.engine.check_term(self.term) or hold_all(holding.intents, to_lock)
         if status == 0:
-            holding.claims.prepared_ts = prepared_ts
-            list_claims(self.engine, holding.claims)
+            holding.intents.prepared_ts = prepared_ts
+            list_intents(self.engine, holding.intents)
         mutex_unlock(&self.engine.commit_mutex)
         checked(status)
 
     # ---------------------------------------------------------------- writing
 
     def require_room(self, bytes writes not None):
-        """LimitExceeded: one entry could not have these writes."""
+        """Raises LimitExceeded if these writes would not fit into one entry."""
         cdef const char *p = writes
         cdef const char *end = p + len(writes)
         cdef Operation operation
-        cdef size_t needed[TREE_COUNT]
+        cdef size_t needed[HASH_SLOT_COUNT]
         cdef size_t *share
         memset(needed, 0, sizeof(needed))
         while p != end:
             p = next_operation(p, end, &operation)
-            share = &needed[self.engine.partition_of(operation.slot) % TREE_COUNT]
+            share = &needed[self.engine.partition_of(operation.hash_prefix) % HASH_SLOT_COUNT]
             share[0] += memtable_entry_bytes(operation.key_size, min(operation.value_size, self.engine.value_threshold))
             if share[0] > self.engine.batch_bytes_max * 3 // 4:
                 checked(fail(TOO_LARGE, "the transaction does not fit the memtables of a group; give its nodes a "
                              "larger memtable_bytes", NULL, <uint64_t> NO_OFFSET))
 
-    cdef int check_claims(self, Checks checks, Claims *own) noexcept nogil:
-        """A transaction with claims cannot be refused, but it waits for those that have read what it writes and may
+    cdef int check_intents(self, Checks checks, Intents *own) noexcept nogil:
+        """A transaction with intents cannot be refused, but it waits for those that have read what it writes and may
         yet be decided later than itself."""
-        cdef const Claims *other = self.engine.claims
-        cdef Claims alone
+        cdef const Intents *other = self.engine.intents
+        cdef Intents alone
         while other != NULL:
             if other.is_optimistic:
                 alone = other[0]
                 alone.next = NULL
-                if claims_check(&alone, NULL, checks.data, checks.size) < 0:
+                if intents_check(&alone, NULL, checks.data, checks.size) < 0:
                     own.is_committing = True                # so that no more of them come
                     return MUST_WAIT
             other = other.next
         return 0
 
     cdef int append_locked(self, Engine engine, Step *step, Checks checks, Checks fence, Engine root,
-                           Checks root_checks, Checks claimed) noexcept nogil:
-        cdef Claims *own = NULL
+                           Checks root_checks, Checks to_lock) noexcept nogil:
+        cdef Intents *own = NULL
         cdef const ReadSet *parents
         cdef Validation of_term
         cdef int status
@@ -626,30 +633,30 @@ cdef class LeadingEngine:
             return status
         if checks is not None and checks.touched & self.closed:
             return MUST_WAIT
-        self.spread.floor_ts = max(self.spread.floor_ts, (step.above | 1) + 1)
-        step.stamp = next_stamp(self.spread, engine.last_ts)
+        self.sharding.floor_ts = max(self.sharding.floor_ts, (step.above | 1) + 1)
+        step.stamp = next_stamp(self.sharding, engine.last_ts)
         if step.stamp == 0:
-            return NEEDS_TICK
+            return NEEDS_GRANT
         if checks is not None and checks.holder:
-            own = find_claims(engine, checks.holder)
+            own = find_intents(engine, checks.holder)
             if own == NULL:
-                return CLAIMS_LOST
+                return INTENTS_LOST
         if own != NULL and not checks.only_locks:
-            status = self.check_claims(checks, own)
+            status = self.check_intents(checks, own)
         elif checks is not None:
             checks.validation.own = own or step.held
-            status = require_unchanged(engine, engine.claims, &checks.validation, checks.data, checks.size,
+            status = require_unchanged(engine, engine.intents, &checks.validation, checks.data, checks.size,
                                        checks.depends, step.may_block)
         if status == 0 and fence is not None:
             status = require_unchanged(engine, NULL, &fence.validation, NULL, 0, True, step.may_block)
-        if status == 0 and root_checks is not None:         # after the stamp: the root's replica has all up to its room
+        if status == 0 and root_checks is not None:  # after the stamp: the root's replica is complete up to its range
             status = require_unchanged(root, NULL, &root_checks.validation, NULL, 0, True, step.may_block)
             parents = root_checks.validation.reads
             if status == 0 and parents.flags & READ_EXISTS:  # each group has a copy of the locks on such parents
-                status = (claims_check_reads(engine.claims, own, parents)
+                status = (intents_check_reads(engine.intents, own, parents)
                           or require_parents(root, parents, step.stamp, step.may_block))
-        if status == 0 and claimed is not None:
-            status = hold_all(step.held, claimed)
+        if status == 0 and to_lock is not None:
+            status = hold_all(step.held, to_lock)
         if status < 0:
             return status
         if step.stamp_at != NULL:
@@ -657,20 +664,20 @@ cdef class LeadingEngine:
         status = engine._append_locked(step.payload, step.size, step.stamp, &step.end_lsn)
         if status < 0:
             return status
-        if own != NULL and step.ends_claims:
-            unlist_claims(engine, own)
-        if step.finishes:
-            unlist_claims(engine, step.held)
-        elif claimed is not None:
+        if own != NULL and step.ends_intents:
+            unlist_intents(engine, own)
+        if step.resolves:
+            unlist_intents(engine, step.held)
+        elif to_lock is not None:
             step.held.prepared_ts = step.stamp if step.prepares else 0
-            list_claims(engine, step.held)
+            list_intents(engine, step.held)
         if engine.quorum == NULL and engine.durability == DURABILITY_COMMIT:
             add_u32(&engine.finishing, 1)
         return 0
 
     def append(self, bytes entry not None, uint64_t above, bint may_block, Checks checks=None, *, bint is_stamped=False,
-               Checks fence=None, Engine root=None, Checks root_checks=None, Holding holding=None, Checks claimed=None,
-               bint prepares=False, bint finishes=False, bint ends_claims=True, bint wakes=True):
+               Checks fence=None, Engine root=None, Checks root_checks=None, Holding holding=None, Checks to_lock=None,
+               bint prepares=False, bint resolves=False, bint ends_intents=True, bint wakes=True):
         """Appends an entry with a stamp above `above`, and returns that; see the stub."""
         cdef Engine engine = self.engine
         cdef bint has_values = has_large_values(engine, entry)
@@ -682,14 +689,14 @@ cdef class LeadingEngine:
         cdef uint32_t turn
         cdef Step step
         cdef int status
-        if (holding is None and (claimed is not None or finishes)) or (root is None and root_checks is not None):
+        if (holding is None and (to_lock is not None or resolves)) or (root is None and root_checks is not None):
             raise TypeError("claims need a holding, and reads of the root its engine")
         checked(BUSY if has_values and not may_block else 0)
         memset(&step, 0, sizeof(Step))
         step.above, step.may_block = above, may_block
-        step.prepares, step.finishes, step.ends_claims = prepares, finishes, ends_claims
+        step.prepares, step.resolves, step.ends_intents = prepares, resolves, ends_intents
         if holding is not None:
-            step.held = holding.claims
+            step.held = holding.intents
         turn = engine.begin_values()
         try:
             if has_values:
@@ -710,11 +717,11 @@ cdef class LeadingEngine:
                 with nogil:
                     engine.pay_delay()
                     mutex_lock(&engine.commit_mutex)
-                    status = self.append_locked(engine, &step, checks, fence, root, root_checks, claimed)
+                    status = self.append_locked(engine, &step, checks, fence, root, root_checks, to_lock)
                     mutex_unlock(&engine.commit_mutex)
             else:
                 lock(engine)
-                status = self.append_locked(engine, &step, checks, fence, root, root_checks, claimed)
+                status = self.append_locked(engine, &step, checks, fence, root, root_checks, to_lock)
                 mutex_unlock(&engine.commit_mutex)
         finally:
             engine.end_values(turn)

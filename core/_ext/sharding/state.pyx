@@ -1,16 +1,16 @@
-"""What an engine knows of spread tables (spread.pxd), for core/storage/spread/."""
+"""What an engine knows of sharded tables (sharding.pxd), for core/storage/sharding/."""
 from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
 from ..storage.engine cimport Engine
 from ..storage.platform cimport load_u64, mutex_lock, mutex_unlock, store_u64
-from ..storage.spread cimport (CLAIMS_LOST, MUST_WAIT, NEEDS_TICK, ROOM_SIZE, RULED_BITS, Spread, may_have_rule,
-                               note_rule)
+from ..storage.sharding cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, TIMESTAMP_RANGE_SIZE, RULED_BITS, Sharding,
+                                 may_have_rule, note_rule)
 from ..storage.status cimport BUSY, CONFLICT, NO_OFFSET, fail
 
-ROOM = ROOM_SIZE
-STATUSES = {"busy": BUSY, "must wait": MUST_WAIT, "needs tick": NEEDS_TICK, "claims lost": CLAIMS_LOST}
+TIMESTAMP_RANGE = TIMESTAMP_RANGE_SIZE
+STATUSES = {"busy": BUSY, "must wait": MUST_WAIT, "needs grant": NEEDS_GRANT, "intents lost": INTENTS_LOST}
 
 
 def set_routing(Engine engine not None, routing):
@@ -23,39 +23,39 @@ def set_routing(Engine engine not None, routing):
 def set_rules(Engine engine not None, list keys not None, changes=None):
     """Tells the engine the keys of all rules. With `changes` from rules_state(), it forgets all others, unless a rule
     has changed since."""
-    cdef Spread *spread = <Spread *> engine.spread
-    cdef Spread found
+    cdef Sharding *sharding = <Sharding *> engine.sharding
+    cdef Sharding found
     cdef bint is_all = changes is not None
     cdef uint64_t expected = changes or 0
     cdef size_t i
     cdef bytes key
-    memset(&found, 0, sizeof(Spread))
+    memset(&found, 0, sizeof(Sharding))
     for key in keys:
         note_rule(&found, key, len(key), 0)
     with nogil:
         mutex_lock(&engine.commit_mutex)
-        if is_all and spread.rule_changes == expected and spread.rules_ts <= load_u64(&engine.visible_ts):
+        if is_all and sharding.rule_changes == expected and sharding.rules_ts <= load_u64(&engine.visible_ts):
             for i in range(RULED_BITS >> 3):
-                spread.ruled[i] = found.ruled[i]
+                sharding.ruled[i] = found.ruled[i]
             engine.has_rules = found.rule_changes != 0
         elif not is_all and found.rule_changes:
             for i in range(RULED_BITS >> 3):
-                spread.ruled[i] |= found.ruled[i]
-            note_rule(spread, "", 0, engine.last_ts)
+                sharding.ruled[i] |= found.ruled[i]
+            note_rule(sharding, "", 0, engine.last_ts)
             engine.has_rules = True
         mutex_unlock(&engine.commit_mutex)
 
 
 def rules_state(Engine engine not None):
     """(a timestamp since which no rule has changed, a number that grows with each change)"""
-    cdef Spread *spread = <Spread *> engine.spread
-    cdef uint64_t changes = load_u64(&spread.rule_changes)
-    return load_u64(&spread.rules_ts), changes
+    cdef Sharding *sharding = <Sharding *> engine.sharding
+    cdef uint64_t changes = load_u64(&sharding.rule_changes)
+    return load_u64(&sharding.rules_ts), changes
 
 
 def may_be_ruled(Engine engine not None, unsigned int number):
     """False if the table or index with this id has never had a rule."""
-    return may_have_rule(<Spread *> engine.spread, number) != 0
+    return may_have_rule(<Sharding *> engine.sharding, number) != 0
 
 
 def leads(Engine engine not None):
@@ -65,7 +65,7 @@ def leads(Engine engine not None):
 
 def newest_snapshot(Engine engine not None):
     """No snapshot that this engine has given out is newer."""
-    return max(load_u64(&engine.visible_ts), load_u64(&(<Spread *> engine.spread).known_ts))
+    return max(load_u64(&engine.visible_ts), load_u64(&(<Sharding *> engine.sharding).known_ts))
 
 
 def oldest_snapshot(Engine engine not None):
@@ -82,13 +82,13 @@ def oldest_snapshot(Engine engine not None):
 def keep_versions(Engine engine not None, uint64_t timestamp):
     """Makes compactions keep what snapshots from `timestamp` on need, as far as it is still there; 0: no longer."""
     mutex_lock(&engine.snapshot_mutex)
-    (<Spread *> engine.spread).kept_ts = timestamp
+    (<Sharding *> engine.sharding).kept_ts = timestamp
     mutex_unlock(&engine.snapshot_mutex)
 
 
 def set_epoch(Engine engine not None, int64_t epoch_ns):
     """Makes the engine stamp its commits by the monotonic clock plus this, whatever the machine's time of day is."""
-    store_u64(&(<Spread *> engine.spread).epoch_ns, <uint64_t> (epoch_ns or 1))
+    store_u64(&(<Sharding *> engine.sharding).epoch_ns, <uint64_t> (epoch_ns or 1))
 
 
 def note_conflict(str message not None, uint64_t holder):

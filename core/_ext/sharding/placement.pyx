@@ -1,4 +1,4 @@
-"""Which tree a key of a spread table lies in, and batches divided by group.
+"""Which hash slot a key of a sharded table lies in, and batches divided by group.
 
     key      t | id | column 1 | column 2 | column 3 ...
     rule               skip       hash       (the rest does not count)
@@ -15,15 +15,15 @@ from libc.string cimport memcmp
 
 from ..storage.batch cimport Operation, operation_get, operation_put, operation_size
 from ..storage.sstable.block cimport KIND_RANGE_DELETE
-from ..storage.hashing cimport key_hash, slot_of_hash
-from ..storage.spread cimport AREA_BYTES, PLACED_PREFIX, SLOTS_PER_TREE, TABLES_PREFIX, TREE_COUNT, id_of
+from ..storage.hashing cimport key_hash, prefix_of_hash
+from ..storage.sharding cimport AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT, id_of
 from ..storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status
 from ..values.key_tuple cimport KEY_NULL_FIRST, KEY_NULL_LAST, key_read
 from ..values.scalars cimport VALUE_ANY, VALUE_BOOL, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 
 cdef enum:
     STACK_BYTES = 256
-    IN_ROOT = TREE_COUNT             # beside the numbers of the groups
+    IN_ROOT = HASH_SLOT_COUNT             # beside the numbers of the groups
     DESCENDING = 1                   # flags of a column
     NULLS_FIRST = 2
     MEMTABLE_ENTRY_BYTES = 96        # the most that a write takes there beside its key and value
@@ -52,9 +52,9 @@ cdef class Rule:
             if data[3 * i + 2]:
                 self.hashed[<uint8_t> data[3 * i + 2] - 1] = i
 
-    cdef Py_ssize_t measure(self, const char *key, size_t size, uint32_t *slot) except -1:
-        """Finds the key's slot, and returns how many of its bytes decide it; 0 if they are not all there. The slot is
-        odd, since 0 stands for one that was not computed."""
+    cdef Py_ssize_t measure(self, const char *key, size_t size, uint32_t *hash_prefix) except -1:
+        """Finds the key's hash prefix, and returns how many of its bytes decide it; 0 if they are not all there. The
+        hash prefix is odd, since 0 stands for one that was not computed."""
         cdef const char *edges[MAX_COLUMNS + 1]
         cdef char storage[STACK_BYTES]
         cdef Buffer value, ends
@@ -71,7 +71,7 @@ cdef class Rule:
                 if status == NO_MEMORY:
                     raise_status(status)
                 if status < 0:
-                    slot[0] = slot_of_hash(key_hash(key + AREA_BYTES, size - AREA_BYTES)) | 1
+                    hash_prefix[0] = prefix_of_hash(key_hash(key + AREA_BYTES, size - AREA_BYTES)) | 1
                     return 0
             value.size = 0
             for i in range(self.hashed_count):
@@ -79,27 +79,27 @@ cdef class Rule:
                 checked(buffer_append(&value, edges[column], edges[column + 1] - edges[column]))
                 for at in range(before, value.size if self.columns[column].mask else 0):
                     value.data[at] = ~value.data[at]
-            slot[0] = slot_of_hash(key_hash(value.data, value.size)) | 1
+            hash_prefix[0] = prefix_of_hash(key_hash(value.data, value.size)) | 1
             return edges[self.count] - key
         finally:
             buffer_free(&value)
             buffer_free(&ends)
 
-    def tree_of(self, bytes key not None):
-        """The tree of an internal key."""
-        cdef uint32_t slot
+    def hash_slot_of(self, bytes key not None):
+        """The hash slot of an internal key."""
+        cdef uint32_t hash_prefix
         if len(key) < AREA_BYTES:
             raise ValueError("the key has no id")
-        self.measure(key, len(key), &slot)
-        return slot // SLOTS_PER_TREE
+        self.measure(key, len(key), &hash_prefix)
+        return hash_prefix // PREFIXES_PER_HASH_SLOT
 
-    def tree_of_range(self, bytes start not None, bytes stop not None):
-        """The tree that has all keys of [start, stop), if the bounds agree in the hashed columns; else -1."""
-        cdef uint32_t slot
-        cdef Py_ssize_t size = self.measure(start, len(start), &slot) if len(start) >= AREA_BYTES else 0
+    def hash_slot_of_range(self, bytes start not None, bytes stop not None):
+        """The hash slot that has all keys of [start, stop), if the bounds agree in the hashed columns; else -1."""
+        cdef uint32_t hash_prefix
+        cdef Py_ssize_t size = self.measure(start, len(start), &hash_prefix) if len(start) >= AREA_BYTES else 0
         cdef bytes shared = start[:size].rstrip(b"\xff")
         if size and stop <= shared[:len(shared) - 1] + bytes((shared[len(shared) - 1] + 1,)):
-            return slot // SLOTS_PER_TREE
+            return hash_prefix // PREFIXES_PER_HASH_SLOT
         return -1
 
 
@@ -115,77 +115,78 @@ def rule_bytes(columns):
 
 cdef struct Share:                   # of one group
     Buffer operations
-    uint32_t trees
+    uint32_t hash_slots
     size_t count
 
 
 cdef int add_operation(Share *share, const Operation *operation) except -1:
     checked(buffer_reserve(&share.operations, operation_size(operation.key_size, operation.value_size)))
     share.operations.size = operation_put(
-        share.operations.data + share.operations.size, operation.kind, operation.slot, operation.key,
+        share.operations.data + share.operations.size, operation.kind, operation.hash_prefix, operation.key,
         operation.key_size, operation.value, operation.value_size) - share.operations.data
     share.count += 1
     return 0
 
 
-cdef int add_range(Share *shares, const Operation *operation, uint64_t trees, const uint8_t *owners) except -1:
+cdef int add_range(Share *shares, const Operation *operation, uint64_t hash_slots, const uint8_t *owners) except -1:
     cdef uint64_t served = 0
-    cdef uint32_t tree, group
-    for tree in range(TREE_COUNT + 1):
-        if trees >> tree & 1:
-            group = owners[tree] if tree < TREE_COUNT else <uint32_t> IN_ROOT
-            shares[group].trees |= <uint32_t> (<uint64_t> 1 << tree)
+    cdef uint32_t hash_slot, group
+    for hash_slot in range(HASH_SLOT_COUNT + 1):
+        if hash_slots >> hash_slot & 1:
+            group = owners[hash_slot] if hash_slot < HASH_SLOT_COUNT else <uint32_t> IN_ROOT
+            shares[group].hash_slots |= <uint32_t> (<uint64_t> 1 << hash_slot)
             if not served >> group & 1:
                 served |= <uint64_t> 1 << group
                 add_operation(&shares[group], operation)
     return 0
 
 
-def divide(bytes batch not None, bytes owners not None, rule_of, trees_of_range):
-    """{group: (its operations, a bit for each of its trees that they touch, their bytes in a memtable)}; -1 is the
-    root. `owners`: the group of each tree, or empty. rule_of(id): a Rule, or None for the root. trees_of_range(start,
-    stop): a bit for each tree, and the next one for the root."""
-    cdef Share shares[TREE_COUNT + 1]
+def divide(bytes batch not None, bytes owners not None, rule_of, hash_slots_of_range):
+    """{group: (its operations, a bit for each of its hash slots that they touch, their bytes in a memtable)}; -1 is the
+    root. `owners`: the group of each hash slot, or empty. rule_of(id): a Rule, or None for the root.
+    hash_slots_of_range(start, stop): a bit for each hash slot, and the next one for the root."""
+    cdef Share shares[HASH_SLOT_COUNT + 1]
     cdef const char *p = batch
     cdef const char *end = p + len(batch)
     cdef const char *area = NULL
     cdef const uint8_t *groups = owners
     cdef Operation operation
     cdef Rule rule = None
-    cdef uint32_t group, tree
+    cdef uint32_t group, hash_slot
     cdef bint is_placed
-    if owners and (len(owners) != TREE_COUNT or max(owners) >= TREE_COUNT):
+    if owners and (len(owners) != HASH_SLOT_COUNT or max(owners) >= HASH_SLOT_COUNT):
         raise ValueError("each tree must have a group")
-    for group in range(TREE_COUNT + 1):
+    for group in range(HASH_SLOT_COUNT + 1):
         buffer_init(&shares[group].operations, NULL, 0)
-        shares[group].trees = shares[group].count = 0
+        shares[group].hash_slots = shares[group].count = 0
     try:
         while p != end:
             p = operation_get(p, end, &operation)
             if p == NULL or operation.key_size == 0:
                 checked(fail(INVALID, "malformed batch", NULL, <uint64_t> NO_OFFSET))
             if operation.kind == KIND_RANGE_DELETE and owners:
-                add_range(shares, &operation, trees_of_range(operation.key[:operation.key_size],
-                                                             operation.value[:operation.value_size]), groups)
+                add_range(shares, &operation, hash_slots_of_range(operation.key[:operation.key_size],
+                                                                  operation.value[:operation.value_size]), groups)
                 continue
             is_placed = False
             if owners and operation.key[0] == <char> PLACED_PREFIX:
                 is_placed = True
-                operation.slot = <uint8_t> operation.key[operation.key_size - 1] % TREE_COUNT * SLOTS_PER_TREE | 1
+                operation.hash_prefix = (<uint8_t> operation.key[operation.key_size - 1] % HASH_SLOT_COUNT
+                                         * PREFIXES_PER_HASH_SLOT | 1)
             elif owners and operation.key[0] == <char> TABLES_PREFIX and operation.key_size >= AREA_BYTES:
                 if area == NULL or memcmp(area, operation.key, AREA_BYTES):
                     area, rule = operation.key, rule_of(id_of(operation.key))
                 is_placed = rule is not None
                 if is_placed:
-                    rule.measure(operation.key, operation.key_size, &operation.slot)
-            tree = operation.slot // SLOTS_PER_TREE
-            group = groups[tree] if is_placed else <uint32_t> IN_ROOT
-            shares[group].trees |= <uint32_t> is_placed << tree
+                    rule.measure(operation.key, operation.key_size, &operation.hash_prefix)
+            hash_slot = operation.hash_prefix // PREFIXES_PER_HASH_SLOT
+            group = groups[hash_slot] if is_placed else <uint32_t> IN_ROOT
+            shares[group].hash_slots |= <uint32_t> is_placed << hash_slot
             add_operation(&shares[group], &operation)
         return {-1 if group == IN_ROOT else <int> group: (
             PyBytes_FromStringAndSize(shares[group].operations.data, shares[group].operations.size),
-            shares[group].trees, shares[group].operations.size + shares[group].count * MEMTABLE_ENTRY_BYTES)
-            for group in range(TREE_COUNT + 1) if shares[group].count}
+            shares[group].hash_slots, shares[group].operations.size + shares[group].count * MEMTABLE_ENTRY_BYTES)
+            for group in range(HASH_SLOT_COUNT + 1) if shares[group].count}
     finally:
-        for group in range(TREE_COUNT + 1):
+        for group in range(HASH_SLOT_COUNT + 1):
             buffer_free(&shares[group].operations)

@@ -2,14 +2,14 @@
 
 from typing import Protocol, Self, final
 
-from phantomdb.core._ext.spread.leading import Checks
-from phantomdb.core._ext.spread.placement import Rule
+from phantomdb.core._ext.sharding.leading import Checks
+from phantomdb.core._ext.sharding.placement import Rule
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 class _Rules(Protocol):
     def of(self, number: int, snapshot: int) -> Rule | None: ...
-    def trees_of(self, start: bytes, stop: bytes, snapshot: int) -> int: ...
+    def hash_slots_of(self, start: bytes, stop: bytes, snapshot: int) -> int: ...
 
 @final
 class SmallCommit:
@@ -18,7 +18,7 @@ class SmallCommit:
     @property
     def group(self) -> int: ...
     @property
-    def trees(self) -> int:
+    def hash_slots(self) -> int:
         """A bit for each that it has read or written."""
     @property
     def snapshot(self) -> int: ...
@@ -34,10 +34,10 @@ class Placer:
     """Places the keys of one root by its `rules`. Any thread may call it."""
 
     def __new__(cls, engine: Engine, rules: _Rules) -> Self: ...
-    def slot_of(self, key: bytes, snapshot: int) -> int:
-        """The slot of an internal key in its group; 0: it lies in the root."""
-    def written_tree(self, core: TransactionCore) -> int:
-        """As TransactionCore.written_tree(), by the writes that are in memory."""
+    def hash_prefix_of(self, key: bytes, snapshot: int) -> int:
+        """The hash prefix of an internal key in its group; 0: it lies in the root."""
+    def written_hash_slot(self, core: TransactionCore) -> int:
+        """As TransactionCore.written_hash_slot(), by the writes that are in memory."""
     def small_commit(self, core: TransactionCore, owners: bytes) -> SmallCommit | None:
-        """None: the transaction is large, has claims, writes more than one group, or reads anything but that group and
-        the root. `owners`: the group of each tree."""
+        """None: the transaction is large, has intents, writes more than one group, or reads anything but that group and
+        the root. `owners`: the group of each hash slot."""

@@ -1,12 +1,12 @@
-"""What an engine knows of spread tables, for core/storage/sharding/."""
+"""What an engine knows of sharded tables, for core/storage/sharding/."""
 
 from typing import Final
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core.storage.sharding.routing import Routing
 
-ROOM: Final[int]
-"""The timestamps that a tick reserves after its own: 64 microseconds."""
+TIMESTAMP_RANGE: Final[int]
+"""The timestamps that a grant reserves after its own: 64 microseconds."""
 STATUSES: Final[dict[str, int]]
 """The statuses that only a participant raises."""
 

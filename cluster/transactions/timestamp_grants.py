@@ -1,0 +1,84 @@
+"""Takes timestamp grants from the root's leader. One request at a time serves all calls that were waiting when it was
+sent."""
+
+from __future__ import annotations
+
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.host import AgentHost
+from phantomdb.cluster.transactions.leaders import Leaders
+from phantomdb.cluster.transactions.messages import GRANT, TimestampGrant
+from phantomdb.cluster.transactions.tasks import Future, Tasks
+from phantomdb.core.errors import NotLeader, PhantomError
+
+CATCH_UP_S = 4.0  # how long a grant waits for this node's replica of the root
+
+
+class TimestampGrants:
+    """A node's timestamp grants. A grant is *adopted* once this node's replica of the root has the grant's entry. Any
+    thread may read the fields."""
+
+    def __init__(self, host: AgentHost, tasks: Tasks, leaders: Leaders) -> None:
+        self._host, self._tasks, self._leaders = host, tasks, leaders
+        self._root = host.replicas[ROOT]
+        self.newest = TimestampGrant()  # the newest grant that is adopted
+        self.now = 0  # the root is complete up to here: a snapshot may begin
+        self.is_behind = False  # `now` lacks something that a caller here knows of
+        self._next: Future[TimestampGrant] | None = None  # for the calls that came after the last request was sent
+        self._is_asking = self._needs_range = False
+        self._arriving: list[
+            tuple[int, Future[None], float]
+        ] = []  # (entry that is not visible yet, its future, deadline)
+
+    def take(self, needs_range: bool = False) -> Future[TimestampGrant]:
+        """Return the future for a grant that is requested after this call, and is adopted. The future fails with
+        NotLeader if no leader gives one."""
+        self._needs_range |= needs_range
+        if self._next is None:
+            self._next = Future()
+            if not self._is_asking:
+                self._is_asking = True
+                self._tasks.start(self._ask())
+        return self._next
+
+    async def _ask(self) -> None:
+        while (future := self._next) is not None:
+            needs_range, self._needs_range, self._next = self._needs_range, False, None
+            was_behind = self.is_behind
+            try:
+                grant = await self._leaders.ask(ROOT, GRANT, needs_range)
+                await self.adopt(grant)
+                self.is_behind &= not was_behind
+                future.set(grant)
+            except PhantomError as error:
+                future.fail(error)
+        self._is_asking = False
+
+    async def adopt(self, grant: TimestampGrant) -> None:
+        """Wait until this node's replica of the root has the grant's entry, and advance to the grant. Raises NotLeader
+        if the replica lags too far."""
+        root = self._root
+        if root.visible < grant.index:
+            # A follower would otherwise hear of the commit only with the next entry or heartbeat.
+            if not root.is_installing and root.raft.learn_commit(grant.term, grant.index):
+                root.is_due = True
+            future: Future[None] = Future()
+            self._arriving.append((grant.index, future, self._host.now() + CATCH_UP_S))
+            await future
+        if grant.ts > self.newest.ts:
+            self.newest = grant
+            self.advance(grant.ts)
+
+    def advance(self, timestamp: int) -> None:
+        """Let snapshots begin at this timestamp. The caller knows that the root's replica is complete up to it."""
+        self.now = max(self.now, timestamp)
+
+    def turn(self) -> None:
+        if not self._arriving:
+            return
+        visible, now = self._root.visible, self._host.now()
+        for index, future, deadline in self._arriving:
+            if index <= visible:
+                future.set(None)
+            elif now > deadline:
+                future.fail(NotLeader(f"node {self._host.number} has not caught up with the cluster yet"))
+        self._arriving = [waiting for waiting in self._arriving if not waiting[1].is_done]

@@ -1,0 +1,109 @@
+"""The timestamp oracle: the root's leader gives out timestamp grants, each of which reserves a range of timestamps.
+
+    the root's stamps   ..  i          .  . .            .              the successor's
+    timestamps        ---------[t range]-------[t range]--------|-------------------->
+                                                              bound
+
+Ranges stay below a bound that is in the log, and the next leader begins there. So time never goes back, whatever the
+clocks show. While nothing is sharded there are neither ranges nor a bound, and a grant is only an entry of the root.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
+from phantomdb.cluster.transactions.messages import GRANT, TimestampGrant
+from phantomdb.cluster.transactions.requests import Requests
+from phantomdb.cluster.transactions.tasks import Future, Tasks
+from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
+from phantomdb.core._ext.sharding.batches import decode, encode
+from phantomdb.core._ext.sharding.leading import LeadingEngine
+from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE
+from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.timestamps import LOGICAL_BITS
+
+BOUND_KEY = b"mbound"
+AHEAD = 500 << LOGICAL_BITS  # how far ahead a new bound is; less than an election takes
+
+
+class TimestampOracle:
+    """Answers the requests for timestamp grants while this node leads the root."""
+
+    def __init__(self, tasks: Tasks, requests: Requests, leaderships: Leaderships, grants: TimestampGrants) -> None:
+        self._tasks, self._leaderships, self._grants = tasks, leaderships, grants
+        self._found = 0  # the bound when this node was last elected
+        self._term: _OracleTerm | None = None
+        requests.serve(GRANT, self._answer)
+        leaderships.on_begin.append(self._begin)
+
+    def before_leading(self, store: LocalStore) -> None:
+        """Read the bound of the previous leaders, so that all new timestamps are above it. Called when the root's
+        replica is elected, before its store takes commits."""
+        engine = LeadingEngine(store.engine, ROOT, leads=False)
+        rows = decode(engine.get(encode([(BOUND_KEY, None)]), 0, True))
+        self._found = int.from_bytes(rows[0][1] or b"", "little") if rows else 0
+        engine.adopt(self._found)
+
+    def _begin(self, leadership: Leadership) -> None:
+        if leadership.group == ROOT:
+            self._grants.advance(self._found)  # groups may have committed anything below it
+            self._term = _OracleTerm(self._tasks, leadership, self._grants, self._found)
+
+    @property
+    def is_running(self) -> bool:
+        """Whether this node leads the root, so that TimestampGrants.now covers all granted ranges. Any thread may read
+        this."""
+        term = self._term
+        return term is not None and not term.leadership.is_over
+
+    async def _answer(self, _node: int, needs_range: bool) -> TimestampGrant:
+        leadership, term = self._leaderships.of(ROOT), self._term
+        assert term is not None
+        await leadership.confirm()
+        if needs_range or term.bound:
+            return await term.next_grant()
+        return TimestampGrant(0, leadership.replica.visible, leadership.term)
+
+
+class _OracleTerm:
+    """The oracle's state in one term of the root's leader."""
+
+    def __init__(self, tasks: Tasks, leadership: Leadership, grants: TimestampGrants, bound: int) -> None:
+        self._tasks, self.leadership, self._grants = tasks, leadership, grants
+        self.bound = bound  # the newest bound that is committed
+        self._next: Future[TimestampGrant] | None = None
+        self._extension: Future[None] | None = None
+
+    def next_grant(self) -> Future[TimestampGrant]:
+        """Return the next grant. All requests of one pass of the loop share it."""
+        if self._next is None:
+            self._next = self._tasks.start(self._issue())
+        return self._next
+
+    async def _issue(self) -> TimestampGrant:
+        leadership, self._next = self.leadership, None
+        participant = await leadership.participant()
+        while True:
+            leadership.require()
+            ts, index = participant.reserve_range(self.bound)
+            if ts + AHEAD // 2 > self.bound and (self._extension is None or self._extension.is_done):
+                self._extension = self._tasks.start(self._extend(ts + AHEAD))
+            if index is not None:
+                break
+            assert self._extension is not None
+            await self._extension
+        await leadership.committed(index)
+        grant = TimestampGrant(ts, index, leadership.term)
+        await self._grants.adopt(grant)
+        self._grants.advance(ts + TIMESTAMP_RANGE - 2)  # so a snapshot here needs no grant of its own
+        return grant
+
+    async def _extend(self, bound: int) -> None:
+        """Commit a higher bound."""
+        leadership = self.leadership
+        participant = await leadership.participant()
+        write = partial(participant.write, [(BOUND_KEY, bound.to_bytes(8, "little"))], 0)
+        await leadership.committed(await leadership.in_store(write))
+        self.bound = bound

@@ -1,0 +1,1 @@
+"""Sharded tables: where a key lies, batches on their way, and an engine that serves other nodes."""

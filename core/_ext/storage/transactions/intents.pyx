@@ -1,0 +1,318 @@
+"""The locks on rows (intents.pxd)."""
+from libc.stdint cimport UINT64_MAX, uint8_t, uint32_t, uint64_t
+from libc.stddef cimport size_t
+from libc.stdlib cimport calloc, free
+from libc.string cimport memcmp
+
+from ..batch cimport Operation, operation_get
+from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
+from ..cursors.cursor cimport compare_keys
+from ..hashing cimport key_hash
+from .read_set cimport (READ_EXISTS, ReadKey, read_set_add_key, read_set_begin_range, read_set_find, read_set_flag_key,
+                        read_set_free, read_set_has_key, read_set_has_range, read_set_key, read_set_key_count,
+                        read_set_new, read_set_range, read_set_range_count)
+from ..status cimport CONFLICT, INVALID, NO_OFFSET, fail
+
+cdef size_t NO_LIMIT = <size_t> 1 << 40  # intents stem from reads and writes, which have their own limits
+
+cdef enum:
+    AREA_BYTES = 5                   # the prefix that all keys of one table or index share: keyspace and id
+
+
+cdef Intents *intents_new(uint64_t number) noexcept nogil:
+    cdef Intents *intents = <Intents *> calloc(1, sizeof(Intents))
+    if intents == NULL:
+        return NULL
+    intents.number = number
+    intents.exclusive = read_set_new(NO_LIMIT, NO_LIMIT)
+    intents.deleted = read_set_new(NO_LIMIT, NO_LIMIT)
+    intents.referenced = read_set_new(NO_LIMIT, NO_LIMIT)
+    intents.shared = read_set_new(NO_LIMIT, NO_LIMIT)
+    intents.locked = read_set_new(NO_LIMIT, NO_LIMIT)
+    if (intents.exclusive == NULL or intents.deleted == NULL or intents.referenced == NULL or intents.shared == NULL
+            or intents.locked == NULL):
+        intents_free(intents)
+        return NULL
+    return intents
+
+
+cdef void intents_free(Intents *intents) noexcept nogil:
+    if intents != NULL:
+        read_set_free(intents.exclusive)
+        read_set_free(intents.deleted)
+        read_set_free(intents.referenced)
+        read_set_free(intents.shared)
+        read_set_free(intents.locked)
+        free(intents)
+
+
+# ---- one set
+
+cdef inline bint _has(const ReadSet *keys, const char *key, size_t key_size, uint64_t hash_value) noexcept nogil:
+    return ((keys.key_count and read_set_has_key(keys, key, key_size, hash_value))
+            or (keys.range_count and read_set_has_range(keys, key, key_size)))
+
+
+cdef inline uint32_t _flags(const ReadSet *keys, const char *key, size_t key_size, uint64_t hash_value) noexcept nogil:
+    cdef const ReadKey *found = read_set_find(keys, key, key_size, hash_value) if keys.key_count else NULL
+    return 0 if found == NULL else found.flags
+
+
+# Whether the range contains exactly this key.
+cdef inline bint _is_one_key(const char *key, size_t key_size, const char *stop, size_t stop_size) noexcept nogil:
+    return stop != NULL and stop_size == key_size + 1 and stop[key_size] == 0 and memcmp(stop, key, key_size) == 0
+
+
+# Whether one of the locked ranges contains all of [start, stop).
+cdef bint _covers_range(const ReadSet *keys, const char *start, size_t start_size, const char *stop,
+                   size_t stop_size) noexcept nogil:
+    cdef const char *key
+    cdef const char *last
+    cdef size_t key_size, last_size, i
+    for i in range(read_set_range_count(keys)):
+        read_set_range(keys, i, &key, &key_size, &last, &last_size)
+        if compare_keys(key, key_size, start, start_size) <= 0 and (last == NULL or (
+                stop != NULL and compare_keys(stop, stop_size, last, last_size) <= 0)):
+            return True
+    return False
+
+
+# Whether [start, stop) contains a locked key, or overlaps a locked range.
+cdef bint _is_range_held(const ReadSet *keys, const char *start, size_t start_size, const char *stop,
+                         size_t stop_size) noexcept nogil:
+    cdef const char *key
+    cdef const char *last
+    cdef size_t key_size, last_size, i
+    cdef uint64_t hash_value
+    cdef uint32_t hash_prefix
+    for i in range(read_set_key_count(keys)):
+        read_set_key(keys, i, &key, &key_size, &hash_value, &hash_prefix)
+        if keys.keys[i].flags and compare_keys(start, start_size, key, key_size) <= 0 and (
+                stop == NULL or compare_keys(key, key_size, stop, stop_size) < 0):
+            return True
+    for i in range(read_set_range_count(keys)):
+        read_set_range(keys, i, &key, &key_size, &last, &last_size)
+        if (stop == NULL or compare_keys(key, key_size, stop, stop_size) < 0) and (
+                last == NULL or compare_keys(start, start_size, last, last_size) < 0):
+            return True
+    return False
+
+
+# The bit of a key's table or index in Intents.written_areas.
+cdef inline uint64_t _area_of(const char *key, size_t key_size) noexcept nogil:
+    return <uint64_t> 1 << (<uint8_t> key[AREA_BYTES - 1] & 63) if key_size >= <size_t> AREA_BYTES else UINT64_MAX
+
+
+# ---- one transaction
+
+cdef bint intents_cover(const Intents *intents, const char *key, size_t key_size, const char *stop,
+                        size_t stop_size) noexcept nogil:
+    if stop == NULL or _is_one_key(key, key_size, stop, stop_size):
+        return _has(intents.exclusive, key, key_size, key_hash(key, key_size))
+    if (min(key_size, stop_size) >= <size_t> AREA_BYTES and memcmp(key, stop, AREA_BYTES) == 0
+            and not intents.written_areas & _area_of(key, key_size)):
+        return False
+    return compare_keys(key, key_size, stop, stop_size) < 0 and _is_range_held(
+        intents.exclusive, key, key_size, stop, stop_size)
+
+
+cdef uint32_t intents_modes(const Intents *intents, const char *key, size_t key_size,
+                            uint64_t hash_value) noexcept nogil:
+    cdef uint32_t modes = _flags(intents.locked, key, key_size, hash_value)
+    if _has(intents.exclusive, key, key_size, hash_value):
+        modes |= FOR_UPDATE if _has(intents.deleted, key, key_size, hash_value) else FOR_NO_KEY_UPDATE
+    if intents.locks_reads and _has(intents.shared, key, key_size, hash_value):
+        modes |= FOR_SHARE
+    if _flags(intents.referenced, key, key_size, hash_value) & READ_EXISTS:
+        modes |= FOR_KEY_SHARE
+    return modes
+
+
+cdef inline uint32_t _conflicting(uint32_t mode) noexcept nogil:
+    if mode == FOR_KEY_SHARE:
+        return FOR_UPDATE
+    if mode == FOR_SHARE:
+        return FOR_UPDATE | FOR_NO_KEY_UPDATE
+    return FOR_UPDATE | FOR_NO_KEY_UPDATE | FOR_SHARE | (FOR_KEY_SHARE if mode == FOR_UPDATE else 0)
+
+
+cdef inline bint _stops_write(const Intents *intents, const char *key, size_t key_size, uint64_t hash_value,
+                              bint deletes) noexcept nogil:
+    return (_has(intents.exclusive, key, key_size, hash_value) or _has(intents.shared, key, key_size, hash_value)
+            or _flags(intents.locked, key, key_size, hash_value) & _conflicting(
+                FOR_UPDATE if deletes else FOR_NO_KEY_UPDATE)
+            or (intents.locked.range_count and read_set_has_range(intents.locked, key, key_size))
+            or (deletes and read_set_has_key(intents.referenced, key, key_size, hash_value)))
+
+
+cdef bint _stops_range_delete(const Intents *intents, const Operation *range_delete) noexcept nogil:
+    cdef const char *start = range_delete.key
+    cdef const char *stop = range_delete.value
+    cdef size_t start_size = range_delete.key_size, stop_size = range_delete.value_size
+    return (_is_range_held(intents.exclusive, start, start_size, stop, stop_size)
+            or _is_range_held(intents.referenced, start, start_size, stop, stop_size)
+            or _is_range_held(intents.shared, start, start_size, stop, stop_size)
+            or _is_range_held(intents.locked, start, start_size, stop, stop_size))
+
+
+# Whether the transaction has written to a range of `reads`, or has written one of their keys. With `only_deletes`, a
+# key counts only if it was deleted.
+cdef bint _has_changed(const Intents *intents, const ReadSet *reads, bint only_deletes) noexcept nogil:
+    cdef const ReadSet *keys = intents.deleted if only_deletes else intents.exclusive
+    cdef const char *key
+    cdef const char *stop
+    cdef size_t key_size, stop_size, i
+    cdef uint64_t hash_value
+    cdef uint32_t hash_prefix
+    for i in range(read_set_key_count(reads) if keys.key_count or keys.range_count else 0):
+        read_set_key(reads, i, &key, &key_size, &hash_value, &hash_prefix)
+        if _has(keys, key, key_size, hash_value):
+            return True
+    for i in range(read_set_range_count(reads)):
+        read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
+        if (intents_cover(intents, key, key_size, stop, stop_size) if stop != NULL
+                else _is_range_held(intents.exclusive, key, key_size, NULL, 0)):
+            return True
+    return False
+
+
+# Whether the transaction has deleted one of the parents in `reads`, or locked it FOR UPDATE.
+cdef bint _holds_parent(const Intents *intents, const ReadSet *reads) noexcept nogil:
+    cdef const char *key
+    cdef const char *stop
+    cdef size_t key_size, stop_size, i
+    cdef uint64_t hash_value
+    cdef uint32_t hash_prefix
+    if not (intents.deleted.key_count or intents.deleted.range_count or intents.locked.flags & FOR_UPDATE):
+        return False
+    for i in range(read_set_key_count(reads)):
+        read_set_key(reads, i, &key, &key_size, &hash_value, &hash_prefix)
+        if reads.keys[i].flags & READ_EXISTS and (_flags(intents.locked, key, key_size, hash_value) & FOR_UPDATE
+                                                  or _has(intents.deleted, key, key_size, hash_value)):
+            return True
+    for i in range(read_set_range_count(reads) if reads.joined_flags & READ_EXISTS else 0):
+        read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
+        if _is_range_held(intents.deleted, key, key_size, stop, stop_size):
+            return True
+    return False
+
+
+cdef int _add_writes(Intents *intents, const char *p, const char *end) noexcept nogil:
+    cdef Operation operation
+    cdef uint64_t hash_value
+    cdef size_t index
+    cdef int status = 0
+    while p != end and status == 0:
+        p = operation_get(p, end, &operation)
+        if p == NULL:
+            return fail(INVALID, "malformed batch", NULL, <uint64_t> NO_OFFSET)
+        if operation.kind == KIND_RANGE_DELETE:
+            intents.written_areas = UINT64_MAX
+            status = (read_set_begin_range(intents.exclusive, operation.key, operation.key_size, operation.value,
+                                           operation.value_size, &index)
+                      or read_set_begin_range(intents.deleted, operation.key, operation.key_size, operation.value,
+                                              operation.value_size, &index))
+            continue
+        hash_value = key_hash(operation.key, operation.key_size)
+        intents.written_areas |= _area_of(operation.key, operation.key_size)
+        status = read_set_add_key(intents.exclusive, operation.key, operation.key_size, hash_value,
+                                  operation.hash_prefix)
+        if status == 0 and operation.kind == KIND_DELETE:
+            status = read_set_add_key(intents.deleted, operation.key, operation.key_size, hash_value,
+                                      operation.hash_prefix)
+    return status
+
+
+cdef int _add_reads(Intents *intents, const ReadSet *reads) noexcept nogil:
+    cdef ReadSet *keys = intents.shared if intents.locks_reads else intents.referenced
+    cdef const char *key
+    cdef const char *stop
+    cdef size_t key_size, stop_size, i, index
+    cdef uint64_t hash_value
+    cdef uint32_t hash_prefix
+    cdef int status = 0
+    for i in range(read_set_range_count(reads)):
+        read_set_range(reads, i, &key, &key_size, &stop, &stop_size)
+        if status == 0 and not _covers_range(intents.shared, key, key_size, stop, stop_size):
+            status = read_set_begin_range(intents.shared, key, key_size, stop, stop_size, &index)
+    for i in range(read_set_key_count(reads)):
+        read_set_key(reads, i, &key, &key_size, &hash_value, &hash_prefix)
+        if status == 0 and (intents.locks_reads or reads.keys[i].flags & READ_EXISTS
+                            or not read_set_has_key(intents.exclusive, key, key_size, hash_value)):
+            status = read_set_flag_key(keys, key, key_size, hash_value, hash_prefix, reads.keys[i].flags)
+    return status
+
+
+# ---- all transactions
+
+cdef int intents_add(const Intents *first, Intents *intents, const ReadSet *reads, const char *payload, size_t size
+                    ) noexcept nogil:
+    cdef const Intents *other = first
+    while other != NULL:
+        if other != intents and _has_changed(other, reads, not intents.locks_reads):
+            return fail(CONFLICT, "another open transaction has changed a row that this one locks; "
+                        "run it again", NULL, other.number)
+        other = other.next
+    return _add_writes(intents, payload, payload + size) or _add_reads(intents, reads)
+
+
+cdef int intents_check(const Intents *first, const Intents *own, const char *payload, size_t size) noexcept nogil:
+    cdef const char *p
+    cdef const char *end = payload + size
+    cdef const Intents *intents = first
+    cdef Operation operation
+    while intents != NULL:
+        p = payload if intents != own else end
+        while p != end:
+            p = operation_get(p, end, &operation)
+            if p == NULL:
+                return fail(INVALID, "malformed batch", NULL, <uint64_t> NO_OFFSET)
+            if _stops_range_delete(intents, &operation) if operation.kind == KIND_RANGE_DELETE else _stops_write(
+                    intents, operation.key, operation.key_size, key_hash(operation.key, operation.key_size),
+                    operation.kind == KIND_DELETE):
+                return fail(CONFLICT, "another open transaction holds a row that this one changes; "
+                            "run it again", NULL, intents.number)
+        intents = intents.next
+    return 0
+
+
+cdef int intents_check_reads(const Intents *first, const Intents *own, const ReadSet *reads) noexcept nogil:
+    cdef const Intents *intents = first
+    while intents != NULL:
+        if intents != own and intents.is_committing and _has_changed(intents, reads, False):
+            return fail(CONFLICT, "another transaction is committing a change of what this one read; "
+                        "run it again", NULL, intents.number)
+        if intents != own and reads.flags & READ_EXISTS and _holds_parent(intents, reads):
+            return fail(CONFLICT, "another open transaction holds a row that this one refers to; "
+                        "run it again", NULL, intents.number)
+        intents = intents.next
+    return 0
+
+
+cdef uint64_t intents_holder_for(const Intents *first, const Intents *own, const char *key, size_t key_size,
+                                 uint32_t mode) noexcept nogil:
+    cdef const Intents *intents = first
+    cdef uint64_t hash_value = key_hash(key, key_size)
+    while intents != NULL:
+        if intents != own and intents_modes(intents, key, key_size, hash_value) & _conflicting(mode):
+            return intents.number
+        intents = intents.next
+    return 0
+
+
+cdef uint64_t intents_holder(const Intents *first, const Intents *own, const char *key, size_t key_size) noexcept nogil:
+    cdef const Intents *intents = first
+    cdef uint64_t hash_value = key_hash(key, key_size)
+    while intents != NULL:
+        if intents != own and _stops_write(intents, key, key_size, hash_value, False):
+            return intents.number
+        intents = intents.next
+    return 0
+
+
+cdef int intents_lock(const Intents *first, Intents *own, const char *key, size_t key_size,
+                      uint32_t mode) noexcept nogil:
+    cdef uint64_t holder = intents_holder_for(first, own, key, key_size, mode)
+    if holder:
+        return fail(CONFLICT, "another open transaction holds a row that this one locks", NULL, holder)
+    return read_set_flag_key(own.locked, key, key_size, key_hash(key, key_size), 0, mode)
