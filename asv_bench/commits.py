@@ -42,9 +42,9 @@ def keys_by_group(cluster: Cluster, count: int) -> list[list[str]]:
     """So many keys of each group."""
     columns, _ = [Session(cluster.leader) for _ in range(2)][1].ask("route", INSERT, ["", TEXT])[2]
     groups = len(ask(nodes_at(cluster.leader), "status")["spread"]["groups"])
-    tree, found = hash_slot_function(columns), defaultdict[int, list[str]](list)
+    hash_slot, found = hash_slot_function(columns), defaultdict[int, list[str]](list)
     for key in map(str, range(40 * groups * count)):
-        found[tree([key]) * groups // 32].append(key)
+        found[hash_slot([key]) * groups // 32].append(key)
     return [keys[:count] for _, keys in sorted(found.items())]
 
 

@@ -72,7 +72,7 @@ class Load:
 
     def __init__(self, leader: str, clients: int) -> None:
         columns, self._leaders = [Session(leader) for _ in range(2)][1].ask("route", INSERT, ["", TEXT])[2]
-        self._tree = hash_slot_function(columns) if self._leaders else lambda _: 0
+        self._hash_slot = hash_slot_function(columns) if self._leaders else lambda _: 0
         self._leaders = self._leaders or [leader]
         self._clients, self._poller = clients, select.epoll()
         with ThreadPoolExecutor(32) as threads:
@@ -85,7 +85,7 @@ class Load:
 
     def _send(self) -> None:
         key = os.urandom(8).hex()
-        self._idle[self._leaders[self._tree([key])]].pop().insert(key)
+        self._idle[self._leaders[self._hash_slot([key])]].pop().insert(key)
 
     def run(self, seconds: float) -> int:
         """Returns the number of rows."""

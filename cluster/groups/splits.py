@@ -50,8 +50,7 @@ class Splits:
         self._tried_since: dict[int, float] = {}  # by group, while this node leads it
 
     def reported(self, group: int) -> tuple[int, int] | None:
-        """Return the entry of the group's last split and how many hash slots it kept, or None. Any thread may call
-        this."""
+        """Return the entry of the group's last split and how many hash slots it kept, or None. Thread-safe."""
         split = self._last.get(group)
         return split and (split.stamp, split.hash_slot_count)
 

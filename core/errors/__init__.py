@@ -157,7 +157,7 @@ class CommitUnknown(PhantomError):
 
 
 class GroupUnavailable(PhantomError):
-    """Some rows of spread tables cannot be used now; nothing was done. Other rows are not affected."""
+    """Some rows of sharded tables cannot be used now; nothing was done. Other rows are not affected."""
 
     code, retry, sqlstate = "group_unavailable", True, "57P03"
     advice = "a group of spread tables has no majority; see phantomdb cluster status"

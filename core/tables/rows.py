@@ -111,7 +111,7 @@ def await_visible(core: TransactionCore, start: bytes, stop: bytes) -> None:
 
 
 class _Catalogs(CatalogCache):
-    """Where there may be groups, the rules of spread tables change with the catalog."""
+    """Where there may be groups, the rules of sharded tables change with the catalog."""
 
     def __init__(self, store: LocalStore, new_id: Callable[[], int], layouts: LayoutCache) -> None:
         super().__init__(store, new_id)

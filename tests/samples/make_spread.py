@@ -1,5 +1,5 @@
-"""Makes the samples of a spread cluster, three nodes' folders each. The first has a transaction that is decided and not
-finished. In the second, group 0 has been split, and group 8 has given up its upper half, which has no replica yet.
+"""Makes the samples of a sharded cluster, three nodes' folders each. The first has a transaction that is decided and not
+resolved. In the second, group 0 has been split, and group 8 has given up its upper half, which has no replica yet.
 
     python -m tests.samples.make_spread nodes && tar cJf spread-nodes.tar.xz nodes
     python -m tests.samples.make_spread nodes --split && tar cJf split-nodes.tar.xz nodes
@@ -34,7 +34,7 @@ with cluster.connect() as db:
     if "--split" in sys.argv:
         split(cluster, 0, 4)
     else:
-        Participant.finish = refuse
+        Participant.resolve_intents = refuse
     db.sql("UPDATE account SET money = money + CASE WHEN id <= 20 THEN 1 ELSE -1 END")
 if "--split" in sys.argv:
     Splits.must_wait = lambda _self, group, _number: bool(group.split_at)

@@ -48,7 +48,7 @@ MUTATIONS = {
         "tests/core/backups/test_stopped.py::test_what_a_killed_restore_of_an_archive_leaves_is_refused_and_replaced",
     ),
     # locks across groups
-    "a statement claims its reads whoever is writing there": Mutation(
+    "a statement locks its reads whoever is writing there": Mutation(
         "core/storage/sharding/participant.py",
         "return self._leading.validate_and_lock(checks, _to_lock(part) if part.flags & BY_RANGES else checks, fresh)",
         'outcome = self._leading.validate_and_lock(checks, Checks(0, b"", part.writes, False), fresh)\n'

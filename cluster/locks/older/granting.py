@@ -30,8 +30,7 @@ class OlderLockServer:
         transactions.serve(messages.ADVISORY_UNLOCK_ALL, self._advisory_unlock_all)
 
     def owners(self) -> dict[int, tuple[int, int]]:
-        """Return the node and the number there of each owner of an older node, by the owner's id(). Any thread may call
-        this."""
+        """Return the node and the number there of each owner of an older node, by the owner's id(). Thread-safe."""
         return {
             id(owner): (session.node, number)
             for session in self._sessions.all()

@@ -2,7 +2,7 @@
 from .row_writer cimport RowWriter, Work
 from .write_rules cimport Operation
 
-# Whether the writer's table is spread.
+# Whether the writer's table is sharded.
 cdef bint is_sharded(RowWriter writer) except -1
 # Appends the keys that must be free, or must exist, for the row in `work.now`.
 cdef int add_checked_keys(RowWriter writer, Operation operation, Work *work, list keys) except -1

@@ -1,4 +1,4 @@
-"""The outer side of a loop whose inner side reads a spread table."""
+"""The outer side of a loop whose inner side reads a sharded table."""
 
 from collections.abc import Iterable
 from typing import final

@@ -1,4 +1,4 @@
-"""ReadAhead: the outer side of a loop whose inner side reads a spread table.
+"""ReadAhead: the outer side of a loop whose inner side reads a sharded table.
 
 It takes a batch of outer rows, and rehearses the inner reads for all of them, so that the groups are asked once
 (core/storage/sharding/fetching.py). Then it gives the rows one by one, and the loop finds what it needs at hand.

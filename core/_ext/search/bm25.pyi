@@ -7,7 +7,7 @@ from phantomdb.core._ext.search.row_sets import Rows
 
 @final
 class ScoredTerm:
-    """A lexeme of a search. `rows`: those that have it; `row_count`: their number in all groups of a spread table.
+    """A lexeme of a search. `rows`: those that have it; `row_count`: their number in all groups of a sharded table.
     `text_count`, `total_length`: of all texts of its field."""
 
     def __init__(

@@ -31,7 +31,7 @@ class SmallCommit:
 
 @final
 class Placer:
-    """Places the keys of one root by its `rules`. Any thread may call it."""
+    """Places the keys of one root by its `rules`. Thread-safe."""
 
     def __new__(cls, engine: Engine, rules: _Rules) -> Self: ...
     def hash_prefix_of(self, key: bytes, snapshot: int) -> int:

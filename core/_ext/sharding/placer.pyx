@@ -55,7 +55,7 @@ cdef class SmallCommit:
 
 @cython.final
 cdef class Placer:
-    """Places the keys of one root by its `rules` (core/storage/sharding/rules.py). Any thread may call it."""
+    """Places the keys of one root by its `rules` (core/storage/sharding/rules.py). Thread-safe."""
     cdef Engine engine
     cdef object rules
     cdef tuple newest                # (the engine's count of changes, {id: its rule then})

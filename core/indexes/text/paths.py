@@ -28,7 +28,7 @@ _ORDER = Condition(0, bm25.SCORE, (plan.Literal(BYTES, None),), plan.FALSE)
 
 
 class TextLists:
-    """The lists of an index, as one search sees them. Each group of a spread collection searches its own."""
+    """The lists of an index, as one search sees them. Each group of a sharded collection searches its own."""
 
     def __init__(self, reader: EntryReader, layout: IndexLayout, table: Table) -> None:
         self._reader, self._keys, index = reader, layout.keys, layout.index

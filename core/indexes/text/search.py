@@ -85,7 +85,7 @@ class Field:
         return list_prefix(self._prefix, lexeme) + bytes((weights, is_prefix))
 
     def counted_term(self, sums: Counts, lexeme: bytes, boost: float = 1.0) -> ScoredTerm:
-        """term() without its rows, from what the groups of a spread table have counted. It reads nothing."""
+        """term() without its rows, from what the groups of a sharded table have counted. It reads nothing."""
         row_count, text_count, total_length = sums[self._name_of(lexeme, 0, False)]
         return ScoredTerm(NO_ROWS, row_count, text_count, total_length, self._k1, self._b, boost)
 

@@ -1,4 +1,4 @@
-"""Which rows a search of several fields wants, as data that can be sent to the groups of a spread table."""
+"""Which rows a search of several fields wants, as data that can be sent to the groups of a sharded table."""
 
 from __future__ import annotations
 

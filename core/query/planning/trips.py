@@ -50,8 +50,8 @@ class Trips:
         else:
             keys = self._layout.keys if access.index is None else self._layout.index(access.index.id).keys
             start, stop = (bytes((ROWS_PREFIX,)) + bound for bound in keys.range(values))
-            trees = self._routing.rules.hash_slots_of(start, stop, self._routing.rules.newest()) & ALL_HASH_SLOTS
-            numbers = ", ".join(map(str, groups_of(trees, self._routing.router.owners())))
+            hash_slots = self._routing.rules.hash_slots_of(start, stop, self._routing.rules.newest()) & ALL_HASH_SLOTS
+            numbers = ", ".join(map(str, groups_of(hash_slots, self._routing.router.owners())))
             text = f"1 of {self.group_count} (group {numbers})"
         is_apart = access.index is not None and hashed_positions(self._layout.table, access.index, with_row=True) == ()
         return text + (", then that of each row" if is_apart else "")

@@ -49,8 +49,7 @@ def attach(store: LocalStore, router: Router) -> Routing:
 
 
 class Routing:
-    """The engine's way to other nodes. All keys are internal keys, and a snapshot of 0 is the present. Any thread may
-    call any method."""
+    """The engine's way to other nodes. All keys are internal keys, and a snapshot of 0 is the present. Thread-safe."""
 
     def __init__(self, store: LocalStore, router: Router) -> None:
         self.router, self.now = router, router.now

@@ -569,7 +569,7 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         Mutant(
             Participant,
             "_find_prepared",
-            "self._leading.hold(prepared.holding, _claimed(part), stamp)",
+            "self._leading.hold(prepared.holding, _to_lock(part), stamp)",
             "pass",
             "isolation",
         ),
@@ -594,7 +594,7 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         test_an_outcome_stays_while_a_group_is_prepared,
     ),
     "an outcome that was swept counts as an abort": (
-        Mutant(Coordinator, "_check_outcome", "not resolved.is_certain", "False", "outcome"),
+        Mutant(Coordinator, "_check_outcome", "not checked.is_certain", "False", "outcome"),
         test_a_coordinator_that_asks_after_the_sweep_is_not_told_aborted,
     ),
     # read committed
