@@ -49,7 +49,7 @@ from phantomdb.core.values.coercion import without_parameters
 if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
 
-REQUESTED_LOCKS_MAX = 64  # on departed parents, where each is a request; more of them claim the table of children
+REQUESTED_LOCKS_MAX = 64  # on departed parents, where each is a request; more of them lock the table of children
 
 
 class Reference(ReferenceRule):
@@ -242,7 +242,7 @@ class Reference(ReferenceRule):
         self, rows: RowTransaction, parents: Mapping[bytes, Departure], found: list[tuple[bytes, bytes]]
     ) -> bool:
         """Locks the departed parents, which stops their new children and no others. False: the whole table of children
-        must be claimed instead, because the transaction is optimistic, or because a child has come since its snapshot,
+        must be locked instead, because the transaction is optimistic, or because a child has come since its snapshot,
         which the statement's end then notices."""
         transaction = rows.transaction
         holder, engine = transaction.holder, transaction.core.engine

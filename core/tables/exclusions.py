@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 # Each range that a transaction relies on costs time at its later statements and at the commits of others. So a large
 # transaction relies on fewer and wider ones, as predicate locks are promoted in PostgreSQL.
 EXACT_ROWS_MAX = 128  # for later rows: all entries with the same values in the columns WITH =
-PREFIXES_MAX = 1024  # with more of these values, in a transaction that claims its reads: the whole index
+PREFIXES_MAX = 1024  # with more of these values, in a transaction that locks its reads: the whole index
 WRITES_PER_ROW = 8  # an estimate for a fast statement, which has no RowTransaction to count in
 
 

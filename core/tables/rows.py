@@ -234,8 +234,8 @@ class RowTransaction(RowsFields):
             raise LockAwaited("the statement has waited for a lock on a table; run it again")
 
     def fence(self, table: int) -> None:
-        """Makes the commit fail if the table's definition has changed by then. A transaction that settles its
-        statements prevents such a change instead, by its lock on the table or else by a claim."""
+        """Makes the commit fail if the table's definition has changed by then. A pessimistic transaction prevents such
+        a change instead, by its lock on the table or else by an intent."""
         if table not in self.fenced:
             if table not in self.transaction.holder.reads:
                 self.use_tables((table,))
@@ -253,7 +253,7 @@ class RowTransaction(RowsFields):
             get_validated(keys, key)
 
     def fence_all(self, relations: Iterable[int], *, writes: bool) -> None:
-        """Reads the fences of the relations that a statement names. In a transaction that settles its statements, one
+        """Reads the fences of the relations that a statement names. In a pessimistic transaction, one
         that only reads needs none: the commit does not depend on it."""
         if writes or not self.transaction.is_pessimistic or self.transaction.is_holding:
             for relation in relations:
@@ -298,7 +298,7 @@ class RowTransaction(RowsFields):
 
     def lock_unchanged(self, layout: TableLayout, row_key: bytes) -> None:
         """Locks a row that the condition of ON CONFLICT DO UPDATE has left as it is, in a transaction that waits for
-        others. If the row has changed by then, the statement does not settle. Raises as lock_row()."""
+        others. If the row has changed by then, the statement fails its validation. Raises as lock_row()."""
         if not self.transaction.holder.locks_tables:
             return
         if not isinstance(context.running(), context.StatementContext):

@@ -1,5 +1,5 @@
-"""Makes the samples of a sharded cluster, three nodes' folders each. The first has a transaction that is decided and not
-resolved. In the second, group 0 has been split, and group 8 has given up its upper half, which has no replica yet.
+"""Makes the samples of a sharded cluster, three nodes' folders each. The first has a transaction that is decided and
+not resolved. In the second, group 0 has been split, and group 8 has given up its upper half, which has no replica yet.
 
     python -m tests.samples.make_spread nodes && tar cJf spread-nodes.tar.xz nodes
     python -m tests.samples.make_spread nodes --split && tar cJf split-nodes.tar.xz nodes

@@ -32,8 +32,8 @@ class RowsFields:
     sequences: SequenceStore
     fenced: set[int]  # the relations whose fences were read
     awaits_snapshot: bool  # no query has run since BEGIN, and the first will move the snapshot
-    trusts_locks: bool  # its locks on tables keep all that it relies on, so its fences need not be claimed
-    keeps_snapshot: bool  # its statements are settled, but all read one snapshot
+    trusts_locks: bool  # its locks on tables keep all that it relies on, so its fences need no intents
+    keeps_snapshot: bool  # its statements are validated and locked, but all read one snapshot
     constraint_modes: ConstraintModes | None  # None: as they are declared
     make_routines: Callable[[RowTransaction], Routines] | None  # of the session that writes
     _pending: PendingChecks | None
@@ -60,8 +60,8 @@ class RowsFields:
     def fence_at(self, relations: frozenset[int], keys: tuple[bytes, ...], writes: bool) -> int:
         """RowTransaction.fence_all() for a caller that has the internal keys of the fences."""
     def skips_last_statement(self) -> bool:
-        """Whether the commit may follow at once: no check is deferred, and no write is left to settle. If so, what a
-        last query has read at "read committed" is forgotten."""
+        """Whether the commit may follow at once: no check is deferred, and no write is left to validate and lock. If
+        so, what a last query has read at "read committed" is forgotten."""
 
 class SettingsFields:
     """The base of Settings."""

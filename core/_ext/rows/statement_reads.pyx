@@ -55,7 +55,7 @@ cdef class EarlierWrites:
 
     def call_as_of(self, TransactionCore core not None, uint64_t mark, call):
         core.require_open()
-        if is_holding(core) and core.writes.runs != NULL:    # a read settles the writes, and must find all
+        if is_holding(core) and core.writes.runs != NULL:    # a read locks the writes, and must find all
             return call()
         self.mark, self.has_writes = mark, True
         self.follow(core.writes)

@@ -5,7 +5,7 @@
     workers.py the threads that run calls
     fast_calls.py  the requests that this thread answers itself
     changes.py ... and the commits that it begins
-    across_nodes.py  ... and those that need a tick, or another node
+    across_nodes.py  ... and those that need a timestamp grant, or another node
     gate.py    the server's key, for encrypted connections
     peer.py    one connection: its session, its transaction, its requests
     placement.py whether its calls may run at this node

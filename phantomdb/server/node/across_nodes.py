@@ -1,8 +1,8 @@
 """The fast path (fast_calls.py) where other nodes take part. No thread waits for them.
 
-calls at a follower --> one tick for all --> the loop's thread runs them --> a change goes to the coordinator
+calls at a follower --> one grant for all --> the loop's thread runs them --> a change goes to the coordinator
                                                                         '--> what needs more goes to the pool
-a change of a sharded table --> runs on what the node has --> a tick --> its commit validates all that it has read
+a change of a sharded table --> runs on what the node has --> a grant --> its commit validates all that it has read
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.router import WorkByGroup
     from phantomdb.server.cluster.member import Member
 
-Resume = Callable[[bool], object]  # called with whether there is a tick
+Resume = Callable[[bool], object]  # called with whether there is a timestamp grant
 
 
 class AcrossNodes:
@@ -37,7 +37,7 @@ class AcrossNodes:
         self._arrived: list[Resume] = []  # in this round of the loop, as the next
         self._commits: list[tuple[WorkByGroup, bool, Callable[[Future[int]], None]]] = []  # for a coordinator
         self._local_commits = LocalCommits(member.transactions.agent, member.transactions.submit)
-        self._ticked: deque[tuple[list[Resume], bool]] = deque()
+        self._granted: deque[tuple[list[Resume], bool]] = deque()
 
     def await_tick(self, resume: Resume) -> None:
         self._arrived.append(resume)
@@ -52,18 +52,18 @@ class AcrossNodes:
                 transactions.submit(self._member.router.committing(work, needs_grant), done)
         if self._arrived:
             arrived, self._arrived = self._arrived, []
-            transactions.submit(transactions.catching_up(), partial(self._note_tick, arrived))
+            transactions.submit(transactions.catching_up(), partial(self._note_grant, arrived))
 
-    def _note_tick(self, arrived: list[Resume], tick: Future[None]) -> None:
+    def _note_grant(self, arrived: list[Resume], grant: Future[None]) -> None:
         with self._closing:
-            self._ticked.append((arrived, tick.error is None))
+            self._granted.append((arrived, grant.error is None))
             if self.woken >= 0:
                 self._waker.wake()
 
     def resume(self) -> None:
         self._waker.clear()
-        while self._ticked:
-            arrived, has_tick = self._ticked.popleft()
+        while self._granted:
+            arrived, has_tick = self._granted.popleft()
             for resume in arrived:
                 resume(has_tick)
 

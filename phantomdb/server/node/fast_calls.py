@@ -133,8 +133,8 @@ class FastCalls:
     def _change(
         self, change: FastChange, routed: int | None, is_early: bool, number: object, parameters: list[object]
     ) -> Wire | bool | None:
-        """`routed`: the statement's number, if other nodes may commit it. `is_early`: it may run before its tick. True:
-        the answer comes as soon as the disk has the change."""
+        """`routed`: the statement's number, if other nodes may commit it. `is_early`: it may run before its timestamp
+        grant. True: the answer comes as soon as the disk has the change."""
         answers = self._answers
         if answers.is_inside:
             return self._inside(change, number, parameters)

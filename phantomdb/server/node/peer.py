@@ -145,7 +145,8 @@ class Peer(Sender):
         return answer is not None
 
     def _awaits_grant(self, body: bytes) -> bool:
-        """At a follower, lets a call wait for the next tick instead of taking a thread; returns whether it does."""
+        """At a follower, lets a call wait for the next timestamp grant instead of taking a thread; returns whether it
+        does."""
         across, fast = self._server.across_nodes, self.fast
         if across is None or fast.is_inside or fast.state or not self.calls.placement.needs_only_tick():
             return False

@@ -51,7 +51,7 @@ class Placement:
         return not self._reads_anywhere and self._unreachable is None and (member is None or not member.is_sharded)
 
     def needs_only_tick(self, *, in_transaction: bool = False) -> bool:
-        """Whether a call of a session without locks may run at this follower once the node has a tick."""
+        """Whether a call of a session without locks may run at this follower once the node has a timestamp grant."""
         term, host = self._term, self._host
         return (
             self._forget_term is not None

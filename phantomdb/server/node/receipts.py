@@ -173,7 +173,7 @@ class Receipts:
         if self._fence_key is not None:
             if root.get_validated(self._fence_key) not in (None, self._fence):  # an old one may have been swept
                 raise NotLeader("this session has gone on at another node")
-            if getattr(transaction, "is_pessimistic", False):  # a claim on a key that was read only forbids deleting it
+            if getattr(transaction, "is_pessimistic", False):  # an intent on a read key only forbids deleting it
                 root.cover(self._fence_key, self._fence_key + b"\0", True)
         key, row = self._key(self._number), _row(self._number, int(clock.unix_s()), answer)
         if (hash_slot := core.written_hash_slot()) < 0:
