@@ -40,9 +40,8 @@ class NodeReport(Struct):
     pids: dict[int, int] = {}
 
 
-REPORT = Method(
-    "activity.report", bool, NodeReport, timeout_s=5.0, is_repeatable=True
-)  # the request: whether statements are wanted
+# The request says whether statements are wanted.
+REPORT = Method("activity.report", bool, NodeReport, timeout_s=5.0, is_repeatable=True)
 SIGNAL = Method("activity.signal", tuple[int, bool], bool)  # the request: a pid, and whether to end its session
 RESET = Method("activity.reset", bool, bool, is_repeatable=True)
 

@@ -156,9 +156,8 @@ class Horizon(_Message, frozen=True):
     grant: TimestampGrant  # the newest
 
 
-GRANT = Method(
-    "tick", bool, TimestampGrant, timeout_s=1.0, is_repeatable=True
-)  # the request: whether a range is needed
+# The request says whether a timestamp range is needed.
+GRANT = Method("tick", bool, TimestampGrant, timeout_s=1.0, is_repeatable=True)
 READ = Method("read", Read, bytes, is_repeatable=True)
 VALIDATE_AND_LOCK = Method("settle", LockRequest, LockAnswer, is_repeatable=True)
 LOCK = Method("lock", LockRequest, LockAnswer, is_repeatable=True)

@@ -253,7 +253,7 @@ class Background:
         levels = self.store.tree.partitions[partition]
         result = self._write(
             partition,
-            list(reversed(memtables)),
+            [*reversed(memtables)],
             WHOLE_TABLE_BYTES,
             snapshots,
             horizon,

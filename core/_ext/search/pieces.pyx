@@ -264,7 +264,7 @@ cdef _Packing packing_of(reader, uint64_t snapshot, bytes prefix, pack, _List ol
 cdef _List committed_list(reader, Engine engine, uint64_t snapshot, bytes prefix, pack):
     cdef PieceCache cache = (<object> engine).piece_cache
     # A group that is split loses entries without a write.
-    cdef tuple name = (prefix, pack) if reader.group is None else (prefix, pack, reader.group.trees)
+    cdef tuple name = (prefix, pack) if reader.group is None else (prefix, pack, reader.group.hash_slots)
     cdef _Packing packing
     cdef _List old, new
     if cache is None:
