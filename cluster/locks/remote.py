@@ -121,8 +121,7 @@ class LockClient:
 
     async def _weak(self, _node: int, weak: Weak) -> bool:
         if (term := self._newest) is not None and term.link.session == weak.session:
-            await (
-                self._transactions.agent.grants.take()
-            )  # first: a statement that no longer asks must see the changed definition
+            # The grant comes first: a statement that no longer asks for locks must see the changed definition.
+            await self._transactions.agent.grants.take()
             term.table.count_strong(weak.relations, -1)
         return True
