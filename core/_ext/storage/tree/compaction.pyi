@@ -90,5 +90,5 @@ def write_tables(
     forget_ts: timestamps may become 0. Must be False if there are range tombstones outside the sources.
     until_ts: later versions and range tombstones are left out, as if they had never been written.
 
-    Raises CompactionCancelled after `cancel.set()`. Any exception removes all outputs.
+    Raises CompactionCancelled after `cancel.set()`. An exception removes all outputs.
     """

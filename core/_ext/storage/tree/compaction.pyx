@@ -612,7 +612,7 @@ def write_tables(FileSystem file_system not None, str directory not None, list s
         sources: only its timestamp shows that a key is newer than those.
     until_ts: later versions and range tombstones are left out, as if they had never been written.
 
-    Raises CompactionCancelled after `cancel.set()`. Any exception removes all outputs.
+    Raises CompactionCancelled after `cancel.set()`. An exception removes all outputs.
     """
     cdef uint64_t started_ns = monotonic_ns()
     cdef _Job job = _Job()
