@@ -251,9 +251,10 @@ class Background:
             self.control.sync_values()
         snapshots, horizon = self._collectable()
         levels = self.store.tree.partitions[partition]
+        newest_first: list[MemtableHandle | list[TableHandle]] = list(reversed(memtables))
         result = self._write(
             partition,
-            [*reversed(memtables)],
+            newest_first,
             WHOLE_TABLE_BYTES,
             snapshots,
             horizon,

@@ -498,7 +498,8 @@ class Member:
             "restored": lambda: (self._restoring.done, self._restoring.total),
         }
         if what in moves.ADMIN_COMMANDS:
-            return self._run_command(what, *arguments)
+            self._run_command(what, *arguments)
+            return None
         if what in OF_NODES:
             self._require_cluster(arguments[0])
             arguments = arguments[1:]
