@@ -23,6 +23,7 @@ from typing import TypeVar
 from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE, keep_versions, oldest_snapshot
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.indexes.sharding import answer_search
+from phantomdb.core.query.planning import foreign_changes
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
@@ -112,8 +113,13 @@ class LocalGroups:
                     raise RetryableConflict("a prepared transaction does not end") from None
                 time.sleep(PAUSE_S)
 
+    def _count(self, kind: str) -> None:
+        """Counts a request, unless it is the planner's periodic poll, which would fall into a count by chance."""
+        if threading.current_thread().name != foreign_changes.THREAD_NAME:
+            self.requests[kind] += 1
+
     def _ask(self, kind: str, group: int, call: Callable[[Participant], T]) -> T:
-        self.requests[kind] += 1
+        self._count(kind)
         participant = self.participants[group]
         return self._call(participant, partial(call, participant))
 
@@ -132,7 +138,7 @@ class LocalGroups:
         """All groups count as those of other nodes."""
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
-        self.requests["trip"] += 1
+        self._count("trip")
         return [
             self._ask("read", group, partial(Participant.read, request=request, may_block=True))
             for group, request in requests

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 PAUSE_S = 5.0
 CHANGED_SHARE = 0.01  # of a table's rows, each time that it has changed
+THREAD_NAME = "phantomdb-statistics"
 
 
 class Counter(Protocol):
@@ -32,9 +33,7 @@ class ForeignChanges:
     def __init__(self, store: LocalStore, counter: Counter, least_rows: int) -> None:
         self._store, self._counter, self._least_rows = store, weakref.proxy(counter), least_rows
         self._tables: dict[int, tuple[int, float, float]] = {}  # (known up to, rows, changes until stale)
-        threading.Thread(
-            target=_look_now_and_then, args=(weakref.ref(self),), name="phantomdb-statistics", daemon=True
-        ).start()
+        threading.Thread(target=_look_now_and_then, args=(weakref.ref(self),), name=THREAD_NAME, daemon=True).start()
 
     def follow(self, table: int, row_count: float, stale_after: float) -> None:
         """Follows a table that has new statistics, which are stale after `stale_after` changes."""
