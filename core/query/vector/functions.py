@@ -125,18 +125,14 @@ class VectorFunctions:
             if name in self._registered:
                 return
             parameter_types = [INT, *arguments] if asks_context or not arguments else list(arguments)
-            create: Any = self._connection.create_function
             encode, arrow_result, named = _returned(result, scale)
-            create(
+            self._register(
                 name,
                 _row_by_row(self, python, arguments, encode, arrow_result, is_strict, asks_context),
                 [_parameter_type(type_) for type_ in parameter_types],
                 named,
-                type="arrow",
-                null_handling="special",
-                side_effects=is_volatile or asks_context,
+                has_side_effects=is_volatile or asks_context,
             )
-            self._registered.add(name)
 
     def ensure_clock(self, name: str) -> None:
         """Registers one of the functions of zones.py, once."""
@@ -152,9 +148,7 @@ class VectorFunctions:
 
             takes_local_time = name in (vector_zones.TO_TIMESTAMPTZ, vector_zones.TO_TIMESTAMPTZ_IN)
             parameter_types = ["VARCHAR", "TIMESTAMP" if takes_local_time else "TIMESTAMPTZ"]
-            create: Any = self._connection.create_function
-            create(name, run, parameter_types, "BIGINT", type="arrow", null_handling="special")
-            self._registered.add(name)
+            self._register(name, run, parameter_types, "BIGINT")
 
     def ensure_aggregate(
         self,
@@ -168,17 +162,38 @@ class VectorFunctions:
             if name in self._registered:
                 return
             fields = ", ".join(f"a{index} {_parameter_type(type_)}" for index, type_ in enumerate(arguments))
-            create: Any = self._connection.create_function
             encode, arrow_result, named = _returned(result, scale)
-            create(
+            self._register(
                 name,
                 _group_by_group(python, arguments, encode, arrow_result),
                 [f"STRUCT({fields or 'a0 BOOLEAN'})[]"],
                 named,
-                type="arrow",
-                null_handling="special",
             )
-            self._registered.add(name)
+
+    def _register(
+        self,
+        name: str,
+        run: Callable[..., pa.Array],
+        parameter_types: list[str],
+        result_type: str,
+        *,
+        has_side_effects: bool = False,
+    ) -> None:
+        # DuckDB reads the signature: it does not understand *columns, and would evaluate the annotations.
+        run.__signature__ = inspect.Signature(  # type: ignore[attr-defined]
+            [inspect.Parameter(f"a{index}", inspect.Parameter.POSITIONAL_ONLY) for index in range(len(parameter_types))]
+        )
+        create: Any = self._connection.create_function
+        create(
+            name,
+            run,
+            parameter_types,
+            result_type,
+            type="arrow",
+            null_handling="special",
+            side_effects=has_side_effects,
+        )
+        self._registered.add(name)
 
 
 class StatementFunctions:
@@ -607,11 +622,6 @@ def _row_by_row(
         except Exception as error:
             raise _stash(error) from error
 
-    # DuckDB counts the parameters in the signature, and does not understand *columns
-    count = len(arguments) + is_padded
-    run.__signature__ = inspect.Signature(  # type: ignore[attr-defined]
-        [inspect.Parameter(f"a{index}", inspect.Parameter.POSITIONAL_ONLY) for index in range(count)]
-    )
     return run
 
 
