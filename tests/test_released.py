@@ -99,6 +99,30 @@ def test_an_application_takes_its_host_by_the_released_name(db: phantomdb.Databa
     assert phantomdb.server.application(db, home=host).state.service.host is host
 
 
+def test_a_session_has_the_members_that_have_moved_to_its_parts(db: phantomdb.Database) -> None:
+    session = db.session()
+    moved = """all_rows as_definer channels default_isolation depth end_for_good has_ended is_enclosed is_failed
+        is_read_only limits lock_timeout_s log_in_as login may_write note_lock only_executor policy_values read_inside
+        refuse require_open require_role require_writing rights role session_user statement_timeout_s trigger_depth
+        user"""
+    assert [name for name in moved.split() if not hasattr(session, name)] == []
+    sql = session.frontend("sql")
+    sql.execute("CREATE ROLE ann; SET ROLE ann; SET timezone = 'Asia/Tokyo'")
+    assert session.user == session.role == "ann" and session.limits(session.catalog) is session.rights
+    assert "timezone" in session.settings and session.settings["timezone"] == "Asia/Tokyo"
+    assert session.settings.get("unset") is None
+    session.statement_timeout_s = 90.0
+    assert session.settings.statement_timeout_s == 90.0
+
+
+def test_the_classes_of_plug_ins_have_the_members_that_were_renamed(db: phantomdb.Database) -> None:
+    session = db.session()
+    assert session.engine.figures is session.engine.statistics
+    assert session.rights.hides_figures_of == session.rights.hides_statistics_of
+    assert session.rights.require_figures == session.rights.require_statistics
+    assert session.run(lambda rows: (rows.transaction.core.settle(), rows.transaction.core.written_tree())) == (0, -1)
+
+
 def test_the_objects_that_programs_hold_have_their_released_members(held: dict[str, object]) -> None:
     assert [f"{title}.{loss}" for title in OBJECTS for loss in losses(held[title], RELEASED[title])] == []
 

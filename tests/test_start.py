@@ -26,7 +26,7 @@ OPENING = {
     "core._ext.storage.memtable": "arena memtable sort",
     "core._ext.storage.replicas": "quorum",
     "core._ext.storage.sstable": "block cache compression cursor frames reader table writer",
-    "core._ext.storage.transactions": "claims own_rows read_set runs spilled transaction validation write_set",
+    "core._ext.storage.transactions": "intents own_rows read_set runs spilled transaction validation write_set",
     "core._ext.storage.tree": "compaction handover retention view",
     "core._ext.storage.value_log": "values",
     "core.catalog": "keys upkeep",
@@ -61,7 +61,7 @@ STATEMENT = {
     "core.query.sessions": """
         call_stack definitions earlier_view identity routines services session settings state transaction_state""",
     "core.storage.locks": "advisory",
-    "core.support": "bounded budgets cancellation encodings interruptible nesting pattern",
+    "core.support": "bounded budgets cancellation encodings interruptible nesting old_members pattern",
     "core.tables": "collections layout_cache rows subscription temporary",
     "core.types": "index polymorphic registry",
     "core.values": "coercion dynamic_types numbers ordering parameters time_zones",

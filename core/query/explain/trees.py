@@ -22,6 +22,7 @@ from phantomdb.core.query.explain.expressions import function_name, printed, sub
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.statistics import StatisticsCache
 from phantomdb.core.query.rows import parts as row_plan
+from phantomdb.core.support.old_members import old_members
 
 if TYPE_CHECKING:
     from phantomdb.core.query.copies.manager import ColumnCopies
@@ -157,6 +158,7 @@ def _columns(item: OperatorProfile) -> list[str]:
 # -------------------------------------------------------------------- plans
 
 
+@old_members(figures="statistics")
 class Tree:
     """The nodes of an optimized plan."""
 

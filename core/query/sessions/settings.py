@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from phantomdb.core._ext.rows.session_fields import SettingsFields
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.core.support.old_members import old_members
 
 if TYPE_CHECKING:
     from phantomdb.core.roles import AnyRole
@@ -59,6 +60,17 @@ class SettingsSnapshot(Struct, frozen=True):
 SettingsMark = tuple[SettingsSnapshot, SettingsSnapshot | None] | None
 
 
+# In earlier releases a session's `settings` was the dict that is now `values`.
+@old_members(
+    __contains__="values.__contains__",
+    __getitem__="values.__getitem__",
+    __iter__="values.__iter__",
+    __setitem__="values.__setitem__",
+    get="values.get",
+    items="values.items",
+    keys="values.keys",
+    pop="values.pop",
+)
 class Settings(SettingsFields):
     """What SET and LISTEN change in a session. `lock_owner` holds the session's advisory locks and its lock timeout.
     `after_restore` is called when earlier settings are back, since the role and the scope follow from them."""

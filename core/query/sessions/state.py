@@ -27,6 +27,7 @@ from phantomdb.core.query.sessions.transaction_state import TransactionState
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
+from phantomdb.core.support.old_members import old_members
 from phantomdb.core.tables.temporary import TemporaryObjects
 
 if TYPE_CHECKING:
@@ -61,6 +62,37 @@ class OpenDatabase(Protocol):
     def store(self) -> LocalStore: ...
 
 
+@old_members(
+    depth="call_stack.depth",
+    is_enclosed="call_stack.is_enclosed",
+    read_inside="call_stack.read_relations",
+    trigger_depth="call_stack.trigger_depth",
+    as_definer="identity.as_definer",
+    limits="identity.limited_rights",
+    log_in_as="identity.log_in_as",
+    login="identity.login",
+    may_write="identity.may_write",
+    policy_values="identity.policy_values",
+    require_role="identity.require_role",
+    require_writing="identity.require_writing",
+    rights="identity.rights",
+    role="identity.role",
+    session_user="identity.session_user",
+    user="identity.user",
+    channels="settings.channels",
+    default_isolation="settings.default_isolation",
+    lock_timeout_s="settings.lock_timeout_s",
+    only_executor="settings.only_executor",
+    statement_timeout_s="settings.statement_timeout_s",
+    end_for_good="transaction_state.end_for_good",
+    has_ended="transaction_state.has_ended",
+    is_failed="transaction_state.is_failed",
+    is_read_only="transaction_state.is_read_only",
+    note_lock="transaction_state.note_lock",
+    refuse="transaction_state.refuse",
+    require_open="transaction_state.require_open",
+    all_rows="transaction_state.rows",
+)
 class SessionState(SessionFields):
     """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
 
