@@ -433,6 +433,8 @@ class Builder:
         """The value of a composite type that has these fields."""
         texts = []
         for field in map(self.resolve_type, fields):
+            if field.type.name == "inet":  # a cast would add the mask
+                field = self.call("abbrev", [field])
             text = field if field.type.is_padded else self.cast(field, TEXT)  # a cast would remove the blanks
             texts.append(self.call("left", [text, self.literal(1)]) if field.type == BOOL else text)
         value: plan.Expression = plan.Call(type_, "record", (plan.Call(array(TEXT), "array", tuple(texts)),))

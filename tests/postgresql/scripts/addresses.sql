@@ -42,3 +42,4 @@ select ~m, m & '00:00:00:ff:ff:ff', trunc(m), macaddr8_set7bit(m), m > '08:00:2b
 select '08:00:2b:01:02:03:04:05'::macaddr8::macaddr;
 select '08:00-2b:01:02:03:04:05'::macaddr8;
 select '08:00:2b:01:02:03:04'::macaddr8;
+select row(ip, net, array[ip])::text, h::text, row(null::inet)::text from host h order by id;
