@@ -79,6 +79,7 @@ class ShellState:
         self.scanner = StatementScanner()
         self.last = ""  # statement, for \explain
         self.include_depth = 0
+        self.skipped_count = 0  # statements of a script that are not supported, and were passed over with a warning
         self.is_script = not is_interactive and data is None
         self.collected: Collected | None = None  # while a COPY FROM STDIN gets its lines
         self._names: Names | None = None  # for cached_names()
@@ -143,6 +144,7 @@ class ShellState:
                 and (script_rights.may_be_skipped(text))
             ):
                 self.complain(f"WARNING:  {' '.join(match[1].upper().split())} is skipped: {error}")
+                self.skipped_count += 1
                 return
             names = self.names() if isinstance(error, UndefinedFunction) else None
             self.complain(described(error, text, names.functions if names else ()))

@@ -217,7 +217,9 @@ def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import, *, is_name
             status = read_all(shell, [text])
         finally:
             shell.sql.session.close()
-    if status == 0:
+    if status == 0 and shell.skipped_count:
+        print(f"{shown(job.file_name)}: its statements were run, except {shell.skipped_count} named in the warnings")
+    elif status == 0:
         print(f"{shown(job.file_name)}: all its statements were run")
     else:
         fail(f"{job.file_name} stopped there; the statements before it were run")

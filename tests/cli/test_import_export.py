@@ -390,6 +390,7 @@ def test_a_script_of_pg_dump_is_imported(command: Command, tmp_path: Path) -> No
     assert command("import", tmp_path / "dump.sql.gz") == 0, command.errors
     assert command.sql("SELECT has_table_privilege('public', 'stock.city', 'SELECT')") == [(True,)]
     assert "CREATE FUNCTION is skipped" in command.errors and "CREATE TRIGGER is skipped" in command.errors
+    assert command.errors.count("is skipped") == 3 and "were run, except 3 named in the warnings" in command.output
     assert command.sql("INSERT INTO stock.city (name) VALUES ('Como') RETURNING id") == [(3,)]
     assert command.sql("SELECT name FROM stock.city ORDER BY id") == [("Rome",), (None,), ("Como",)]
     assert command("import", write(tmp_path / "bad.sql", "SELECT 1;\nSELECT nothing;\n")) == 1
