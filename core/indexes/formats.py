@@ -32,6 +32,7 @@ from phantomdb.core.indexes.registry import check_operator_class, is_built_in, m
 from phantomdb.core.plans import plan
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.types.keys import key_format
+from phantomdb.core.types.registry import is_registered
 from phantomdb.core.values import Kind, Type
 
 _NO_ROWS = StoredExpression("false", plan.FALSE)
@@ -174,6 +175,8 @@ def is_outdated(index: Index, table: Table) -> bool:
 def outdated(table: Table) -> Iterator[int]:
     """The ids of a table's outdated keys that this process can build again: its own for the primary key, then those of
     indexes."""
+    if not all(is_registered(column.type) for column in table.columns):  # today's formats are unknown
+        return
     if table.key_formats != _key_formats(table):
         yield table.id
     for index in table.indexes:

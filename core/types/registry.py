@@ -1,5 +1,9 @@
 """The registry of data types. A type's module is loaded when the type is first asked for, so a process pays only for
-the types that it uses."""
+the types that it uses.
+
+Another package calls register() before it opens a database, or in a module that it names as an entry point of the group
+`phantomdb.types`.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,8 @@ from phantomdb.core.values import Type
 
 Definition = type[DataType]
 D = TypeVar("D", bound=Definition)
+
+GROUP = "phantomdb.types"
 
 _MODULE_OF = {name: module for module, names in MODULES.items() for name in names.split()}
 _BY_NAME: dict[str, Definition] = {}
@@ -56,10 +62,26 @@ def _load(module: str) -> ModuleType:
     return import_module(f"{__package__}.{module}")
 
 
+@cache
+def load_installed() -> None:
+    """Imports the modules that other packages name as entry points. One that fails is logged, and its types are
+    missing."""
+    import logging
+    from importlib import metadata  # it takes long to load
+
+    for entry in metadata.entry_points(group=GROUP):
+        try:
+            entry.load()
+        except Exception:
+            logging.getLogger(GROUP).exception('the plug-in "%s" cannot be loaded; repair or uninstall it', entry.name)
+
+
 def named(name: str) -> Definition | None:
     """Returns the data type that has this name, or None."""
     if name in _MODULE_OF:
         _load(_MODULE_OF[name])  # also if the name is known: another thread may be half through the module
+    elif name not in _BY_NAME:
+        load_installed()
     return _BY_NAME.get(name)
 
 
@@ -109,6 +131,11 @@ def data_type_of(type_: Type) -> DataType:
     module, class_name = UNLISTED[type_.name]
     definition: Definition = getattr(_load(module), class_name)
     return definition(type_)
+
+
+def is_registered(type_: Type) -> bool:
+    """False for a type of another package that this process lacks, and for arrays of such a type."""
+    return not isinstance(type_.innermost.data_type, _Unregistered)
 
 
 class _Unregistered(DataType):

@@ -23,6 +23,7 @@ from phantomdb.core.frontends.interfaces import (
 from phantomdb.core.frontends.services import Inliner, Interpreter, Validator, service
 from phantomdb.core.functions.registry import scalar as scalar_function
 from phantomdb.core.indexes.conditions import Condition
+from phantomdb.core.indexes.inverted import Query as TermQuery
 from phantomdb.core.indexes.inverted import TermClass
 from phantomdb.core.indexes.keys import OrderedKeys
 from phantomdb.core.indexes.method import IndexMethod, Part, Ranking, Search
@@ -112,6 +113,7 @@ __all__ = [  # noqa: RUF022
     "IndexMethod",
     "OperatorClass",
     "TermClass",
+    "TermQuery",
     "Part",
     "Search",
     "Condition",

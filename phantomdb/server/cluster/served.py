@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError
+from phantomdb.core.types.registry import load_installed
 from phantomdb.protocol.errors import NodeRemoved
 
 if TYPE_CHECKING:
@@ -46,6 +47,7 @@ class ServedDatabase:
     database: Database
 
     def __init__(self, directory: Path, options: Options, secrets: Path) -> None:
+        load_installed()  # now, since such a module may also have functions
         self.directory, self.options, self.secrets = str(directory), options, secrets
         self._changed = threading.Condition()
         self._is_served = self._is_moving = False  # the condition guards these and `_stop`

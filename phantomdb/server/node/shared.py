@@ -50,8 +50,10 @@ def _serve(folder: str, creates: bool, starter: _Starter, installation: _Install
     """Returns whether this process may serve again."""
     from phantomdb.core.database import Database
     from phantomdb.core.options import Options
+    from phantomdb.core.types.registry import load_installed
     from phantomdb.server.node.loop import NodeServer
 
+    load_installed()  # now, since such a module may also have functions
     path = os.path.join(folder, SOCKET_NAME)
     with contextlib.ExitStack() as stack:
         try:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -129,6 +130,55 @@ def test_a_process_without_the_type_is_told_so(db: phantomdb.Database, tmp_path:
     program = f"import phantomdb; phantomdb.open({str(tmp_path)!r}).sql('SELECT id FROM release ORDER BY v')"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert 'type "version" is not registered' in done.stderr
+
+
+def test_a_process_without_the_type_leaves_its_indexes_alone(db: phantomdb.Database, tmp_path: Path) -> None:
+    db.sql("CREATE INDEX ON release (v)")
+    db.close()
+    program = f"import phantomdb; print(phantomdb.open({str(tmp_path)!r}).sql('SELECT count(*) FROM release').scalar())"
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert (done.stdout, done.stderr) == ("4\n", "")
+
+
+SEAT = """
+from phantomdb.plugin import INT, DataType, register_type, scalar_function
+
+@register_type
+class Seat(DataType):
+    name, oid, array_oid = "seat", 15100, 15101
+
+    def parse(self, text):
+        return text.upper()
+
+    def key(self, value):
+        return value.zfill(3).encode()
+
+scalar_function("row_of", (Seat.declare(),), INT, lambda value: int(value[:-1]))
+"""
+
+
+@pytest.mark.parametrize(
+    ("way", "query"),
+    [("open", "SELECT row_of(s) FROM t WHERE s > '9a'"), ("connect", "SELECT row_of('10a')")],
+    ids=["open", "server"],
+)
+def test_an_installed_package_brings_its_type_beside_a_broken_one(tmp_path: Path, way: str, query: str) -> None:
+    (about := tmp_path / "seats-1.dist-info").mkdir()
+    (about / "METADATA").write_text("Name: seats\nVersion: 1\n")
+    (about / "entry_points.txt").write_text("[phantomdb.types]\nbroken = no_such_module\nseat = seats\n")
+    (tmp_path / "seats.py").write_text(SEAT)
+    path = os.pathsep.join(filter(None, [str(tmp_path), os.environ.get("PYTHONPATH")]))
+
+    def run(way: str, text: str) -> subprocess.CompletedProcess[str]:
+        program = f"import phantomdb\nwith phantomdb.{way}('db') as db: print(db.sql({text!r}).scalar())"
+        environment = {**os.environ, "PYTHONPATH": path}
+        return subprocess.run(
+            [sys.executable, "-c", program], cwd=tmp_path, env=environment, capture_output=True, text=True, check=True
+        )
+
+    made = run("open", "CREATE TABLE t (s seat PRIMARY KEY); INSERT INTO t VALUES ('9a'), ('10a'); SELECT 1")
+    assert 'the plug-in "broken" cannot be loaded' in made.stderr
+    assert run(way, query).stdout == "10\n"
 
 
 def test_a_type_without_equality_is_not_compared(db: phantomdb.Database) -> None:
