@@ -81,20 +81,20 @@ _CASTS: dict[tuple[Kind, Kind], Context] = {
 _EMPTY = array(NULL)  # the type of a parameter that is an empty list, or a list of NULLs
 _EXACT = (Kind.INT, Kind.DECIMAL)
 _TOWER = (Kind.INT, Kind.DECIMAL, Kind.FLOAT)
-_CATEGORIES = {
+_CATEGORIES = {  # plug-ins see these names through category(), so they stay
     Kind.INT: "number",
     Kind.FLOAT: "number",
     Kind.DECIMAL: "number",
-    Kind.DATE: "datetime",
-    Kind.TIME: "datetime",
-    Kind.TIMESTAMP: "datetime",
-    Kind.TIMESTAMPTZ: "datetime",
+    Kind.DATE: "moment",
+    Kind.TIME: "moment",
+    Kind.TIMESTAMP: "moment",
+    Kind.TIMESTAMPTZ: "moment",
 }
 # PostgreSQL's preferred types, besides double precision.
 _PREFERRED = (Kind.BOOL, Kind.TEXT, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.ANY)
 
 
-_CATEGORY_NAMES = {"S": "text", "E": "text", "N": "number", "D": "datetime", "I": "network", "V": "bits"}
+_CATEGORY_NAMES = {"S": "text", "E": "text", "N": "number", "D": "moment", "I": "network", "V": "bits"}
 
 
 def category(type_: Type) -> str:
