@@ -7,21 +7,23 @@ from pathlib import Path
 
 DOCS = Path(__file__).parent
 # The label and the peer; then the heading, first cell and column of the figure in benchmarks.md.
+PROGRAMS, TPC_H, CLICKBENCH = "Other people's programs", "SQL: TPC-H", "SQL: ClickBench"
 BARS = [
-    ("put of a key, no sync", "LMDB", "PhantomDB beside its peers", "fill_random", "ratio"),
-    ("get of a key", "LMDB", "PhantomDB beside its peers", "get_hit", "ratio"),
-    ("SELECT by key", "SQLite", "Everyday statements", "SELECT by key", "ratio"),
-    ("INSERT of a row, no sync", "SQLite", "Everyday statements", "INSERT of a row", "ratio"),
-    ("INSERT of a row, synced", "SQLite", "Synced", "insert", "ratio to SQLite"),
-    ("TPC-C's mix, no sync", "SQLite", "Applications", "TPC-C: the mix", "ratio"),
-    ("UPDATE of all rows", "SQLite", "Everyday statements", "UPDATE of all rows, rows", "ratio"),
-    ("TPC-H, scale 1, repeated", "DuckDB", "SQL: TPC-H", "scale 1, sum of 22 queries", "ratio"),
+    ("Celery's day, the best of 12", "PostgreSQL", PROGRAMS, "Celery", "ratio"),
+    ("Django's day", "PostgreSQL", PROGRAMS, "Django", "ratio"),
+    ("Tortoise's day, the worst of 12", "PostgreSQL", PROGRAMS, "Tortoise ORM", "ratio"),
     ("pgbench, reads, 8 clients", "PostgreSQL", "PostgreSQL's protocol", "`-S` | prepared | 8", "ratio"),
     ("pgbench, TPC-B, 8 clients", "PostgreSQL", "PostgreSQL's protocol", "TPC-B | prepared | 8", "ratio"),
+    ("a list by GraphQL over HTTP", "PostGraphile", "GraphQL", "median of the runs' ratios", "answers a second"),
+    ("TPC-C's mix, no sync", "SQLite", "Applications", "TPC-C: the mix", "ratio"),
+    ("a process that writes one row", "SQLite", "Everyday statements", "start, open, INSERT, end", "ratio"),
+    ("TPC-H, scale 1, repeated", "DuckDB", TPC_H, "scale 1, sum of 22 queries", "ratio"),
+    ("ClickBench, 500,000 rows", "DuckDB", CLICKBENCH, "sum of 43 queries", "ratio"),
+    ("YCSB A, no sync", "LevelDB", "PhantomDB beside its peers", "YCSB A", "ratio"),
     ("put into 3 nodes, 64 clients", "etcd", "Clusters", "put of 256 B | 64", "ratio"),
 ]
-OF_TIMES = "SQL: TPC-H"  # its ratios compare times, the others rates
-WIDTH, LEFT, TOP, ROW, BARS_WIDTH = 720, 310, 44, 26, 360
+OF_TIMES = {PROGRAMS, TPC_H, CLICKBENCH}  # their ratios compare times, the others rates
+WIDTH, LEFT, TOP, ROW, BARS_WIDTH = 740, 330, 44, 26, 360
 
 
 def figure(page: str, heading: str, row: str, column: str) -> float:
@@ -37,7 +39,7 @@ def figure(page: str, heading: str, row: str, column: str) -> float:
 
 def chart() -> str:
     page = (DOCS / "reference" / "benchmarks.md").read_text("utf-8")
-    speeds = [figure(page, *place) ** (-1 if place[0] == OF_TIMES else 1) for _, _, *place in BARS]
+    speeds = [figure(page, *place) ** (-1 if place[0] in OF_TIMES else 1) for _, _, *place in BARS]
     unit, bottom = BARS_WIDTH / max(speeds), TOP + ROW * len(BARS)
     parts = [
         (
@@ -60,7 +62,7 @@ def chart() -> str:
             f'<rect x="{LEFT}" y="{y}" width="{speed * unit:.0f}" height="18" fill="{colour}"/>',
             (
                 f'<text x="{LEFT + speed * unit + 6:.0f}" y="{y + 14}" stroke="#fff" stroke-width="4" '
-                f'paint-order="stroke">{speed:#.2g}</text>'
+                f'paint-order="stroke">{speed:.{1 if speed >= 1 else 2}f}</text>'
             ),
         ]
     return "\n".join([*parts, "</svg>\n"])
