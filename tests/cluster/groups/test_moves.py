@@ -206,7 +206,7 @@ def test_a_new_replica_gets_a_checkpoint_if_the_log_has_lost_a_large_value(tmp_p
 
 
 def test_a_node_that_is_dead_for_long_is_replaced(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("phantomdb.cluster.groups.orders.REPLACE_AFTER_S_MIN", 0)
+    monkeypatch.setattr("phantomdb.cluster.groups.admin_commands.REPLACE_AFTER_S_MIN", 0)
     three.sharded_accounts()
     three.stop(3)
     eventually(lambda: "after 300 s its replicas are replaced" in command(three, "status"))

@@ -77,7 +77,7 @@ def test_a_commit_at_a_leader_that_is_cut_off_takes_effect_once(
     """The others get the entry, and the leader hears nothing more of them."""
     transport = nodes[0].host.member.node.transport
     receive = transport.receive
-    monkeypatch.setattr(transport, "there", set)
+    monkeypatch.setattr(transport, "connected", set)
     for _ in range(3):
         db.sql("INSERT INTO item VALUES (?)", [1])
     monkeypatch.setattr(transport, "receive", lambda: [message for message in receive() if False])

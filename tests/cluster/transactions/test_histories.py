@@ -21,8 +21,8 @@ def appends(number: int, key: int, *values: int, **facts: object) -> Transaction
     return one(number, reads=[(key, [*values])], appends=[(key, values[-1])], **facts)
 
 
-def verdict(history: list[Transaction], lists: dict[int, list[int]], intents: tuple[tuple[int, int], ...] = ()) -> str:
-    found = problems(history, Contents(lists, [*intents]))
+def verdict(history: list[Transaction], lists: dict[int, list[int]], claims: tuple[tuple[int, int], ...] = ()) -> str:
+    found = problems(history, Contents(lists, [*claims]))
     return found[0].partition(":")[0] if found else "right"
 
 
@@ -50,7 +50,7 @@ def test_an_unknown_outcome_is_all_or_nothing() -> None:
 
 
 def test_a_name_claimed_twice_or_lost_is_reported() -> None:
-    history = [one(1, intents=[5]), one(2, intents=[5])]
+    history = [one(1, claims=[5]), one(2, claims=[5])]
     assert verdict(history, {}, ((5, 1), (5, 2))) == "twice"
     assert verdict(history, {}, ((5, 2),)) == "acknowledged and lost"
 
