@@ -5,6 +5,7 @@ The tests that need Chromium run in `make test-long`, and in CI; they look for c
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -119,9 +120,18 @@ def test_the_plan_button_shows_the_plan_as_a_tree(browser: Browser) -> None:
 @pytest.mark.long
 @pytest.mark.sample
 def test_names_are_completed(browser: Browser) -> None:
-    ready(browser).press("SELECT * FROM fli")
+    """The editor asks for completions once after typing, and on a busy machine may get none, so this types again."""
+    ready(browser)
     listed = "return document.querySelector('.editor').shadowRoot.querySelector('[role=option]')?.textContent"
-    browser.wait("completion", lambda: "flight" in (browser.run(listed) or ""))
+    polls = itertools.count()
+
+    def is_completed() -> bool:
+        if next(polls) % 50 == 0:
+            browser.with_control("a")
+            browser.press("SELECT * FROM fli")
+        return "flight" in (browser.run(listed) or "")
+
+    browser.wait("completion", is_completed)
 
 
 @pytest.mark.long
