@@ -47,7 +47,7 @@ class ServedDatabase:
     database: Database
 
     def __init__(self, directory: Path, options: Options, secrets: Path) -> None:
-        load_installed()  # now, since such a module may also have functions
+        load_installed()  # now, so that pg_type lists them for the first client
         self.directory, self.options, self.secrets = str(directory), options, secrets
         self._changed = threading.Condition()
         self._is_served = self._is_moving = False  # the condition guards these and `_stop`

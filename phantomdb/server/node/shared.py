@@ -53,7 +53,7 @@ def _serve(folder: str, creates: bool, starter: _Starter, installation: _Install
     from phantomdb.core.types.registry import load_installed
     from phantomdb.server.node.loop import NodeServer
 
-    load_installed()  # now, since such a module may also have functions
+    load_installed()  # now, so that pg_type lists them for the first client
     path = os.path.join(folder, SOCKET_NAME)
     with contextlib.ExitStack() as stack:
         try:

@@ -157,12 +157,7 @@ scalar_function("row_of", (Seat.declare(),), INT, lambda value: int(value[:-1]))
 """
 
 
-@pytest.mark.parametrize(
-    ("way", "query"),
-    [("open", "SELECT row_of(s) FROM t WHERE s > '9a'"), ("connect", "SELECT row_of('10a')")],
-    ids=["open", "server"],
-)
-def test_an_installed_package_brings_its_type_beside_a_broken_one(tmp_path: Path, way: str, query: str) -> None:
+def test_an_installed_package_brings_its_type_beside_a_broken_one(tmp_path: Path) -> None:
     (about := tmp_path / "seats-1.dist-info").mkdir()
     (about / "METADATA").write_text("Name: seats\nVersion: 1\n")
     (about / "entry_points.txt").write_text("[phantomdb.types]\nbroken = no_such_module\nseat = seats\n")
@@ -170,7 +165,7 @@ def test_an_installed_package_brings_its_type_beside_a_broken_one(tmp_path: Path
     path = os.pathsep.join(filter(None, [str(tmp_path), os.environ.get("PYTHONPATH")]))
 
     def run(way: str, text: str) -> subprocess.CompletedProcess[str]:
-        program = f"import phantomdb\nwith phantomdb.{way}('db') as db: print(db.sql({text!r}).scalar())"
+        program = f"import phantomdb\nwith phantomdb.{way}({way!r}) as db: print(db.sql({text!r}).scalar())"
         environment = {**os.environ, "PYTHONPATH": path}
         return subprocess.run(
             [sys.executable, "-c", program], cwd=tmp_path, env=environment, capture_output=True, text=True, check=True
@@ -178,7 +173,8 @@ def test_an_installed_package_brings_its_type_beside_a_broken_one(tmp_path: Path
 
     made = run("open", "CREATE TABLE t (s seat PRIMARY KEY); INSERT INTO t VALUES ('9a'), ('10a'); SELECT 1")
     assert 'the plug-in "broken" cannot be loaded' in made.stderr
-    assert run(way, query).stdout == "10\n"
+    assert run("open", "SELECT row_of(s) FROM t WHERE s > '9a'").stdout == "10\n"
+    assert run("connect", "SELECT oid FROM pg_type WHERE typname = 'seat'").stdout == "15100\n"  # as drivers ask
 
 
 def test_a_type_without_equality_is_not_compared(db: phantomdb.Database) -> None:
