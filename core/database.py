@@ -94,13 +94,16 @@ class Database(Resource):
     kv: KeyValue
 
     def __init__(self, path: str | os.PathLike[str], options: Options | None = None) -> None:
-        self._use = use(path, options)
+        self._use = self._begin_use(path, options)
         self._instance = self._use.instance
         self.store, self.kv = self._instance.store, KeyValue(self._use)
         self._mutex = threading.Lock()
         self._threads = inherited_local()  # each thread's session
         self._at_close: list[Callable[[], object]] = []
         self._sessions: weakref.WeakSet[Session] = weakref.WeakSet()  # all of them; guarded by the mutex
+
+    def _begin_use(self, path: str | os.PathLike[str], options: Options | None) -> Use:
+        return use(path, options)
 
     @property
     def path(self) -> str:
@@ -326,7 +329,8 @@ class Database(Resource):
         """Current statistics: levels, amplification, memory, counters."""
         result = self.store.stats()
         upkeep = self._instance.parts().get("upkeep")
-        result.update(NO_UPKEEP if upkeep is None else upkeep.statistics())
+        if not self.store.is_attached:  # else the result has those of the owner
+            result.update(NO_UPKEEP if upkeep is None else upkeep.statistics())
         if "copies" in self._instance.parts() or self.store.has_column_copies:
             result.update(self.queries.copies.metrics())
         else:

@@ -40,13 +40,14 @@ KV_PREFIX = 0x6B  # b"k": the raw keyspace; other prefixes belong to catalog and
 _NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
 _ADDRESS = re.compile(r".*://.*|[\w.-]+:\d+")
 MEMORY = ":memory:"  # begins the path of a database without files, as in SQLite and DuckDB
+OpenStore = Callable[["str | os.PathLike[str]", Options], LocalStore]
 
 
 class Instance:
     """An open store and the state that its sessions share. The sessions of threads refer to it, not to a Use: they are
     in reference cycles, and would keep the database open until the garbage collector runs."""
 
-    def __init__(self, path: str | os.PathLike[str], options: Options) -> None:
+    def __init__(self, path: str | os.PathLike[str], options: Options, open_store: OpenStore = LocalStore) -> None:
         self._requested_options, self.shortcuts = options, Shortcuts()
         self._disk: MemoryDisk | None = None
         if str(path).startswith(MEMORY):
@@ -57,7 +58,7 @@ class Instance:
             )  # a copy brings its own
             if isinstance(disk, memory_disk.MemoryDisk):
                 self._disk, path, options = disk, f"/{path}", replace(options, file_system=disk)
-        self.store = _store(path, options)
+        self.store = _store(path, options, open_store)
         self.store.is_in_memory = self._disk is not None
         self._folder = None if options.file_system is not None else _folder(path)
         self.use_count = 0  # guarded by the lock of its _Slot
@@ -95,7 +96,7 @@ class Instance:
                 from phantomdb.core.query.engine import QueryEngine
 
                 self._queries = QueryEngine(self.store, self.shortcuts, self.session)
-                if self.store.replica is None and not self.store.options.read_only:
+                if self.store.replica is None and not (self.store.options.read_only or self.store.is_attached):
                     self.rebuild_outdated()
             return self._queries
 
@@ -158,7 +159,7 @@ class Instance:
                 tables.sequences.give_back()
 
 
-def _store(path: str | os.PathLike[str], options: Options) -> LocalStore:
+def _store(path: str | os.PathLike[str], options: Options, open_store: OpenStore) -> LocalStore:
     text = os.fsdecode(path)
     if text.startswith("~") and options.file_system is None and not os.path.exists(text):
         raise InvalidArgument(f'"{text}": only a shell expands ~; use os.path.expanduser()')
@@ -171,7 +172,7 @@ def _store(path: str | os.PathLike[str], options: Options) -> LocalStore:
     hold_standard_files()
     if not options.read_only:
         try:
-            return LocalStore(path, options)
+            return open_store(path, options)
         except StorageError as error:
             if (
                 error.errno not in _NOT_WRITABLE
@@ -230,7 +231,7 @@ class Use:
             self.instance.use_count -= 1
 
 
-def use(path: str | os.PathLike[str], options: Options | None) -> Use:
+def use(path: str | os.PathLike[str], options: Options | None, open_store: OpenStore = LocalStore) -> Use:
     """A Use of the database at `path`, which is opened unless this process has it open. `options` None accepts any.
     Raises InvalidArgument if it is open with other options."""
     key = _key(path, options)
@@ -240,12 +241,17 @@ def use(path: str | os.PathLike[str], options: Options | None) -> Use:
         if instance is not None and instance.is_usable and not instance.is_at(path):
             instance.abandon()  # it would write into what is there now
         if instance is None or not instance.is_usable:
-            instance = slot.instance = Instance(path, options or Options())
+            instance = slot.instance = Instance(path, options or Options(), open_store)
         elif options is not None and not instance.has_options(options):
             raise InvalidArgument(
                 f"{os.fspath(path)} is open in this process with other options; close it first, or pass no options"
             )
         return Use(instance, slot)
+
+
+def use_alone(store: LocalStore) -> Use:
+    """The only Use of a store that the caller has opened."""
+    return Use(Instance(store.home, store.options, lambda _path, _options: store), _Slot())
 
 
 def _key(path: str | os.PathLike[str], options: Options | None) -> str | None:

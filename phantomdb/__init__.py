@@ -17,7 +17,7 @@ TYPE_CHECKING = False  # replaces typing's, whose import takes longer than all t
 if TYPE_CHECKING:
     import os
     from importlib.machinery import ModuleSpec
-    from typing import Unpack
+    from typing import Literal, Unpack, overload
 
     from phantomdb import aio, dbapi, errors
     from phantomdb.client.database import RemoteDatabase
@@ -89,13 +89,28 @@ def open(path: str | os.PathLike[str], **options: Unpack[OptionArguments]) -> Da
     return Database(path, Options.named(options) if options else None)
 
 
-def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
+if TYPE_CHECKING:
+
+    @overload
+    def connect(target: str | os.PathLike[str], *, key: str = "", attach: Literal[False] = False) -> RemoteDatabase: ...
+    @overload
+    def connect(target: str | os.PathLike[str], *, attach: Literal[True]) -> Database: ...
+
+
+def connect(target: str | os.PathLike[str], *, key: str = "", attach: bool = False) -> RemoteDatabase | Database:
     """A database that any number of programs use at a time, with the API of open().
 
     `target` is a folder (the first program starts a small server for it, which lets go of it when the last has left)
     or the address of a server: `phantomdb://[KEY@]host[:port][/name]`. Raises DatabaseLocked when a program has opened
     the folder exclusively, ConnectionLost when no server answers.
+
+    With `attach`, for a folder, statements run in this process on the server's memory and files, and only commits
+    travel. The result is then a Database as of open(), which raises DatabaseClosed once the server has ended.
     """
+    if attach:
+        from phantomdb.client.attaching import attached
+
+        return attached(target, key)
     from phantomdb.client.database import connect as connected
 
     return connected(target, key=key)

@@ -49,6 +49,7 @@ Opener = Callable[..., phantomdb.Database]
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--spread", action="store_true", help="spread every table over groups in this process")
+    parser.addoption("--attached", action="store_true", help="open every database as a worker of an owner")
     parser.addoption("--jitter", action="store_true", help="delay the start of each thread at random")
 
 
@@ -57,6 +58,10 @@ def pytest_configure(config: pytest.Config) -> None:
         from tests.support.shard_everything import shard_everything
 
         shard_everything(pytest.MonkeyPatch())
+    if config.getoption("--attached"):
+        from tests.support.attached import attach_everything
+
+        attach_everything(pytest.MonkeyPatch())
     if config.getoption("--jitter"):
         from tests.support.jitter import delay_thread_starts
 

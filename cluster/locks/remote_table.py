@@ -139,7 +139,7 @@ class RemoteTable:
                 ended.add(lock)
             elif lock[0][0] == "transaction" and isinstance(number := lock[0][1], int):
                 self._unsent.pop(number, None)
-        ended.update(lock for lock in record.lent.copy() if not _holds(owner, lock))
+        ended.update(lock for lock in record.lent.copy() if not holds(owner, lock))
         if ended:
             record.sent -= ended
             record.lent -= ended
@@ -192,10 +192,10 @@ class RemoteTable:
         for owner, record in self._records.copy().items():
             for mode in WEAK_MODES:
                 lock: Lock = ("relation", relation), mode
-                if _holds(owner, lock) and lock not in record.sent:
+                if holds(owner, lock) and lock not in record.sent:
                     who = self._who(owner, record)
                     record.lent.add(lock)
-                    if owner in self._records and _holds(owner, lock):
+                    if owner in self._records and holds(owner, lock):
                         found.append((who, mode))
         return found
 
@@ -215,7 +215,7 @@ def _noted(owner: Owner) -> Iterator[Lock]:
     yield from ((("relation", relation), Mode.ROW_EXCLUSIVE) for relation in owner.writes.copy())
 
 
-def _holds(owner: Owner, lock: Lock) -> bool:
+def holds(owner: Owner, lock: Lock) -> bool:
     """Return whether the owner holds a weak lock."""
     (_, relation), mode = lock
     return (

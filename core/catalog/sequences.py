@@ -66,7 +66,7 @@ class _Merged(Exception):
 class _Counter:
     """The values that are reserved but not yet given out: `left` of them, beginning with `next`. Guarded by `lock`."""
 
-    __slots__ = ("block", "last", "left", "lock", "next", "reserved_s", "restart", "sequence")
+    __slots__ = ("block", "last", "left", "loan", "lock", "next", "reserved_s", "restart", "sequence")
 
     def __init__(self, sequence: Sequence) -> None:
         self.lock = threading.Lock()
@@ -75,6 +75,18 @@ class _Counter:
         self.last: int | None = None  # the last value given out
         self.restart: bytes | None = None  # the restart row when they were reserved
         self.block, self.reserved_s = BLOCK, 0.0  # size and time of the last reservation
+        self.loan: Callable[[], int] | None = None  # ends the loan of the values before `next`; see lend()
+
+    def recall(self) -> None:
+        """Takes back what is left of the loan."""
+        loan, self.loan = self.loan, None
+        if loan is not None:
+            self.advance(-loan())
+
+    def advance(self, count: int) -> None:
+        self.next += count * self.sequence.increment
+        self.left -= count
+        self.last = self.next - self.sequence.increment
 
 
 class _Counters(dict[int, _Counter]):
@@ -107,6 +119,21 @@ class SequenceStore:
         share = (sequence.maximum - sequence.minimum) // abs(sequence.increment) // BLOCKS_MIN
         return self._take(sequence, 1, min(counter.block, share), counter)
 
+    def lend(self, sequence: Sequence, offer: Callable[[int, int], Callable[[], int]], count_max: int) -> int:
+        """next(), after which other processes may give out the rest of the block, until this one needs the counter.
+        offer(last value, count) returns the function that ends the offer, and says how many values are left."""
+
+        def lend(counted: Sequence) -> int:
+            value, counter = self._next(counted), self._counter(counted)
+            with counter.lock:
+                counter.recall()
+                if counter.sequence == counted and (count := min(counter.left, count_max)):
+                    counter.advance(count)
+                    counter.loan = offer(counter.next - counted.increment, count)
+            return value
+
+        return self._on_counter(sequence, lend)
+
     def note(self, sequence: Sequence, value: int) -> None:
         """Records the value that a row got in the statement running on this thread, for currval() in its session."""
         values = self._taken.__dict__.setdefault("values", {})
@@ -125,6 +152,7 @@ class SequenceStore:
     def _take_back(self, sequence: Sequence, value: int) -> None:
         counter = self._counter(sequence)
         with counter.lock:
+            counter.recall()
             if counter.sequence == sequence and counter.last == value == counter.next - sequence.increment:
                 counter.next, counter.left = value, counter.left + 1
                 counter.last = value - sequence.increment
@@ -148,13 +176,14 @@ class SequenceStore:
     def _current(self, sequence: Sequence) -> tuple[int, bool]:
         counter = _Counter(sequence) if self._store.term.is_over else self._current_counter(sequence)
         with counter.lock:
+            counter.recall()
             transaction = KeyTransaction(self._store, CATALOG_PREFIX)
             try:
                 stored = _read(transaction, sequence) or (sequence.start, False)
             finally:
                 transaction.rollback()
             own_end = counter.next + (counter.left - 1) * counter.sequence.increment
-            if counter.last is None or (self._store.replica is not None and stored[0] != own_end):
+            if counter.last is None or (self._store.is_shared and stored[0] != own_end):
                 return stored
             is_called = sequence.minimum <= counter.last <= sequence.maximum  # else all were returned
             return (counter.last, True) if is_called else (counter.next, False)
@@ -176,6 +205,7 @@ class SequenceStore:
 
             counter = self._counter(counted)
             with counter.lock:
+                counter.recall()
                 self._run(write)
                 counter.sequence, counter.left, counter.last = counted, 0, None
 
@@ -205,6 +235,8 @@ class SequenceStore:
             _delete(transaction, [restart.id])
 
         with contextlib.suppress(_Merged), own.lock, other.lock:
+            own.recall()
+            other.recall()
             self._run(move)
             own.left, own.last, other.left = 0, None, 0
         self._store.term.part(self._counters).pop(restart.id, None)
@@ -255,8 +287,9 @@ class SequenceStore:
         with contextlib.ExitStack() as locks:
             for counter in list(self._store.term.part(self._counters).values()):
                 # The garbage collector may call this in the very thread that holds the lock.
-                if counter.left and counter.lock.acquire(timeout=GIVE_BACK_WAIT_S):
+                if (counter.left or counter.loan) and counter.lock.acquire(timeout=GIVE_BACK_WAIT_S):
                     locks.callback(counter.lock.release)
+                    counter.recall()
                     if counter.left:
                         unused.append(counter)
             if unused:
@@ -284,6 +317,8 @@ class SequenceStore:
         """The first of `count` consecutive values; more than one only if the increment is 1."""
         counter = counter or self._store.term.part(self._counters).get(sequence.id) or self._counter(sequence)
         with counter.lock:
+            if counter.loan is not None:
+                counter.recall()
             if counter.sequence is not sequence and counter.sequence != sequence:
                 if counter.left:  # altered: the reserved values may be invalid now
                     self._run(partial(_return, counter))

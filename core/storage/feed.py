@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Iterator
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol, runtime_checkable
 
 from phantomdb.core._ext.storage.feed import FeedCursor
 
@@ -55,6 +55,13 @@ class Feed(Protocol):
     def close(self) -> None: ...
 
 
+@runtime_checkable
+class RemoteLog(Protocol):
+    """A store whose log only another process can read."""
+
+    def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int) -> Feed: ...
+
+
 def watch(store: LocalStore, prefix: int, from_ts: int | None, timeout_s: float | None) -> Iterator[Batch]:
     """Batches after `from_ts` (None: after now) in commit order; see Database.watch. The feed is complete from this
     call on, not only from the first next()."""
@@ -73,6 +80,8 @@ def open_feed(
     changes of tables that are not `wanted`."""
     store.check_usable()
     most_batch_bytes = most_batch_bytes or MOST_BATCH_BYTES
+    if isinstance(store, RemoteLog):
+        return store.remote_feed(prefix, from_ts, most_batch_bytes)
     open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes)
     if prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
         return open_own()

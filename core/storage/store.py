@@ -48,6 +48,9 @@ class LocalStore(StoreFiles):
 
     is_in_memory = False  # opened as :memory:, so the paths that a program names lie on another file system
 
+    is_attached = False  # this process is a worker of the one that has the files (phantomdb/attached/)
+    has_workers = False  # so has it, or has had since the opening
+
     allowed_format: Callable[[], int] = staticmethod(lambda: FORMAT_VERSION)
 
     def _open(self, options: Options) -> None:
@@ -92,6 +95,11 @@ class LocalStore(StoreFiles):
 
     def _before_background(self) -> None:
         """For subclasses: the engine is there, and no version has been given up yet."""
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether other processes run statements on this database too."""
+        return self.has_workers or self.replica is not None
 
     @property
     def is_sharded(self) -> bool:
@@ -163,6 +171,10 @@ class LocalStore(StoreFiles):
         """The timestamp of a snapshot that begins now. Commits in groups are newer than what is visible here."""
         routing = self.engine.routing
         return routing.present() if routing is not None and self.engine.has_rules else self.engine.visible_timestamp
+
+    def feed_start(self) -> tuple[int, int]:
+        """The timestamps from which the log, and the tables, have every commit."""
+        return self.log_complete_from_ts, self.control.gc_floor_ts()
 
     def check_timestamp(self, timestamp: int) -> None:
         """Raises ClockWasAhead if commits were stamped later than they happened, so that the state at this time is

@@ -72,7 +72,7 @@ def as_file_system(value: object) -> FileSystem:
     return BridgedFileSystem(value)
 
 
-def _open_tables(options: Options) -> int:
+def open_tables_max(options: Options) -> int:
     """At most half of the files that the process may open; logs, values and the program need the others."""
     import resource
 
@@ -91,6 +91,7 @@ class StoreFiles:
     may hold for long."""
 
     is_being_built = False  # by building.py, which alone may open an unfinished folder
+    engine_class = StoreEngine
 
     def __init__(self, directory: str | os.PathLike[str], options: Options) -> None:
         self.directory = os.path.abspath(os.fspath(directory))
@@ -126,8 +127,10 @@ class StoreFiles:
         self._lock_file = self.file_system.lock(os.path.join(self.directory, LOCK))
         try:
             if getattr(self._lock_file, "was_abandoned", False):
+                from phantomdb.core.storage.attachments import end_attachments
                 from phantomdb.core.support.temporary import remove_left
 
+                end_attachments(self.directory)
                 remove_left(options.temporary_folder)
             self._open(options)
         except BaseException:
@@ -149,14 +152,14 @@ class StoreFiles:
         last_ts = tree.last_ts
         if options.replicated and tree.log_start is not None:
             last_ts = tree.newest_in_tables
-        self.engine = StoreEngine(
+        self.engine = self.engine_class(
             self.file_system,
             self.directory,
             partitions=self.manifest.partitions,
             memtable_bytes=options.memtable_capacity_bytes,
             cache_bytes=options.block_cache_bytes,
             block_bytes=options.block_bytes,
-            max_open_tables=_open_tables(options),
+            max_open_tables=open_tables_max(options),
             durability=DURABILITIES[options.durability],
             value_threshold=options.value_threshold_bytes,
             value_file_bytes=options.value_file_bytes,

@@ -60,7 +60,7 @@ class Upkeep:
         self._is_stopped = False
         self._waiting: list[BuildIndex] = []
         self._left: list[int] = []
-        if tables.store.replica is None:
+        if tables.store.replica is None and not tables.store.is_attached:
             self._waiting, self._left = unfinished_builds(tables.catalogs.as_of(0)), left_ids(tables)
         self._running: dict[BuildIndex, int] = {}  # rows added so far, by build
         self._errors: dict[str, str] = {}  # by the work that failed and is not yet done
@@ -177,7 +177,8 @@ class Upkeep:
     def _attempt(self) -> bool:
         """Runs one piece of due work; returns whether it is finished."""
         with self._condition:
-            if not self._tables.store.term.leads:  # the work is the leader's
+            if not self._tables.store.term.leads or (self._tables.store.is_attached and not self._waiting):
+                # The work is the leader's, or the owner's.
                 self._waiting, self._left, self._errors, self._is_sweep_due = [], [], {}, False
                 return True
             item, left = self._waiting[0] if self._waiting else None, self._left

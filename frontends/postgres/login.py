@@ -32,6 +32,16 @@ _PASSWORD_MESSAGE = ord("p")
 _MAINTENANCE, _MAIN = "postgres", "main"
 
 _cancellable: dict[bytes, tuple[bytes, Callable[[], None]]] = {}  # by process id: the secret, the function
+on_unknown_key: list[Callable[[bytes], object]] = []  # for a server whose other processes may have the connection
+
+
+def cancel(key: bytes) -> bool:
+    """Cancels the statement of the connection with this process id and secret. False: this process has none such."""
+    secret, interrupt = _cancellable.get(key[:4], (b"", None))
+    if interrupt is None or not hmac.compare_digest(secret, key[4:8]):
+        return False
+    interrupt()
+    return True
 
 
 class InvalidAuthorization(QueryError):
@@ -58,9 +68,9 @@ class Login:
         fields = Fields(body)
         version = fields.number(UINT32)
         if version == CANCEL_REQUEST:
-            secret, cancel = _cancellable.get(fields.take(4), (b"", None))
-            if cancel is not None and hmac.compare_digest(secret, fields.take(4)):
-                cancel()
+            if not cancel(key := body[4:]):
+                for pass_on in on_unknown_key:
+                    pass_on(key)
             self.is_over = True
             return None
         if version >> 16 != MAJOR_VERSION:

@@ -467,6 +467,9 @@ def serve(
             metavar="PORT", help="Serve Arrow Flight SQL, for Spark and ADBC.", min=0, max=65535, show_default=False
         ),
     ] = None,
+    workers: Annotated[
+        int, typer.Option(metavar="N", help="Serve clients from N processes, to use that many cores.", min=0, max=256)
+    ] = 0,
     peer_port: Annotated[
         int | None,
         typer.Option(
@@ -517,6 +520,7 @@ def serve(
             peer_port=peer_port,
             join=join,
             flight_port=flight_port,
+            workers=workers,
             started=lambda url: typer.echo(f"{directory} is served at {url}"),
         )
     except SystemExit as end:  # by SIGTERM

@@ -13,6 +13,7 @@ SOCKET_NAME = "node.sock"  # in a database's folder
 LOOPBACK = "127.0.0.1"
 PATH_BYTES_MAX = 100  # of a Unix socket's path; Linux takes 107, macOS 103
 IDLE_S, PROBE_S, PROBES = 30, 10, 3  # TCP keepalive: idle time, interval and number of probes
+ATTACH_GREETING = b"phantomdb attach\n"  # the first bytes of a worker (phantomdb/attached/)
 NO_SIGNAL = getattr(socket, "MSG_NOSIGNAL", 0)  # against SIGPIPE, in a program that does not ignore it
 UCRED_BYTES = 12  # Linux: struct ucred
 SOL_LOCAL, LOCAL_PEERCRED, XUCRED_BYTES = 0, 1, 76  # macOS: <sys/un.h>, struct xucred

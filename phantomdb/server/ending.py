@@ -40,7 +40,8 @@ _told = threading.Event()  # the process was told to end
 class Ending:
     """Why the server ends, and the timer of its shutdown. Any thread may call told() and fail()."""
 
-    def __init__(self, duration_s: float) -> None:
+    def __init__(self, duration_s: float, event: str = "end") -> None:
+        self._event = event  # of its line in the log
         self._timer = threading.Timer(duration_s, self._force)
         self._timer.daemon = True
         self._begun = threading.Lock()  # taken by whoever starts the timer
@@ -138,7 +139,7 @@ class Ending:
                 level,
                 __file__,
                 0,
-                "end",
+                self._event,
                 (),
                 trace,
                 extra={"facts": {"reason": reason, "status": int(failure is not None), **more}},

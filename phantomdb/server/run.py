@@ -12,6 +12,7 @@ from pathlib import Path
 
 from phantomdb.core.errors import InvalidArgument, StorageError
 from phantomdb.core.options import Options
+from phantomdb.core.storage.file_names import NODE
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
@@ -22,7 +23,7 @@ from phantomdb.server.connections import http_config
 from phantomdb.server.ending import GRACE_S, Ending, Server
 from phantomdb.server.interpreter import tune_for_serving
 from phantomdb.server.listening import listen, reserve, take_all_files
-from phantomdb.server.options import ServerOptions
+from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS, ServerOptions
 from phantomdb.server.parts import application
 from phantomdb.server.warming import warm_up
 from phantomdb.server.wires import scheme_of, wire_frontend
@@ -43,18 +44,22 @@ def serve(
     peer_port: int | None = None,
     join: str | None = None,
     flight_port: int | None = None,
+    workers: int = 0,
     started: Callable[[str], None] | None = None,
 ) -> None:
     """Opens the database in `directory` and serves it until a signal comes. `port` 0 picks a free one. With a
     `certificate` and its key, both PEM files, it speaks TLS. `protocols` names the frontends whose protocols are
     offered too, with their ports (None: the default). `node_port` is for phantomdb.connect(), `peer_port` for the other
     nodes of a cluster (None: the one after `node_port`). `join` lists node ports of a cluster to join. `flight_port`
-    is for Arrow Flight SQL. `started` is called with each URL. Raises InvalidArgument, FeatureNotSupported, OSError and
+    is for Arrow Flight SQL. So many `workers` serve the clients, each in a process of its own; 0: this process does.
+    `started` is called with each URL. Raises InvalidArgument, FeatureNotSupported, OSError and
     the errors of open()."""
     keys_file = Path(options.keys_folder or directory, keys.FILE_NAME)
     if join is None:  # a joining node gets the cluster's keys
         require_keys(host, keys_file)
     require_usable(options)
+    if workers and (join is not None or Path(directory, NODE).exists()):
+        raise InvalidArgument(NO_CLUSTER_WITH_WORKERS)
     tls = tls_context(certificate, certificate_key)
     tune_for_serving()
     ending = Ending(options.shutdown_timeout_s + GRACE_S)
@@ -118,6 +123,25 @@ def serve(
             )
         if flight is not None:
             urls["flight"] = flight.url
+        supervisor = None
+        if workers:
+            from phantomdb.attached.owner import owner_of
+            from phantomdb.server.workers import settings
+            from phantomdb.server.workers.supervisor import Supervisor
+
+            ports = {settings.HTTP: listener, **others, **({settings.NODE: node_listener} if node_listener else {})}
+            database_host.has_workers, node_listener, others = True, None, {}
+            supervisor = Supervisor(
+                owner_of(database_host.database),
+                workers,
+                ports,
+                options,
+                log_level=log_level,
+                certificate=certificate,
+                certificate_key=certificate_key,
+                secret=secret,
+            )
+            stack.callback(supervisor.close)
         ending.is_serving = True
         database_host.watch_failure(ending.fail)
         moves = -1
@@ -146,14 +170,17 @@ def serve(
                 # Duplicates, because the application closes its sockets at the end.
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
                 app = application(database, None, copies, tls, database_host, admission)
-                server = Server(http_config(app, admission, tls), ending, database_host.leave)
+                if supervisor is None:
+                    server = Server(http_config(app, admission, tls), ending, database_host.leave)
+                else:
+                    server = Server(http_config(supervisor.serving(app), admission), ending, supervisor.leave)
                 database_host.stop_with(server.stop, moves)
                 if started is not None:  # only now that nothing is left to load
                     for url in urls.values():
                         started(url)
                     started = None
                 try:
-                    server.run([life.enter_context(listener.dup())])
+                    server.run([] if supervisor else [life.enter_context(listener.dup())])
                 except KeyboardInterrupt:
                     return
 

@@ -17,7 +17,7 @@ import asyncio
 import concurrent.futures.thread
 import threading
 import time
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
@@ -47,6 +47,8 @@ from phantomdb.server.users.exposure import EXPOSURE, Exposure
 from phantomdb.server.users.tickets import TICKET, Ticket, open_ticket
 
 if TYPE_CHECKING:
+    from prometheus_client.core import Metric
+
     from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
@@ -93,13 +95,15 @@ class Service:
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
         self.callers = Callers(admission, self.pool, database.queries.tables.catalogs)
         self.exposure = Exposure.of(self.options)
-        self._allowances = Allowances(self.options)
+        self.allowances = Allowances(self.options)
         self.leases = Leases(self.limits.transactions, self.callers, self._roll_back)
         self.streams = Quota(Capacity(self.options.results_max), "streams", "--results-max")
         self.flows: set[Flow[Any]] = set()
         self.cursors: dict[str, Any] = {}  # results read page by page, by token (pages.py)
         self.subscription_count = 0  # of GraphQL, that are open
         self.is_closing = False
+        self.token_prefix = ""  # of transactions and pages: in a worker, its number (workers/forwarding.py)
+        self.with_workers: Callable[[Iterable[Metric]], Iterable[Metric]] = lambda own: own  # adds their metrics
         self.host = host  # set if the server may join a cluster
 
     @property
@@ -136,7 +140,7 @@ class Service:
 
     def allowance(self, caller: Caller) -> Allowance | None:
         """The limits of a user; None for a key."""
-        return None if caller.user is None else self._allowances.of(caller.user.subject)
+        return None if caller.user is None else self.allowances.of(caller.user.subject)
 
     def hold(self, caller: Caller, what: str, most: int) -> Callable[[], None]:
         """Counts one of the things that a user may have `most` of, until the result is called. Raises RateLimited."""

@@ -127,6 +127,7 @@ cdef class StatementRun(RunCounter):
         if core.has_read:
             rows.awaits_snapshot = False
         if rows.awaits_snapshot:
+            core.require_open()                             # an attached engine catches up
             if not core.engine.has_router and load_u64(&core.engine.visible_ts) == core.snapshot_ts:
                 return True
             core.refresh()

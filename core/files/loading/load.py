@@ -164,6 +164,7 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
             is_free
             and count > FEW_ROWS
             and store.engine.routing is None
+            and not store.is_attached
             and session.run(lambda rows: _may_ingest(rows.unguarded, table.id), writes=False)
         )
         if not may_ingest:

@@ -111,7 +111,7 @@ class ChangedKeys:
             if changes is None or timestamp < changes.since:
                 return None
             if changes.is_behind:
-                oldest_in_feed = min(self._store.log_complete_from_ts, self._store.control.gc_floor_ts())
+                oldest_in_feed = min(self._store.feed_start())
                 if changes.until < oldest_in_feed:
                     return None
             return changes.until, len(changes.keys) - bisect_right(changes.timestamps, timestamp)
@@ -211,8 +211,10 @@ class ChangedKeys:
     def _reaches(self, timestamp: int, row_count: int) -> bool:
         """Whether opening the feed at `timestamp` costs less than a new copy. Where the log no longer reaches, the feed
         passes all entries of the store, and holds the newer ones in memory."""
-        if self._store.log_complete_from_ts <= timestamp:
+        if self._store.feed_start()[0] <= timestamp:
             return True
+        if self._store.is_attached:  # it does not know the tree
+            return False
         files = list(self._store.tree.tables())
         return (
             sum(file.entry_count for file in files) <= OLD_FACTOR * row_count

@@ -74,7 +74,7 @@ class ColumnCopies:
         self.is_allowed = options.column_cache_bytes > 0 and options.query_memory_bytes >= LEAST_MEMORY_BYTES
         self.changes = ChangedKeys(self.store, self._most_changes_of)
         self._rows = KeySpace(self.store.engine, ROWS_PREFIX)
-        has_folder = options.file_system is None and files.suits_duckdb(self.store.home)
+        has_folder = options.file_system is None and not self.store.is_attached and files.suits_duckdb(self.store.home)
         self._folder = files.CopyFolder(self.store) if has_folder else None
         self._mutex = threading.Lock()
         self._making_lock = threading.Lock()  # one copy is made at a time

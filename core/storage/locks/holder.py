@@ -25,7 +25,7 @@ from typing import NamedTuple
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, RowMode, Target
-from phantomdb.core.storage.locks.table import Locks, LockTable, Owner, is_timeout, serials
+from phantomdb.core.storage.locks.table import Locks, Owner, Watchable, is_timeout, serials
 from phantomdb.core.support.stopping import thread
 
 RowLock = tuple[bytes, RowMode]  # with an internal key
@@ -57,7 +57,7 @@ class LockMark(NamedTuple):
 class Obstacle(NamedTuple):
     """A row, and the transaction whose end a statement has to await before it can write that row."""
 
-    locks: LockTable
+    locks: Watchable
     key: bytes
     number: int
 
@@ -151,7 +151,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
             number = routing.lock_key(self.core, self.number, key, mode, in_all_groups=in_all_groups)
             if number is not None:
                 return number
-        found: int = _engine_side().lock_key(self.core, self.number, key, mode)
+        found: int = _intents_side(self.core).lock_key(self.core, self.number, key, mode)
         return found
 
     def _lock_in_table(self, key: bytes, mode: RowMode, timeout_s: float) -> bool:
@@ -177,7 +177,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
         self.ranges = {(start, stop): next(serials), **(self.ranges or {})}
         routing, number = self.core.engine.routing, self.enter()
         if routing is None or not routing.lock_range(self.core, number, start, stop):
-            _engine_side().lock_ranges(self.core, number, list(self.ranges))
+            _intents_side(self.core).lock_ranges(self.core, number, list(self.ranges))
 
     # ---------------------------------------------------------------- the writes of a statement
 
@@ -243,7 +243,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
 
     def note_obstacle(self, number: int) -> None:
         """Notes whom to wait for, before a fast statement is undone because the transaction `number` is in its way."""
-        if not thread.may_wait and isinstance(self.table, LockTable):
+        if not thread.may_wait and isinstance(self.table, Watchable):
             self.obstacle = Obstacle(self.table, self._wanted_of(number) or b"%d" % number, number)
 
     # ---------------------------------------------------------------- tables and definitions
@@ -360,7 +360,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
                 raise error
             rows, owner.rows = owner.rows, None
             with suppress(TransactionClosed):
-                _engine_side().give_back(owner.core, number, list(rows), list(owner.ranges or ()), None)
+                _intents_side(owner.core).give_back(owner.core, number, list(rows), list(owner.ranges or ()), None)
             return True
         return False
 
@@ -417,7 +417,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
             number, ranges = self.enter(), list(self.ranges or ())
             if self.core.routed is not None:
                 self.core.routed.give_back(number, step, rows, ranges)
-            _engine_side().give_back(self.core, number, rows, ranges, intents)
+            _intents_side(self.core).give_back(self.core, number, rows, ranges, intents)
         if entries:
             self.table.release(self, entries)
 
@@ -438,6 +438,11 @@ class LockHolder(Owner, eq=False, kw_only=True):
             return
         with remote.released_after(must_have_lasted=False):
             self.core.rollback()
+
+
+def _intents_side(core: TransactionCore) -> ModuleType:
+    """The functions that change the intents in the engine. An attached engine has its own, which ask the owner."""
+    return getattr(core.engine, "row_locks", None) or _engine_side()
 
 
 @cache

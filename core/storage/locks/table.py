@@ -109,7 +109,17 @@ class _Request:
         self.answered.acquire()
 
 
-class LockTable:
+class Watchable:
+    """Locks whose release can be awaited without a thread."""
+
+    def watch(self, target: Target, released: Callable[[], object]) -> bool:
+        raise NotImplementedError
+
+    def waiter_count(self, target: Target) -> int:
+        raise NotImplementedError
+
+
+class LockTable(Watchable):
     """The locks of one term, and their queues. All methods may be called from any thread."""
 
     def __init__(self) -> None:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
-from phantomdb.core.database import Database
+from phantomdb.attached.sharing import SharingDatabase
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.file_names import CURRENT, NODE
 from phantomdb.core.support import system
@@ -23,6 +23,7 @@ from phantomdb.server.cluster.served import ServedDatabase, advice_for_damage
 from phantomdb.server.keys import FILE_NAME, Key
 from phantomdb.server.keys import read as read_keys
 from phantomdb.server.listening import listen
+from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS
 
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
@@ -90,6 +91,8 @@ class DatabaseHost(ServedDatabase):
     """Opens the database in `directory`: as a node if the folder is a node's or `join` names a cluster. Raises
     InvalidArgument and the errors of open()."""
 
+    has_workers = False
+
     def __init__(
         self,
         directory: Path,
@@ -112,7 +115,7 @@ class DatabaseHost(ServedDatabase):
         outdated.require_unmarked(self.directory, joins=join is not None)
         identity = self._identity(join)
         if identity is None:
-            self.database = Database(directory, options)
+            self.database = SharingDatabase(directory, options)
         else:
             self._open_as_node()
             try:
@@ -263,6 +266,8 @@ class DatabaseHost(ServedDatabase):
             self._asked_by_node(*arguments[1:3])
         if what != "invite":
             raise InvalidArgument("this server stands alone; phantomdb serve DIR --join makes another one its follower")
+        if self.has_workers:
+            raise InvalidArgument(NO_CLUSTER_WITH_WORKERS)
         if not self._addresses.client:
             raise InvalidArgument("this server has no --node-port, so no other node can join it")
         self._require_sound()

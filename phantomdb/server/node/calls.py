@@ -49,6 +49,7 @@ from phantomdb.server.node.receipts import Receipts
 from phantomdb.server.node.session_calls import SessionCalls
 from phantomdb.server.node.sessions import Holder
 from phantomdb.server.node.streams import Stream, opened
+from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
@@ -268,7 +269,7 @@ class Calls(SessionCalls):
                 greeting.get("resumes", True)
                 and role is not Role.READER
                 and self.placement.may_write
-                and not self.placement.is_only_at_leaders
+                and (self.database.store.is_attached or not self.placement.is_only_at_leaders)
             )
             self._take_receipts(self._server.sessions.fence(identity) if resumes else None)
             if self._server.sessions.is_sweep_due:
@@ -316,6 +317,8 @@ class Calls(SessionCalls):
         """Answers a question of a node, which knows the cluster's name, or of an administrator. It needs no hello, and
         any node answers."""
         host = self._server.host
+        if self.database.store.is_attached:
+            raise InvalidArgument(NO_CLUSTER_WITH_WORKERS)
         if host is None:
             raise InvalidArgument("this server only serves programs on its own machine")
         if not host.is_node(what, arguments):

@@ -26,7 +26,7 @@ from phantomdb.core.support.events import ENDED, READABLE, WRITABLE
 from phantomdb.core.support.machine import processor_count
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.frames import is_greeting
-from phantomdb.protocol.sockets import ask_whether_alive, peer_user
+from phantomdb.protocol.sockets import ATTACH_GREETING, ask_whether_alive, peer_user
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.client import Origin
 from phantomdb.server.node import gate
@@ -35,7 +35,7 @@ from phantomdb.server.node.mongo.peer import WirePeer
 from phantomdb.server.node.peer import Peer
 from phantomdb.server.node.polling import EagerPoll
 from phantomdb.server.node.sending import RECEIVED_BYTES
-from phantomdb.server.node.server_state import ServerState
+from phantomdb.server.node.server_state import Noticing, ServerState
 
 if TYPE_CHECKING:
     import ssl
@@ -100,6 +100,10 @@ class NodeServer(ServerState):
             self._poller.register(self.changes.woken, READABLE)
         if self.across_nodes is not None:
             self._poller.register(self.across_nodes.woken, READABLE)
+        locks = database.store.term.locks
+        self._notices = locks if database.store.is_attached and isinstance(locks, Noticing) else None
+        if self._notices is not None:
+            self._poller.register(self._notices.notices.fileno(), READABLE)
         self.admission.ports.add(self)
 
     def start(self) -> None:
@@ -129,7 +133,7 @@ class NodeServer(ServerState):
                 wait_s = linger_s if self._has_served else max(linger_s, FIRST_CLIENT_S)
                 left_s = self.empty_since + wait_s - time.monotonic()
                 if left_s <= 0:
-                    if not self.holders.any_alive():
+                    if not (self.holders.any_alive() or self.attached):
                         return
                     left_s = min(-left_s + HOLDERS_FIRST_S, HOLDERS_S)  # mostly the holder is just ending
             try:
@@ -170,6 +174,8 @@ class NodeServer(ServerState):
                     self.changes.answer_many()
                 elif self.across_nodes is not None and number == self.across_nodes.woken:
                     self.across_nodes.resume()
+                elif self._notices is not None and number == self._notices.notices.fileno():
+                    self._notices.take_notices()
         finally:
             self.changes.hand_over(events)
             if self.across_nodes is not None:
@@ -300,6 +306,10 @@ class NodeServer(ServerState):
         if not (data := newcomer.connection.recv(RECEIVED_BYTES)):
             return False
         data = newcomer.first + data
+        if data == ATTACH_GREETING and newcomer.origin.is_trusted and newcomer.origin.password is None:
+            self._has_served = True
+            self.attach(newcomer.connection.dup())
+            return False
         hosted = newcomer.hosted
         if hosted is None and not is_greeting(data):
             hosted = next((one for one in map(frontend, HOSTED) if one.recognizes(data)), None)

@@ -43,6 +43,11 @@ ANSWER_BYTES_MAX = 1 << 16  # a longer one is not kept
 RETRY_TIMEOUT_S = 10.0  # the same as for a single statement
 
 
+def _has_peers(database: Database) -> bool:
+    """Whether a session may go on in another process, which cannot end its connection here."""
+    return database.store.replica is not None or database.store.is_attached
+
+
 class Receipts:
     """The receipts of one client session, whose calls run one after the other. While a call runs, this object commits
     for the database's session. `fence`: its new fence (sessions.py), if calls of an earlier connection may come
@@ -58,7 +63,7 @@ class Receipts:
             raise InvalidArgument(f"a session has a window of 1 to {WINDOW_MAX} calls")
         self._database, self._session, self._identity, self._window = database, session, identity, window
         root, *sharded = keyspaces(database)
-        self._fence_key = None if database.store.replica is None else fence_key(identity)
+        self._fence_key = fence_key(identity) if _has_peers(database) else None
         self._fence = fence or (self._fence_key and root.get(self._fence_key))
         rows = [root.get(self._key(slot)) for slot in range(window)]
         rows += [row for keys in sharded if fence for _, row in keys.scan(identity, fence_key(identity))]
@@ -217,7 +222,7 @@ class DriverReceipts(Receipts):
 
     def _put(self, transaction: KeyTransaction | TransactionCore, answer: bytes) -> None:
         key, root = self._key(self._number), TransactionKeySpace(_core(transaction), PREFIX)
-        if self._database.store.replica is not None:
+        if _has_peers(self._database):
             row = root.get_validated(key)
             if row is not None and row not in self._written and head(row)[0] >= self._number:
                 raise CommitUnknown("another node has run this write meanwhile")

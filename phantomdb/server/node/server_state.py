@@ -9,7 +9,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.support.events import READABLE, WRITABLE, new_poller
@@ -26,6 +26,15 @@ if TYPE_CHECKING:
     from phantomdb.server.node.across_nodes import AcrossNodes
 
 STRANGER_S = 10.0  # the time to say hello
+
+
+@runtime_checkable
+class Noticing(Protocol):
+    """A worker's lock table, which hears of the ends of transactions on a socket."""
+
+    notices: socket.socket
+
+    def take_notices(self) -> None: ...
 
 
 class ServerState:
@@ -54,6 +63,7 @@ class ServerState:
             self.across_nodes = across_nodes.AcrossNodes(member)
         self.brief_waits = BriefWaits(self.soon)
         self.holders = Holders()
+        self.attached: set[socket.socket] = set()  # the connections of programs that are workers
         self._poller = new_poller()
         self._waker, self._woken = socket.socketpair()
         self._waker.setblocking(False)
@@ -84,6 +94,17 @@ class ServerState:
                 self._private_port = PrivatePort()
                 self.soon(partial(self._add_listener, self._private_port.listener))
             return self._private_port
+
+    def attach(self, connection: socket.socket) -> None:
+        """Makes the program at the other end a worker of this process."""
+
+        def admit() -> None:
+            from phantomdb.attached import owner  # it loads the cluster's modules
+
+            owner.admit(self.database, connection, partial(self.attached.discard, connection))
+
+        self.attached.add(connection)
+        self.submit(admit)
 
     def _add_listener(self, listener: socket.socket) -> None:
         listener.setblocking(False)

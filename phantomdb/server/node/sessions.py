@@ -77,8 +77,8 @@ class Sessions:
 
     def fence(self, identity: bytes) -> bytes | None:
         """From now on no earlier connection of this session commits anything, at any node. Returns the new row; None
-        outside a cluster. Raises NotLeader."""
-        if self._database.store.replica is None:
+        outside a cluster or a worker. Raises NotLeader."""
+        if self._database.store.replica is None and not self._database.store.is_attached:
             return None
         require_identity(identity)
         row = packed([0, int(clock.unix_s()), os.urandom(8)])

@@ -48,7 +48,7 @@ def main() -> None:
 
 def _serve(folder: str, creates: bool, starter: _Starter, installation: _Installation) -> bool:
     """Returns whether this process may serve again."""
-    from phantomdb.core.database import Database
+    from phantomdb.attached.sharing import SharingDatabase
     from phantomdb.core.options import Options
     from phantomdb.core.types.registry import load_installed
     from phantomdb.server.node.loop import NodeServer
@@ -57,7 +57,7 @@ def _serve(folder: str, creates: bool, starter: _Starter, installation: _Install
     path = os.path.join(folder, SOCKET_NAME)
     with contextlib.ExitStack() as stack:
         try:
-            database = stack.enter_context(Database(folder, Options(create=creates)))
+            database = stack.enter_context(SharingDatabase(folder, Options(create=creates)))
             listener = stack.enter_context(listening(path))
         except BaseException as error:  # noqa: BLE001 - reported to the program that started this process
             starter.say(msgspec.json.encode(described(error)))

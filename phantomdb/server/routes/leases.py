@@ -66,9 +66,9 @@ class Leases:
     def __len__(self) -> int:
         return len(self._leases)
 
-    def open(self, caller: Caller, session: Session, duration_s: float, place: Place) -> Lease:
-        """`place` is the transaction's in the quota."""
-        token = secrets.token_urlsafe(24)
+    def open(self, caller: Caller, session: Session, duration_s: float, place: Place, prefix: str = "") -> Lease:
+        """`place` is the transaction's in the quota, and `prefix` begins its token."""
+        token = prefix + secrets.token_urlsafe(24)
         session.commits = receipt = TokenReceipt(token, session)
         assert session.transaction_state.rows is not None
         loop, term = asyncio.get_running_loop(), session.transaction_state.rows.transaction.term

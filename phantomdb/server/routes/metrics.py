@@ -40,7 +40,13 @@ class _ServerMetrics:
         self._service, self._admission = service, service.admission
 
     def collect(self) -> Iterable[Metric]:
-        return *self._requests(), self._failures(), *self._gauges(), *self._store()
+        return *self._service.with_workers(self.of_process()), *self._store()
+
+    def of_process(self) -> Iterable[Metric]:
+        slow = CounterMetricFamily("phantomdb_slow_paths", "Calls that have missed a fast path", labels=["reason"])
+        for reason, count in dict(self._service.database.queries.shortcuts.counts).items():
+            slow.add_metric([reason], count)
+        return *self._requests(), self._failures(), *self._gauges(), slow
 
     def _requests(self) -> Iterable[Metric]:
         for port in list(self._admission.ports):
@@ -88,12 +94,7 @@ class _ServerMetrics:
             yield GaugeMetricFamily(f"phantomdb_{name}", meaning, value)
 
     def _store(self) -> Iterable[Metric]:
-        stats = self._service.database.stats()
-        slow = CounterMetricFamily("phantomdb_slow_paths", "Calls that have missed a fast path", labels=["reason"])
-        for reason, count in stats["slow_paths"].items():
-            slow.add_metric([reason], count)
-        yield slow
-        for name, statistic in stats.items():
+        for name, statistic in self._service.database.stats().items():
             if not isinstance(statistic, int | float):
                 continue
             if name in _COUNTERS:
@@ -101,6 +102,11 @@ class _ServerMetrics:
                 yield UnknownMetricFamily(f"phantomdb_store_{name}", "The earlier name of its counter", statistic)
             else:
                 yield GaugeMetricFamily(f"phantomdb_store_{name}", "See `phantomdb stats`", statistic)
+
+
+def of_process(service: Service) -> Iterable[Metric]:
+    """The metrics that each process of a server has for itself."""
+    return _ServerMetrics(service).of_process()
 
 
 def _labels(protocol: str, **others: str) -> dict[str, str]:

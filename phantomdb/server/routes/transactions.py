@@ -65,7 +65,8 @@ async def begin(call: Call[Begin]) -> Response:
 
     place = service.leases.quota.take(caller.is_reader)
     try:
-        lease = service.leases.open(caller, await service.run(call.request, work), duration_s, place)
+        session = await service.run(call.request, work)
+        lease = service.leases.open(caller, session, duration_s, place, service.token_prefix)
     except BaseException:
         place.release()
         raise

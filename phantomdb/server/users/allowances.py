@@ -75,7 +75,7 @@ class Allowance:
             release()
 
         try:
-            self._require_no_debt()  # the earlier requests may have left one
+            self.require_no_debt()  # the earlier requests may have left one
         except RateLimited:
             end()
             raise
@@ -90,9 +90,9 @@ class Allowance:
                 wait_s,
             )
         self._requests.add(-1)
-        self._require_no_debt()
+        self.require_no_debt()
 
-    def _require_no_debt(self) -> None:
+    def require_no_debt(self) -> None:
         if wait_s := self.debt_s:
             raise RateLimited(
                 f"the requests of a user may work for {self._options.user_seconds_per_minute:g} s a "
@@ -132,6 +132,9 @@ class Allowance:
         """How long the user's requests will be refused."""
         return max(self.debt_s, self._requests.wait_s(1))
 
+    def held_count(self, what: str) -> int:
+        return self._held[what]
+
     def hold(self, what: str, most: int) -> Callable[[], None]:
         """Counts one more of `what`, until the result is called for the first time. Raises RateLimited."""
         if self._held[what] >= most:
@@ -164,5 +167,8 @@ class Allowances:
             if len(self._by_subject) >= self._pruned_at:
                 self._by_subject = {name: one for name, one in self._by_subject.items() if not one.is_at_rest}
                 self._pruned_at = max(PRUNED_FROM, 2 * len(self._by_subject))
-            allowance = self._by_subject[subject] = Allowance(self._options)
+            allowance = self._by_subject[subject] = self.new_allowance(subject)
         return allowance
+
+    def new_allowance(self, _subject: str) -> Allowance:
+        return Allowance(self._options)

@@ -9,7 +9,7 @@ from libc.stddef cimport size_t
 from libc.string cimport memset
 from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE, mmap, munmap
 
-from ..platform cimport HUGE_PAGE_BYTES, add_u32, load_u32, sub_u32, swap_ptr
+from ..platform cimport HUGE_PAGE_BYTES, add_u32, load_u32, store_u32, sub_u32, swap_ptr
 from ..system cimport advise_huge_pages
 
 cdef enum:
@@ -18,6 +18,7 @@ cdef enum:
 
 cdef void *_spare = NULL             # atomic; all zero but for its first word, which has its size
 cdef uint32_t _large_count = 0       # atomic; of arenas in use
+cdef uint32_t _shares = 0            # atomic; other processes may still read an arena that this one frees
 
 
 cdef char *arena_map(size_t size) noexcept nogil:
@@ -38,8 +39,15 @@ cdef char *arena_map(size_t size) noexcept nogil:
     return <char *> arena
 
 
+cdef void arena_adopt(size_t size) noexcept nogil:
+    store_u32(&_shares, 1)
+    _unmap_spare(swap_ptr(&_spare, NULL))
+    if size >= LARGE_BYTES:
+        add_u32(&_large_count, 1)
+
+
 cdef void arena_unmap(char *arena, size_t size, size_t used) noexcept nogil:
-    if LARGE_BYTES <= size <= MOST_SPARE_BYTES and load_u32(&_large_count) > 1:
+    if LARGE_BYTES <= size <= MOST_SPARE_BYTES and load_u32(&_large_count) > 1 and not load_u32(&_shares):
         memset(arena, 0, used)
         (<size_t *> arena)[0] = size
         _unmap_spare(swap_ptr(&_spare, arena))

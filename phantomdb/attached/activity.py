@@ -1,0 +1,92 @@
+"""Sessions, locks and statements of all processes, shown as those of one: implements Nodes of core/activity/."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.attached.messages import Handlers
+from phantomdb.cluster.transactions.requests import Method
+from phantomdb.core.activity import reports
+from phantomdb.core.activity.backends import Backends
+from phantomdb.core.activity.messages import Report, StatementReport
+
+if TYPE_CHECKING:
+    from phantomdb.attached.link import OwnerLink
+    from phantomdb.attached.owner import Owner
+    from phantomdb.core.query.engine import QueryEngine
+
+TARGETS_MAX = 1 << 32  # each process counts the targets of its locks by itself
+
+# A worker answers these for itself, and the owner for all.
+REPORT = Method("activity.report", bool, Report)  # the request says whether statements are wanted
+SIGNAL = Method("activity.signal", tuple[int, bool], bool)  # the request: a pid, and whether to end its session
+RESET = Method("activity.reset", bool, type(None))
+
+
+class AllProcesses:
+    """The owner's side."""
+
+    def __init__(self, engine: QueryEngine, owner: Owner) -> None:
+        self._engine, self._owner = engine, owner
+        engine.shared(Backends).nodes = self
+
+    def serve(self, handlers: Handlers) -> None:
+        handlers.serve(REPORT, lambda of_statements: self.report(of_statements=of_statements))
+        handlers.serve(SIGNAL, lambda asked: self.signal(0, asked[0], ends=asked[1]))
+        handlers.serve(RESET, lambda _: self.reset())
+
+    def report(self, *, of_statements: bool) -> Report:
+        whole = reports.report(self._engine, of_statements=of_statements)
+        for worker, report in self._owner.ask_all(REPORT, of_statements).items():
+            for lock in report.locks:
+                lock.target += worker * TARGETS_MAX
+            whole.sessions += report.sessions
+            whole.locks += report.locks
+            whole.statements += report.statements
+        whole.statements = _summed(whole.statements)
+        return whole
+
+    def signal(self, node: int, pid: int, *, ends: bool) -> bool:
+        return reports.signal(self._engine, pid, ends=ends) or any(self._owner.ask_all(SIGNAL, (pid, ends)).values())
+
+    def reset(self) -> None:
+        self._engine.shared(Backends).history.reset()
+        self._owner.ask_all(RESET, True)
+
+
+class AskingOwner:
+    """The worker's side."""
+
+    def __init__(self, engine: QueryEngine, link: OwnerLink) -> None:
+        self._link, backends = link, engine.shared(Backends)
+        backends.nodes = self
+        link.handlers.serve(REPORT, lambda of_statements: reports.report(engine, of_statements=of_statements))
+        link.handlers.serve(SIGNAL, lambda asked: reports.signal(engine, asked[0], ends=asked[1]))
+        link.handlers.serve(RESET, lambda _: backends.history.reset())
+
+    def report(self, *, of_statements: bool) -> Report:
+        return self._link.call(REPORT, of_statements)
+
+    def signal(self, node: int, pid: int, *, ends: bool) -> bool:
+        return self._link.call(SIGNAL, (pid, ends))
+
+    def reset(self) -> None:
+        self._link.call(RESET, True)
+
+
+def _summed(statements: list[StatementReport]) -> list[StatementReport]:
+    """One report for each statement that several processes have run."""
+    sums: dict[object, StatementReport] = {}
+    for one in statements:
+        total = sums.setdefault((one.login, one.database, one.language, one.text), one)
+        if total is one:
+            continue
+        if one.calls:
+            total.min_s = min(total.min_s, one.min_s) if total.calls else one.min_s
+            total.max_s = max(total.max_s, one.max_s)
+        total.calls += one.calls
+        total.errors += one.errors
+        total.rows += one.rows
+        total.total_s += one.total_s
+        total.squares += one.squares
+    return list(sums.values())

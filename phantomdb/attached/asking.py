@@ -1,0 +1,155 @@
+"""A worker's locks: those of the owner's table, which it asks for as a follower does, and those on rows."""
+
+from __future__ import annotations
+
+import socket
+import sys
+import threading
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from typing import TYPE_CHECKING, TypeVar
+
+from phantomdb.attached import messages
+from phantomdb.attached.messages import GiveBack, Intents
+from phantomdb.cluster.locks import messages as lock_messages
+from phantomdb.cluster.locks.link import Link
+from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner
+from phantomdb.cluster.locks.remote_table import WEAK_MODES, Lock, RemoteTable, holds
+from phantomdb.cluster.transactions.requests import Method
+from phantomdb.core._ext.storage.transactions import row_locks
+from phantomdb.core.errors import DatabaseClosed, ForkedProcess
+from phantomdb.core.storage.locks import Mode, Owner, Target
+from phantomdb.core.storage.locks.table import Watchable
+from phantomdb.core.storage.term import Term
+from phantomdb.core.support import stopping
+from phantomdb.protocol._ext.attached.engine import intents_state
+
+if TYPE_CHECKING:
+    from phantomdb.attached.link import OwnerLink
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+
+Q = TypeVar("Q")
+NOTICE_BYTES = 8
+
+
+class _LockLink(Link):
+    """Each request is answered before the next is sent, so they keep their order on any channel."""
+
+    def __init__(self, link: OwnerLink, term: Term) -> None:  # the base's would ask a cluster for these
+        self._link, self.term, self.session = link, term, 0
+
+    def tell(self, method: Method[Q, bool], request: Q, call: object = None) -> None:
+        with suppress(DatabaseClosed, ForkedProcess):  # then the owner has released everything
+            self._link.call(method, request)
+
+    release = tell
+
+    def ask(self, method: Method[Q, bool], request: Q, check: Callable[[], None] | None = None) -> bool:
+        if not (isinstance(request, Acquire) and request.timeout_s and check):
+            return self._link.call(method, request)
+        stops: list[Exception] = []
+
+        def cancel_if_stopped() -> None:
+            try:
+                check()
+            except Exception as stop:  # noqa: BLE001    raised below, unless the lock is granted first
+                stops.append(stop)
+                self.tell(lock_messages.CANCEL, OfOwner(request.session, request.owner))
+
+        try:
+            with stopping.waiting():
+                return self._link.call(method, request, cancel_if_stopped)
+        except Exception:
+            if stops:
+                raise stops[0] from None
+            raise
+
+
+class WorkerTable(RemoteTable, Watchable):
+    """The owner's lock table as a worker sees it. `notices` is the socket on which watch() hears from the owner."""
+
+    def __init__(self, link: OwnerLink, term: Term, notices: socket.socket) -> None:
+        super().__init__(_LockLink(link, term))
+        self._owner_link, self.notices = link, notices
+        self._watchers: dict[int, list[Callable[[], object]]] = {}
+        self._announcing = threading.Lock()
+
+    def announce_target(self, target: Target) -> bool:
+        """Answers ANNOUNCE."""
+        kind, name = target
+        with self._announcing:  # a second request for a number must not be answered before the owner knows it
+            for number, owner in self._unsent.copy().items():
+                if number == name if kind == "transaction" else any(holds(owner, (target, one)) for one in WEAK_MODES):
+                    self._announce(number, owner)
+        return True
+
+    def _announce(self, number: int, owner: Owner) -> None:
+        """The transaction's thread may end it meanwhile, and its release may arrive first. So this one looks again."""
+        if (record := self._records.get(owner)) is None:
+            return
+        lock: Lock = ("transaction", number), Mode.EXCLUSIVE
+        who = self._who(owner, record)
+        record.sent.add(lock)
+        self._link.tell(lock_messages.ENTER, Enter(who.session, who.owner, who.party, who.age, who.pid, number))
+        if self._unsent.pop(number, None) is None or lock not in record.sent or owner not in self._records:
+            record.sent.discard(lock)
+            self._send_release(record, [lock], waits=False)
+
+    def release(self, owner: Owner, locks: Iterable[Lock]) -> None:
+        locks = list(locks)
+        for (kind, number), _ in locks:
+            if kind == "transaction" and isinstance(number, int):
+                self._unsent.pop(number, None)
+        super().release(owner, locks)
+
+    def abandon(self, owner: Owner) -> None:
+        self._owner_link.soon(lambda: RemoteTable.abandon(self, owner))
+
+    # ---------------------------------------------------------------- waits without a thread, for a server's loop
+
+    def waiter_count(self, target: Target) -> int:
+        """The owner refuses watch() while others wait."""
+        return 0
+
+    def watch(self, target: Target, released: Callable[[], object]) -> bool:
+        """As LockTable.watch(), for the end of a transaction. The caller polls `notices`, and calls take_notices()."""
+        number = target[1]
+        assert isinstance(number, int)
+        self._watchers.setdefault(number, []).append(released)  # first, since another loop may take the notice
+        is_watched = self._owner_link.engine.watch(number)
+        if not is_watched:
+            for watcher in self._watchers.pop(number, ()):
+                if is_watched is None or watcher is not released:
+                    watcher()
+        return is_watched is not False
+
+    def take_notices(self) -> None:
+        data = b""
+        with suppress(OSError):
+            data = self.notices.recv(512 * NOTICE_BYTES, socket.MSG_DONTWAIT)
+        for start in range(0, len(data), NOTICE_BYTES):
+            for released in self._watchers.pop(int.from_bytes(data[start : start + NOTICE_BYTES], sys.byteorder), ()):
+                released()
+
+
+class RemoteRowLocks:
+    """The functions of row_locks.pyx that change intents, which here are the owner's."""
+
+    def __init__(self, link: OwnerLink) -> None:
+        self._link, self.lock_key = link, link.engine.lock_key
+
+    def lock_ranges(self, core: TransactionCore, number: int, ranges: list[tuple[bytes, bytes]]) -> None:
+        self._link.call(messages.LOCK_RANGES, GiveBack(Intents(*intents_state(core, number)), number, [], ranges, None))
+
+    def give_back(
+        self,
+        core: TransactionCore,
+        number: int,
+        keys: list[tuple[bytes, int]],
+        ranges: list[tuple[bytes, bytes]],
+        marks: tuple[object, ...] | None,
+    ) -> None:
+        intents = Intents(*intents_state(core))
+        row_locks.give_back(core, number, keys, ranges, marks)
+        if intents.handle:
+            self._link.call(messages.GIVE_BACK, GiveBack(intents, number, keys, ranges, marks))  # type: ignore[arg-type]

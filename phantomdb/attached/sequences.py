@@ -1,0 +1,112 @@
+"""Sequences count in order and without gaps in all processes, as in one.
+
+The owner reserves the blocks, and offers each in shared memory (protocol/_ext/attached/numbers.pyx). So a worker calls
+only when a block is used up. The ids of rows and of the catalog's objects need no order, and each process has its own
+blocks of those.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from functools import partial
+from hashlib import blake2b
+from typing import TYPE_CHECKING
+
+from msgspec import msgpack
+
+from phantomdb.attached.messages import Handlers
+from phantomdb.cluster.transactions.requests import Method
+from phantomdb.core.catalog.keys import counter_key
+from phantomdb.core.catalog.objects import Sequence
+from phantomdb.core.catalog.sequences import SequenceStore
+from phantomdb.core.errors import DatabaseClosed
+from phantomdb.protocol._ext.attached.numbers import BLOCK_MAX, SharedNumbers
+
+if TYPE_CHECKING:
+    from phantomdb.attached.store import AttachedStore
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+
+NEXT = Method("sequences.next", Sequence, int)
+CURRENT = Method("sequences.current", Sequence, tuple[int, bool])
+SET = Method("sequences.set", tuple[Sequence, int, bool], type(None))
+MERGE = Method("sequences.merge", Sequence, type(None))
+FORGET = Method("sequences.forget", list[int], type(None))
+
+
+def _definition(sequence: Sequence) -> int:
+    """A hash of what decides the sequence's values."""
+    facts = sequence.increment, sequence.minimum, sequence.maximum, sequence.is_cyclic, sequence.restart_counter
+    return int.from_bytes(blake2b(repr(facts).encode(), digest_size=8).digest())
+
+
+class OfferedSequences:
+    """The owner's side."""
+
+    def __init__(self, sequences: SequenceStore, numbers: SharedNumbers) -> None:
+        self._sequences, self._numbers = sequences, numbers
+        self._mutex = threading.Lock()  # so that workers which find a block empty together reserve only one
+
+    def serve(self, handlers: Handlers) -> None:
+        handlers.serve(NEXT, self._next)
+        handlers.serve(CURRENT, self._sequences.current)
+        handlers.serve(SET, lambda request: self._sequences.set(*request))
+        handlers.serve(MERGE, self._sequences.merge)
+        handlers.serve(FORGET, self._sequences.forget)
+
+    def _next(self, sequence: Sequence) -> int:
+        definition = _definition(sequence)
+
+        def offer(last: int, count: int) -> Callable[[], int]:
+            generation = self._numbers.offer(sequence.id, definition, sequence.increment, last, count)
+            return partial(self._numbers.withdraw, sequence.id, generation)
+
+        with self._mutex:
+            value = self._numbers.take(sequence.id, definition)
+            return self._sequences.lend(sequence, offer, BLOCK_MAX) if value is None else value
+
+
+class WorkerSequences(SequenceStore):
+    """The worker's side."""
+
+    def __init__(self, store: AttachedStore) -> None:
+        super().__init__(store)
+        self._call, self._numbers = store.link.call, store.numbers
+        self._definitions: dict[int, tuple[Sequence, int]] = {}
+
+    def _definition(self, sequence: Sequence) -> int:
+        known = self._definitions.get(sequence.id)
+        if known is None or known[0] is not sequence:
+            known = self._definitions[sequence.id] = sequence, _definition(sequence)
+        return known[1]
+
+    def next(self, sequence: Sequence) -> int:
+        self._store.check_usable()  # the block of a dead owner may be another's by now
+        value = self._numbers.take(sequence.id, self._definition(sequence))
+        return self._call(NEXT, sequence) if value is None else value
+
+    def take_back(self, sequence: Sequence, value: int) -> None:
+        self._numbers.take_back(sequence.id, self._definition(sequence), value)
+
+    def current(self, sequence: Sequence) -> tuple[int, bool]:
+        return self._call(CURRENT, sequence)
+
+    def set(self, sequence: Sequence, value: int, is_called: bool = True) -> None:
+        self._call(SET, (sequence, value, is_called))
+
+    def merge(self, sequence: Sequence) -> None:
+        self._call(MERGE, sequence)
+
+    def copy_row_ids(self, keys: TransactionKeySpace, table: int, target: int) -> None:
+        keys.put(counter_key(target), msgpack.encode(super().current(Sequence(table, 0, "row ids"))))
+
+    def forget(self, ids: Collection[int]) -> None:
+        for number in ids:
+            self._definitions.pop(number, None)
+        self._call(FORGET, list(ids))
+        super().forget(ids)
+
+    def give_back(self) -> None:
+        with suppress(DatabaseClosed):
+            super().give_back()

@@ -1,0 +1,201 @@
+"""A worker's store: an attached engine, and calls to the owner in place of the files that a store maintains."""
+
+from __future__ import annotations
+
+import os
+import socket
+import threading
+import weakref
+from collections.abc import Iterable, Mapping
+from contextlib import ExitStack
+from typing import TYPE_CHECKING
+
+from phantomdb.attached import messages
+from phantomdb.attached.asking import RemoteRowLocks, WorkerTable
+from phantomdb.attached.feeds import RemoteFeed
+from phantomdb.attached.large_commits import commit_large
+from phantomdb.attached.link import OwnerLink
+from phantomdb.attached.messages import Kept, Welcome
+from phantomdb.cluster.locks import messages as lock_messages
+from phantomdb.core._ext.storage.engine import DURABILITIES
+from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.options import Options
+from phantomdb.core.storage import stored_options
+from phantomdb.core.storage.store import LocalStore, commit_clock_ts
+from phantomdb.core.storage.store_files import as_file_system, open_tables_max
+from phantomdb.core.storage.term import Term
+from phantomdb.core.storage.transactions import KeyTransaction
+from phantomdb.core.version import __version__
+from phantomdb.protocol._ext.attached.engine import AttachedEngine
+from phantomdb.protocol._ext.attached.numbers import SharedNumbers
+from phantomdb.protocol.errors import ConnectionLost
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from phantomdb.core._ext.search.pieces import PieceCache
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.storage.feed import Feed
+
+DESCRIPTOR_COUNT = 4  # that follow the Welcome
+NO_VALUE_LOG = 1 << 30  # as a threshold: all values stay in the writes, and the owner moves the large ones
+OWN_BUDGETS = "block_cache_bytes", "column_cache_bytes", "query_memory_bytes"  # that each process has for itself
+
+
+class _Engine(AttachedEngine):
+    piece_cache: PieceCache | None = None
+    row_locks: RemoteRowLocks
+
+
+class AttachedStore(LocalStore):
+    """The store of the owner at the other end of `connection`, which has been greeted and now belongs to this object.
+    It has `share` of the owner's budgets of memory for itself.
+
+    Raises ConnectionLost, the owner's refusal, and FeatureNotSupported if the owner runs another release."""
+
+    is_attached = has_workers = True
+    replica = None
+
+    def __init__(self, connection: socket.socket, share: float = 1.0) -> None:  # the base's would open the folder
+        with ExitStack() as failure, ExitStack() as descriptors:
+            failure.callback(connection.close)
+            welcome, (page, fence, numbers, notices) = _welcome(connection, descriptors)
+            self._take_settings(welcome, share)
+            self.numbers = SharedNumbers(numbers)
+            engine = self._attached = self._new_engine()
+            self.engine = engine  # type: ignore[assignment]
+            self.link = OwnerLink(connection, engine)
+            failure.callback(self.link.close)
+            engine.attach(page, fence, welcome.run_folder, self.link.open_channel, self.link.keep)
+            engine.installer, engine.row_locks = weakref.WeakMethod(self._install), RemoteRowLocks(self.link)
+            self.term = Term()
+            self.term.locks = self.lock_table = WorkerTable(self.link, self.term, socket.socket(fileno=os.dup(notices)))
+            failure.pop_all()
+        self.lock_table.count_strong(welcome.strong, 1)
+        self.link.on_report = self._note_kept
+        self.link.handlers.serve(lock_messages.STRONG, lambda strong: self.lock_table.lend(strong.relation))
+        self.link.handlers.serve(messages.ANNOUNCE, self.lock_table.announce_target)
+
+    def _take_settings(self, welcome: Welcome, share: float) -> None:
+        self.worker_number, self.format = welcome.number, welcome.format
+        self.directory = self.home = welcome.directory
+        options = Options.named(welcome.options)
+        self.options = options.with_values({name: _share_of(options, name, share) for name in OWN_BUDGETS})
+        self.transaction_bytes = options.transaction_bytes
+        self.file_system = as_file_system(None)
+        self.stored = stored_options.read(self.file_system, self.directory)
+        self.mutex, self._closing = threading.RLock(), threading.Lock()
+        self._users, self._unused = [], threading.Condition(self.mutex)
+        self.is_closed, self._certain_ts = False, commit_clock_ts()
+
+    def _new_engine(self) -> _Engine:
+        options = self.options
+        return _Engine(
+            self.file_system,
+            self.directory,
+            partitions=options.partitions or 1,
+            memtable_bytes=options.memtable_capacity_bytes,
+            cache_bytes=options.block_cache_bytes,
+            block_bytes=options.block_bytes,
+            max_open_tables=open_tables_max(options),
+            durability=DURABILITIES[options.durability],
+            value_threshold=NO_VALUE_LOG,
+            value_file_bytes=options.value_file_bytes,
+            log_segment_bytes=0,
+            next_file_number=0,
+            last_ts=0,
+            gc_floor_ts=0,
+        )
+
+    def _note_kept(self, kept: Kept) -> None:
+        self.lock_table.count_strong(kept.weak, -1)
+        for number in kept.removed_value_files:
+            self._attached.forget_value_file(number)
+
+    # ---------------------------------------------------------------- what the owner does
+
+    def _install(self, core: TransactionCore) -> int | None:
+        return commit_large(self.link, core)
+
+    def ingest(self, prefix: int, pairs: Iterable[tuple[bytes, bytes]], check: Callable[[], None] | None = None) -> int:
+        """Adds the pairs by one transaction, which becomes tables if it is large."""
+        count, last = 0, None
+        with KeyTransaction(self, prefix) as transaction:
+            for count, (key, value) in enumerate(pairs, 1):
+                if last is not None and bytes(key) <= last:
+                    raise InvalidArgument(f"ingest() needs distinct keys in ascending order; pair {count} is not")
+                transaction.kv.put(last := bytes(key), value)
+            if check is not None:
+                check()
+        return count
+
+    def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int) -> Feed:
+        return RemoteFeed(self.link, prefix, from_ts, most_batch_bytes)
+
+    def feed_start(self) -> tuple[int, int]:
+        return self.link.call(messages.LOG_START, True)
+
+    def raise_format(self, version: int) -> None:
+        if version > self.format:
+            self.format = self.link.call(messages.RAISE_FORMAT, version)
+
+    def flush(self) -> None:
+        self.link.call(messages.MAINTAIN, "flush")
+
+    def compact(self) -> None:
+        self.link.report()  # so that the owner keeps no more for this worker than it needs now
+        self.link.call(messages.MAINTAIN, "compact")
+        self.link.report()
+
+    def sync(self) -> None:
+        self.link.call(messages.MAINTAIN, "sync")
+
+    def stats(self) -> dict[str, object]:
+        """Returns the owner's statistics, with the cache and the reads of this process."""
+        return {**self.link.call(messages.STATISTICS, True), **self._attached.read_counters()}
+
+    @property
+    def has_column_copies(self) -> bool:
+        """Those in the folder are the owner's."""
+        return False
+
+    @property
+    def is_lost(self) -> bool:
+        return not self._attached.is_attached
+
+    # ---------------------------------------------------------------- the end
+
+    def close(self) -> None:
+        """Detaches. Calls in progress end first; later ones raise DatabaseClosed."""
+        if self.engine.in_child:
+            return
+        with self._closing:
+            self.is_closed = True
+            self.engine.refuse()
+            self.link.close()
+            self.lock_table.notices.close()
+            self.engine.piece_cache = None
+
+    abandon = close
+
+
+def _welcome(connection: socket.socket, stack: ExitStack) -> tuple[Welcome, list[int]]:
+    try:
+        connection.setblocking(True)
+        welcome = messages.result_of(messages.WELCOME, messages.receive_message(connection))
+        descriptors = messages.receive_descriptors(connection, DESCRIPTOR_COUNT)
+    except ConnectionError:
+        raise ConnectionLost("the server has ended, or is of a release to which no process can attach") from None
+    for descriptor in descriptors:
+        stack.callback(os.close, descriptor)
+    if welcome.version != __version__:
+        raise FeatureNotSupported(f"attaching to a server of release {welcome.version}; this is {__version__}")
+    if len(descriptors) < DESCRIPTOR_COUNT:
+        raise ConnectionLost("this process has too many open files")
+    return welcome, descriptors
+
+
+def _share_of(options: Options, name: str, share: float) -> int:
+    metadata: Mapping[str, int] = options.__dataclass_fields__[name].metadata
+    return max(int(getattr(options, name) * share), metadata["low"])

@@ -1,0 +1,29 @@
+# The page that the owner writes and all workers read. By it a worker knows, without a system call, whether it has the
+# newest state.
+#
+#   owner     memtables, view_number, gaps   ->   visible_ts
+#   worker    visible_ts                     ->   view_number, gaps
+#
+# So a worker that has the view and the gaps of the page has all that the timestamp shows.
+from libc.stdint cimport uint32_t, uint64_t
+
+from phantomdb.core._ext.storage.cursors.gaps cimport MAX_GAPS
+
+cdef enum:
+    GAP_KEY_BYTES = 248              # gaps with longer bounds are not shared
+
+cdef struct SharedGap:
+    uint64_t since
+    uint32_t start_size
+    uint32_t stop_size
+    char start[GAP_KEY_BYTES]
+    char stop[GAP_KEY_BYTES]
+
+cdef struct Page:
+    # atomic
+    uint64_t visible_ts
+    uint64_t view_number             # grows with each view, each range delete, and each worker that is detached
+    uint64_t gaps_number             # odd while the gaps are being written
+    # valid if gaps_number was even and the same before and after they were read
+    uint64_t gap_count
+    SharedGap gaps[MAX_GAPS]

@@ -1,0 +1,246 @@
+"""The owner's engine (sharing.pxd).
+
+A commit must become visible in all processes at one moment. That moment is the store into the page: workers read the
+page before each read, and so does this engine, in check_usable(), in case the committing thread has not got further.
+"""
+from libc.errno cimport errno
+from libc.stdint cimport uint32_t, uint64_t
+from libc.stddef cimport size_t
+from libc.stdlib cimport free, malloc
+from libc.string cimport memcmp, memcpy
+from posix.mman cimport munmap
+from posix.unistd cimport close
+
+from .between cimport raise_u64, share_memory
+from .page cimport GAP_KEY_BYTES, SharedGap
+from phantomdb.core._ext.storage.cursors.cursor cimport KEY_SLACK_BYTES
+from phantomdb.core._ext.storage.cursors.gaps cimport DeadKeys, Gap, gaps_clear
+from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, WORK_FLUSH
+from phantomdb.core._ext.storage.log.writer cimport log_current_segment, log_wait_durable
+from phantomdb.core._ext.storage.memtable.arena cimport arena_adopt, arena_unmap
+from phantomdb.core._ext.storage.memtable.memtable cimport MEMTABLE_MAX_HEIGHT, memtable_new, memtable_release
+from phantomdb.core._ext.storage.memtable.node cimport node_at
+from phantomdb.core._ext.storage.platform cimport (add_u64, load_u64, mutex_destroy, mutex_init, mutex_lock,
+                                                   mutex_trylock, mutex_unlock, store_ptr, store_u64)
+from phantomdb.core._ext.storage.sharding cimport Sharding
+from phantomdb.core._ext.storage.status cimport INVALID, NO_MEMORY, NO_OFFSET, fail, fail_errno, raise_status
+from phantomdb.core._ext.storage.tree.view cimport View, view_with_memtable
+
+
+cdef void move_arena(Memtable *memtable, char *arena) noexcept nogil:
+    if memtable.map_bytes:
+        arena_unmap(memtable.arena, memtable.map_bytes, memtable.used)
+    else:
+        free(memtable.arena)
+    memtable.arena, memtable.slots, memtable.map_bytes = arena, <uint64_t *> arena, memtable.capacity + KEY_SLACK_BYTES
+    arena_adopt(memtable.map_bytes)
+
+
+cdef bint is_in_view(const View *view, const Memtable *memtable) noexcept nogil:
+    cdef uint32_t i, j
+    for i in range(view.partition_count):
+        for j in range(view.partitions[i].memtable_count):
+            if view.partitions[i].memtables[j] == memtable:
+                return True
+    return False
+
+
+cdef inline bint is_shareable(const Gap *gap) noexcept nogil:
+    return max(gap.start_size, gap.stop_size) <= <uint32_t> GAP_KEY_BYTES
+
+
+cdef inline bint is_same(const Gap *gap, const SharedGap *shared) noexcept nogil:
+    return (gap.since == shared.since and gap.start_size == shared.start_size and gap.stop_size == shared.stop_size
+            and memcmp(gap.keys, shared.start, gap.start_size) == 0
+            and memcmp(gap.keys + gap.start_size, shared.stop, gap.stop_size) == 0)
+
+
+cdef class SharingEngine(Engine):
+    """An engine that other processes can read once share() is called. Until then it is an ordinary one."""
+
+    def __cinit__(self):
+        self.page_descriptor = -1
+        mutex_init(&self.sharing_mutex)
+
+    def __dealloc__(self):
+        cdef SharedMemtable *shared
+        while self.shared != NULL:
+            shared, self.shared = self.shared, self.shared.next
+            close(shared.descriptor)
+            free(shared)
+        if self.page != NULL:
+            munmap(self.page, sizeof(Page))
+            close(self.page_descriptor)
+        mutex_destroy(&self.sharing_mutex)
+
+    def share(self):
+        """Continues in shared memtables. Workers can attach once the present ones are flushed."""
+        cdef Page *page
+        cdef uint32_t i
+        cdef int status = self.check_usable()
+        if status == 0 and self.quorum != NULL:
+            status = fail(INVALID, "a node of a cluster has no workers", NULL, <uint64_t> NO_OFFSET)
+        with nogil:
+            mutex_lock(&self.commit_mutex)
+            if status == 0 and self.page == NULL:
+                page = <Page *> share_memory(sizeof(Page), &self.page_descriptor)
+                if page == NULL:
+                    status = fail_errno(errno, "shared memory", NULL)
+                else:
+                    page.view_number = 1
+                    store_ptr(<void **> &self.page, page)
+                    self.publish_gaps()
+            for i in range(self.partition_count):
+                status = status or self._rotate(i, self.memtable_bytes)
+            mutex_unlock(&self.commit_mutex)
+        if status < 0:
+            raise_status(status)
+
+    def keep_versions(self, uint64_t since):
+        """Keeps compactions from dropping what any snapshot from this timestamp on sees. 0 ends that."""
+        with nogil:
+            mutex_lock(&self.snapshot_mutex)
+            (<Sharding *> self.sharding).kept_ts = since
+            mutex_unlock(&self.snapshot_mutex)
+
+    def publish(self):
+        """Brings the page up to date, and makes each worker ask for the view before its next read."""
+        if self.page != NULL:
+            raise_u64(&self.page.visible_ts, load_u64(&self.visible_ts))
+            add_u64(&self.page.view_number, 1)
+
+    # ---------------------------------------------------------------- memtables and views
+
+    cdef int _rotate(self, uint32_t partition, uint64_t capacity) noexcept nogil:
+        if self.page == NULL:
+            return Engine._rotate(self, partition, capacity)
+        cdef SharedMemtable *shared = <SharedMemtable *> malloc(sizeof(SharedMemtable))
+        cdef Memtable *fresh = memtable_new(capacity)
+        cdef char *arena = NULL
+        cdef View *view = NULL
+        cdef int status = fail(NO_MEMORY, "memtable", NULL, <uint64_t> NO_OFFSET)
+        if shared != NULL and fresh != NULL:
+            arena = <char *> share_memory(fresh.capacity + KEY_SLACK_BYTES, &shared.descriptor)
+            if arena == NULL:
+                status = fail_errno(errno, "shared memory for a memtable", NULL)
+        if arena != NULL:
+            move_arena(fresh, arena)
+            node_at(arena, fresh.head).shape = MEMTABLE_MAX_HEIGHT
+            fresh.first_value_file, fresh.first_log_segment = <uint64_t> -1, log_current_segment(self.log)
+            view = view_with_memtable(self.view, partition, fresh)
+        memtable_release(fresh)                             # the view holds it now
+        if view == NULL:
+            if arena != NULL:
+                close(shared.descriptor)
+            free(shared)
+            return status
+        mutex_lock(&self.sharing_mutex)
+        self.last_serial += 1
+        shared.memtable, shared.serial, shared.next, self.shared = fresh, self.last_serial, self.shared, shared
+        mutex_unlock(&self.sharing_mutex)
+        self._replace_view(view)
+        self.wake(WORK_FLUSH)
+        return 0
+
+    cdef void _replace_view(self, View *view) noexcept nogil:
+        cdef SharedMemtable **link = &self.shared
+        cdef SharedMemtable *shared
+        if self.page == NULL:
+            Engine._replace_view(self, view)
+            return
+        if self.frozen:                                     # the tables of an ingest may have keys in the gaps
+            gaps_clear(self.gaps)
+            self.publish_gaps()
+        mutex_lock(&self.sharing_mutex)
+        while link[0] != NULL:
+            shared = link[0]
+            if is_in_view(view, shared.memtable):
+                link = &shared.next
+            else:
+                link[0] = shared.next
+                close(shared.descriptor)
+                free(shared)
+        Engine._replace_view(self, view)
+        add_u64(&self.page.view_number, 1)
+        mutex_unlock(&self.sharing_mutex)
+
+    # ---------------------------------------------------------------- what is visible
+
+    cdef int _apply(self, const char *payload, size_t size, uint64_t ts) noexcept nogil:
+        if self.page == NULL:
+            return Engine._apply(self, payload, size, ts)
+        cdef Memtable *first = self.view.partitions[0].memtables[0]         # each partition gets each range delete
+        cdef uint32_t tombstone_count = first.tombstone_count
+        cdef int status = Engine._apply(self, payload, size, ts)
+        if first.tombstone_count != tombstone_count:
+            add_u64(&self.page.view_number, 1)
+        if self.gaps.count or self.page.gap_count:
+            self.publish_gaps()
+        if status == 0 and self.durability != DURABILITY_COMMIT:
+            raise_u64(&self.page.visible_ts, ts)
+        return status
+
+    cdef int finish_commit(self, uint64_t commit_ts, uint64_t end_lsn) noexcept nogil:
+        cdef int status
+        if self.page != NULL and log_wait_durable(self.log, end_lsn) == 0:
+            raise_u64(&self.page.visible_ts, commit_ts)
+        status = Engine.finish_commit(self, commit_ts, end_lsn)
+        if status == 0 and self.page != NULL:               # sharing may have begun meanwhile
+            raise_u64(&self.page.visible_ts, commit_ts)
+        return status
+
+    cdef void wake(self, uint32_t flags) noexcept nogil:
+        if self.page != NULL:                               # an ingest ends so
+            raise_u64(&self.page.visible_ts, load_u64(&self.visible_ts))
+        Engine.wake(self, flags)
+
+    cdef int check_usable(self) noexcept nogil:
+        cdef int status = Engine.check_usable(self)
+        if self.page != NULL and status == 0:
+            self.adopt_visible()
+        return status
+
+    cdef int open_snapshot(self, uint64_t at_ts, uint64_t *ts) noexcept nogil:
+        if self.page != NULL:
+            self.adopt_visible()
+        return Engine.open_snapshot(self, at_ts, ts)
+
+    cdef void adopt_visible(self) noexcept nogil:
+        cdef uint64_t published = load_u64(&self.page.visible_ts)
+        if published > load_u64(&self.visible_ts):
+            mutex_lock(&self.snapshot_mutex)
+            raise_u64(&self.visible_ts, published)
+            mutex_unlock(&self.snapshot_mutex)
+
+    # ---------------------------------------------------------------- gaps
+
+    cdef void learn_gap(self, DeadKeys *dead) noexcept nogil:
+        Engine.learn_gap(self, dead)
+        if self.page != NULL and mutex_trylock(&self.commit_mutex):         # else the next commit publishes it
+            self.publish_gaps()
+            mutex_unlock(&self.commit_mutex)
+
+    cdef void publish_gaps(self) noexcept nogil:
+        """Commit lock held. Copies the gaps into the page if they differ."""
+        cdef Page *page = self.page
+        cdef const Gap *gap
+        cdef SharedGap *shared
+        cdef uint32_t i, count = 0
+        cdef bint differs = False
+        for i in range(self.gaps.count):
+            if is_shareable(&self.gaps.gaps[i]):
+                differs = differs or not is_same(&self.gaps.gaps[i], &page.gaps[count])
+                count += 1
+        if not differs and count == page.gap_count:
+            return
+        add_u64(&page.gaps_number, 1)
+        store_u64(&page.gap_count, count)
+        shared = page.gaps
+        for i in range(self.gaps.count):
+            gap = &self.gaps.gaps[i]
+            if is_shareable(gap):
+                shared.since, shared.start_size, shared.stop_size = gap.since, gap.start_size, gap.stop_size
+                memcpy(shared.start, gap.keys, gap.start_size)
+                memcpy(shared.stop, gap.keys + gap.start_size, gap.stop_size)
+                shared += 1
+        add_u64(&page.gaps_number, 1)

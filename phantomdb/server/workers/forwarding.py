@@ -1,0 +1,147 @@
+"""An HTTP request that needs the state of another process is answered there.
+
+    the token of a transaction or a page begins with "7."   -->  worker 7
+    /metrics, /backup, /backups, /cluster                   -->  the owner
+
+An ASGI middleware. It stands before all others, so the request is authenticated, counted and logged once, where it is
+answered. The messages of ASGI travel over a Unix socket in the database's folder, which only its user can reach.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import socket
+from collections.abc import Callable
+from contextlib import closing, suppress
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from phantomdb.core.storage.file_names import ATTACHED
+from phantomdb.protocol.sockets import short
+from phantomdb.server.node.shared import listening
+from phantomdb.server.routes.leases import HEADER
+
+if TYPE_CHECKING:
+    from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+OWNER = 0  # beside the numbers of workers
+OF_OWNER = "/metrics", "/backup", "/cluster"
+_IN_PATH = re.compile(r"/(?:pages|transactions)/(\d{1,9})\.")
+_IN_HEADER = re.compile(rb"(\d{1,9})\.")
+_HEADER = HEADER.encode()
+_OF_SCOPE = "http_version", "method", "scheme", "path", "raw_path", "query_string", "root_path", "client", "server"
+_SIZE_BYTES = 8
+
+
+class Forwarding:
+    """The application of the process with this number. `started` is called when it answers."""
+
+    def __init__(self, app: ASGIApp, directory: str, number: int, started: Callable[[], object] = lambda: None) -> None:
+        self._app, self._directory, self._number, self._started = app, directory, number, started
+
+    def _socket_of(self, number: int) -> str:
+        return os.path.join(self._directory, ATTACHED, *([str(number)] if number else []), "http")
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] == "lifespan":
+            await self._live(scope, receive, send)
+        elif (
+            scope["type"] != "http"
+            or (holder := _holder(scope)) in (None, self._number)
+            or (streams := await self._connect(holder)) is None
+        ):
+            await self._app(scope, receive, send)
+        else:
+            await _forward(scope, receive, send, *streams)
+
+    async def _live(self, scope: Scope, receive: Receive, send: Send) -> None:
+        async def noted(message: Message) -> None:
+            await send(message)
+            if message["type"] == "lifespan.startup.complete":
+                self._started()
+
+        with closing(await asyncio.start_unix_server(self._answer, sock=listening(self._socket_of(self._number)))):
+            await self._app(scope, receive, noted)
+
+    async def _connect(self, number: int | None) -> tuple[asyncio.StreamReader, asyncio.StreamWriter] | None:
+        connection = socket.socket(socket.AF_UNIX)
+        connection.setblocking(False)
+        try:
+            with short(self._socket_of(number or OWNER)) as name:
+                await asyncio.get_running_loop().sock_connect(connection, name)
+            return await asyncio.open_unix_connection(sock=connection)
+        except (FileNotFoundError, ConnectionError):
+            connection.close()
+            return None
+        except BaseException:
+            connection.close()
+            raise
+
+    async def _answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        async def receive() -> Message:
+            return await _read(reader) or {"type": "http.disconnect"}
+
+        async def send(message: Message) -> None:
+            with suppress(ConnectionError):  # the application hears of that by receive()
+                await _write(writer, message)
+
+        with closing(writer):
+            if (scope := await _read(reader)) is not None:
+                scope["headers"] = [tuple(header) for header in scope["headers"]]
+                await self._app({**scope, "type": "http", "asgi": {"version": "3.0"}, "state": {}}, receive, send)
+
+
+def _holder(scope: Scope) -> int | None:
+    """The process that has to answer, or None if any can."""
+    path = scope["path"]
+    if path.startswith(OF_OWNER):
+        return OWNER
+    if in_path := _IN_PATH.match(path):
+        return int(in_path[1])
+    for name, value in scope["headers"]:
+        if name == _HEADER and (in_header := _IN_HEADER.match(value)):
+            return int(in_header[1])
+    return None
+
+
+async def _forward(
+    scope: Scope, receive: Receive, send: Send, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
+    """Raises ConnectionResetError if the other process ends meanwhile, so that the client gets no whole answer."""
+
+    async def forth() -> None:
+        with suppress(ConnectionError):  # the answer has come without the whole body
+            await _write(writer, {name: scope.get(name) for name in (*_OF_SCOPE, "headers")})
+            while (message := await receive())["type"] != "http.disconnect":
+                await _write(writer, message)
+            writer.write_eof()
+
+    with closing(writer):
+        sending = asyncio.ensure_future(forth())
+        try:
+            while (message := await _read(reader)) is not None:
+                await send(message)
+                if message["type"] == "http.response.body" and not message.get("more_body"):
+                    return
+            if not sending.done():
+                raise ConnectionResetError("the worker that had this request has ended")
+        finally:
+            sending.cancel()
+
+
+async def _write(writer: asyncio.StreamWriter, message: Message) -> None:
+    data = msgspec.msgpack.encode(message)
+    writer.write(len(data).to_bytes(_SIZE_BYTES) + data)
+    await writer.drain()
+
+
+async def _read(reader: asyncio.StreamReader) -> Message | None:
+    try:
+        size = int.from_bytes(await reader.readexactly(_SIZE_BYTES))
+        message: Message = msgspec.msgpack.decode(await reader.readexactly(size))
+    except (asyncio.IncompleteReadError, ConnectionError):
+        return None
+    return message

@@ -1,0 +1,25 @@
+"""What a worker is told at its start, on its standard input."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from phantomdb.cluster.transactions.requests import Method
+
+HTTP, NODE = "http", ""  # names of ports, beside those of frontends
+
+READY = Method("server.ready", bool, type(None))  # a worker serves from now on
+CANCEL = Method("server.cancel", bytes, bool)  # the key of PostgreSQL's request; the owner passes it to all
+
+
+class Settings(Struct):
+    """The numbers are descriptors that the worker has inherited. `ports` has those on which it gets its clients."""
+
+    options: dict[str, object]  # of ServerOptions
+    log_level: str
+    certificate: str | None
+    certificate_key: str | None
+    secret: bytes
+    share: float  # of the budgets of memory
+    owner: int
+    ports: dict[str, int]

@@ -1,0 +1,236 @@
+"""Transactions, locks, definitions and sequences of several workers behave as those of one process."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from phantomdb.attached.database import AttachedDatabase
+from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.query.sessions.session import Session
+from tests.support.attached import Owned
+from tests.support.waiting import lock_waiters, until
+
+both_durabilities = pytest.mark.parametrize("one", ["none", "commit"], indirect=True)
+
+
+class Client:
+    """A session whose statements run in a thread of its own."""
+
+    def __init__(self, db: Any, owner: Owned) -> None:
+        self.session: Session = db.session()
+        self._thread, self._locks = ThreadPoolExecutor(1), owner.db.store.term.locks
+
+    def start(self, text: str) -> Future[list[Any]]:
+        def run() -> list[Any]:
+            result = self.session.sql(text)
+            return result.fetchall() if result.has_rows else []
+
+        return self._thread.submit(run)
+
+    def __call__(self, *texts: str) -> list[Any]:
+        return [self.start(text).result() for text in texts][-1]
+
+    def waits(self, text: str) -> Future[list[Any]]:
+        count, future = len(lock_waiters(self._locks)), self.start(text)
+        until(lambda: future.done() or len(lock_waiters(self._locks)) > count)
+        assert not future.done(), future.result()
+        return future
+
+    def close(self) -> None:
+        self._thread.submit(self.session.close)
+        self._thread.shutdown()
+
+
+@pytest.fixture(params=["two workers", "one worker", "owner and worker", "worker and owner"])
+def clients(request: pytest.FixtureRequest, one: Owned, first: AttachedDatabase) -> Iterator[tuple[Client, Client]]:
+    first.sql("CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0), (2, 0)")
+    pairs: dict[str, Callable[[], tuple[Any, Any]]] = {
+        "two workers": lambda: (first, one.worker()),
+        "one worker": lambda: (first, first),
+        "owner and worker": lambda: (one.db, first),
+        "worker and owner": lambda: (first, one.db),
+    }
+    a, b = (Client(db, one) for db in pairs[request.param]())
+    yield a, b
+    a.close()
+    b.close()
+
+
+BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED"
+
+
+def sqlstate_of(future: Future[Any]) -> str:
+    return getattr(future.exception(), "sqlstate", "")
+
+
+@both_durabilities
+def test_a_writer_waits_for_the_row_and_sees_the_commit(clients: tuple[Client, Client]) -> None:
+    a, b = clients
+    a(BEGIN, "UPDATE t SET v = v + 1 WHERE k = 1")
+    b(BEGIN)
+    waiting = b.waits("UPDATE t SET v = v + 10 WHERE k = 1 RETURNING v")
+    assert a("SELECT count(*) FROM pg_stat_activity WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))") == [(1,)]
+    a("COMMIT")
+    assert waiting.result() == [(11,)]
+
+
+def test_a_deadlock_ends_one_of_the_two(clients: tuple[Client, Client]) -> None:
+    a, b = clients
+    a(BEGIN, "UPDATE t SET v = 1 WHERE k = 1")
+    b(BEGIN, "SELECT * FROM t WHERE k = 2 FOR UPDATE")
+    waiting = a.waits("UPDATE t SET v = 1 WHERE k = 2")
+    assert sqlstate_of(b.start("UPDATE t SET v = 2 WHERE k = 1")) == "40P01"
+    b("ROLLBACK")
+    waiting.result()
+
+
+def test_a_savepoint_gives_its_rows_back(clients: tuple[Client, Client]) -> None:
+    a, b = clients
+    a(BEGIN, "UPDATE t SET v = 1 WHERE k = 1", "SAVEPOINT s", "UPDATE t SET v = 1 WHERE k = 2")
+    b(BEGIN)
+    waiting = b.waits("UPDATE t SET v = v + 2 WHERE k = 2 RETURNING v")
+    a("ROLLBACK TO s")
+    assert waiting.result() == [(2,)]
+    assert sqlstate_of(b.start("SELECT * FROM t WHERE k = 1 FOR UPDATE NOWAIT")) == "55P03"
+
+
+def test_a_definition_waits_for_a_reader_and_then_holds_up_the_next(clients: tuple[Client, Client]) -> None:
+    a, b = clients
+    a(BEGIN, "SELECT * FROM t WHERE k = 1")
+    b(BEGIN)
+    waiting = b.waits("ALTER TABLE t ADD w int DEFAULT 7")
+    a("COMMIT")
+    waiting.result()
+    a(BEGIN)
+    reading = a.waits("SELECT * FROM t WHERE k = 1")
+    b("COMMIT")
+    assert reading.result() == [(1, 0, 7)]
+
+
+def test_a_locked_table_refuses_the_commits_of_others(clients: tuple[Client, Client]) -> None:
+    a, b = clients
+    a(BEGIN, "LOCK TABLE t IN SHARE MODE")
+    b("SET lock_timeout = 20", "BEGIN ISOLATION LEVEL SERIALIZABLE")
+    with pytest.raises(RetryableConflict):
+        b("INSERT INTO t VALUES (3, 0)", "COMMIT")
+
+
+def test_advisory_locks_exclude_each_other_and_a_wait_can_be_cancelled(clients: tuple[Client, Client]) -> None:
+    a, b = clients
+    a("SELECT pg_advisory_lock(5)")
+    assert b("SELECT pg_try_advisory_lock(5)") == [(False,)]
+    [(pid,)] = b("SELECT pg_backend_pid()")
+    waiting = b.waits("SELECT pg_advisory_lock(5)")
+    assert a(f"SELECT pg_cancel_backend({pid})") == [(True,)]
+    assert sqlstate_of(waiting) == "57014"
+    a("SELECT pg_advisory_unlock(5)")
+    assert b("SELECT pg_try_advisory_lock(5)") == [(True,)]
+
+
+def test_write_skew_is_refused(clients: tuple[Client, Client]) -> None:
+    a, b = clients
+    for client, k in ((a, 1), (b, 2)):
+        client("BEGIN ISOLATION LEVEL SERIALIZABLE", "SELECT sum(v) FROM t", f"UPDATE t SET v = 1 WHERE k = {k}")
+    a("COMMIT")
+    assert isinstance(b.start("COMMIT").exception(), RetryableConflict)
+
+
+def test_a_sequence_counts_in_order_and_without_gaps(clients: tuple[Client, Client]) -> None:
+    a, b = clients
+    a("CREATE SEQUENCE s")
+    assert [client("SELECT nextval('s')")[0][0] for client in (a, a, b) * 30] == list(range(1, 91))
+    assert b("SELECT last_value FROM s") == a("SELECT last_value FROM s") == [(90,)]
+    b("SELECT setval('s', 500)")
+    assert a("SELECT nextval('s')") == [(501,)]
+    b("ALTER SEQUENCE s INCREMENT 10")
+    assert [a("SELECT nextval('s')"), b("SELECT nextval('s')")] == [[(511,)], [(521,)]]
+    a("ALTER SEQUENCE s RESTART 3")
+    assert [b("SELECT nextval('s')"), a("SELECT nextval('s')")] == [[(3,)], [(13,)]]
+
+
+def test_the_statistics_of_statements_are_summed(clients: tuple[Client, Client]) -> None:
+    for client in clients:
+        client("SELECT max(v) FROM t")
+    assert clients[0]("SELECT calls FROM pg_stat_statements WHERE query = 'SELECT max(v) FROM t'") == [(2,)]
+
+
+@both_durabilities
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
+def test_no_increment_is_lost(one: Owned, first: AttachedDatabase, second: AttachedDatabase, isolation: Any) -> None:
+    first.sql("CREATE TABLE t (k int PRIMARY KEY, v int); CREATE TABLE log (id serial PRIMARY KEY)")
+    first.sql("INSERT INTO t VALUES (1, 0)")
+
+    def count(db: Any) -> None:
+        for _ in range(25):
+            db.run(
+                lambda tx: (tx.sql("UPDATE t SET v = v + 1 WHERE k = 1"), tx.sql("INSERT INTO log DEFAULT VALUES")),
+                isolation=isolation,
+            )
+
+    with ThreadPoolExecutor(5) as threads:
+        list(threads.map(count, (first, first, second, second, one.db)))
+    assert second.sql("SELECT v, (SELECT count(*) FROM log) FROM t").fetchall() == [(125, 125)]
+
+
+@pytest.mark.parametrize("isolation", ["serializable", "read committed"])
+def test_a_transaction_beyond_memory_commits_whole(
+    first: AttachedDatabase, second: AttachedDatabase, isolation: Any
+) -> None:
+    first.sql("CREATE TABLE t (k int PRIMARY KEY, v text)")
+    with first.transaction(isolation=isolation) as transaction:
+        transaction.sql("INSERT INTO t SELECT n, repeat('x', n % 200) FROM generate_series(1, 12000) n")
+        transaction.kv.put(b"gone", b"")
+        transaction.kv.delete_range(b"a", b"z")
+        transaction.kv.put(b"kept", b"")
+        assert second.sql("SELECT count(*) FROM t").fetchall() == [(0,)]
+    assert first.attached_store.lock_table.listed() == []
+    assert second.sql("SELECT count(*), sum(length(v)) FROM t").fetchall() == [(12000, 60 * sum(range(200)))]
+    assert list(second.kv.scan()) == [(b"kept", b"")]
+    second.sql("UPDATE t SET v = '' WHERE k = 5")
+
+
+def test_a_transaction_beyond_memory_is_validated(first: AttachedDatabase, second: AttachedDatabase) -> None:
+    transaction = first.transaction()
+    assert transaction.kv.get(b"read") is None
+    transaction.kv.write({b"%d" % n: bytes(60) for n in range(12000)})
+    second.kv.put(b"read", b"")
+    with pytest.raises(RetryableConflict):
+        transaction.commit()
+    assert list(second.kv.scan()) == [(b"read", b"")]
+
+
+def test_an_ingest_is_atomic_and_needs_order(first: AttachedDatabase, second: AttachedDatabase) -> None:
+    with pytest.raises(PhantomError, match="ascending"):
+        first.ingest([(b"b", b""), (b"a", b"")])
+    assert first.ingest([(b"c", b"1"), (b"d", b"2")]) == 2
+    assert list(second.kv.scan()) == [(b"c", b"1"), (b"d", b"2")]
+
+
+def test_notifications_and_live_queries_follow_other_workers(first: AttachedDatabase, second: AttachedDatabase) -> None:
+    first.sql("CREATE TABLE t (k int PRIMARY KEY)")
+    with first.listen("news") as listener, first.live("SELECT k FROM t") as live:
+        updates, changes = iter(live), iter(first.changes(["t"]))
+        next(updates)
+        second.sql("INSERT INTO t VALUES (1); NOTIFY news, 'one'")
+        assert next(iter(listener)).payload == "one"
+        assert next(updates).size == 1
+        assert len(next(changes).changes) == 1
+
+
+def test_a_watcher_hears_of_the_end_of_a_transaction(first: AttachedDatabase, second: AttachedDatabase) -> None:
+    table, ended = second.attached_store.lock_table, threading.Event()
+    with first.transaction(isolation="read committed") as transaction:
+        transaction.lock(b"kx")
+        target = "transaction", transaction.holder.number
+        assert table.watch(target, ended.set)
+        assert not ended.is_set()
+    table.take_notices()
+    assert ended.is_set()
+    ended.clear()
+    assert table.watch(target, ended.set)
+    assert ended.is_set()
