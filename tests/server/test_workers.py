@@ -1,0 +1,191 @@
+"""`phantomdb serve --workers`: several processes answer as one server does, and survive each other's end."""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+
+import psycopg
+import pymongo
+import pytest
+
+import phantomdb
+from phantomdb.protocol.questions import ask, nodes_at
+from tests.support.server.tokens import NOTES, bearer, key_file, token
+from tests.support.server.workers import Served, with_workers
+from tests.support.waiting import until
+
+SHORT_STALL = "from phantomdb.attached import messages; messages.STALL_S = 3.0"
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
+    with with_workers(tmp_path_factory.mktemp("workers") / "db", 2, "--memtable-bytes", "1048576") as served:
+        with served.postgres() as connection:
+            connection.execute("CREATE TABLE t (k int PRIMARY KEY, v int)")
+            connection.execute("INSERT INTO t SELECT n, 0 FROM generate_series(1, 10) n")
+        yield served
+
+
+def test_connections_to_different_workers_queue_for_a_row(server: Served) -> None:
+    def count(_: int) -> None:
+        with server.postgres() as connection:
+            for _ in range(30):
+                with connection.transaction():
+                    connection.execute("UPDATE t SET v = v + 1 WHERE k = %s", [1])
+
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(count, range(4)))
+    with phantomdb.connect(server.node_url) as db:
+        assert db.sql("SELECT v FROM t WHERE k = 1").fetchall() == [(120,)]
+
+
+def test_a_request_to_cancel_finds_its_connection_at_another_worker(server: Served) -> None:
+    with server.postgres() as connection, server.postgres() as other:
+        sleeping = ThreadPoolExecutor(1).submit(connection.execute, "SELECT pg_sleep(600)")
+        until(lambda: other.execute("SELECT 1 FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(600)'").fetchall())
+        with server.postgres():  # so that the next connection is not at the worker of the first
+            connection.cancel()
+        assert isinstance(sleeping.exception(), psycopg.errors.QueryCanceled)
+
+
+def test_a_listener_hears_another_worker(server: Served) -> None:
+    with server.postgres() as listening, server.postgres() as other:
+        listening.execute("LISTEN news")
+        other.execute("NOTIFY news, 'one'")
+        assert [note.payload for note in listening.notifies(stop_after=1)] == ["one"]
+
+
+def test_an_http_transaction_goes_on_at_any_worker(server: Served) -> None:
+    with server.http() as first, server.http() as second:
+        name = first.post("/transactions").json()["transaction"]
+        inside = {"phantom-transaction": name}
+        second.sql("UPDATE t SET v = 5 WHERE k = 2", headers=inside)
+        assert first.rows("SELECT v FROM t WHERE k = 2", headers=inside) == [[5]]
+        assert second.rows("SELECT v FROM t WHERE k = 2") == [[0]]
+        assert second.post(f"/transactions/{name}/commit").json() == {"status": "committed"}
+        assert first.rows("SELECT v FROM t WHERE k = 2") == [[5]]
+        assert second.sql("SELECT 1", headers={"phantom-transaction": "999.x"}, status=404)["code"] == "not_found"
+
+
+def test_the_next_page_comes_at_any_worker(server: Served) -> None:
+    with server.http() as first, server.http() as second:
+        page = first.sql("SELECT k FROM t ORDER BY k", limit=4)
+        assert second.get(page["next"]).json()["rows"] == [[5], [6], [7], [8]]
+
+
+def test_a_cursor_of_mongodb_goes_on_at_any_connection_of_its_driver(server: Served) -> None:
+    with pymongo.MongoClient[dict[str, int]]("127.0.0.1", server.port, maxIdleTimeMS=1) as client:
+        items = client.main.items
+        items.insert_many([{"n": n} for n in range(6)])
+        assert [item["n"] for item in items.find(sort=[("n", 1)], batch_size=1)] == list(range(6))
+
+
+def test_the_metrics_count_the_requests_of_all_workers(server: Served) -> None:
+    name = 'phantomdb_requests_total{method="GET",route="/health"'
+    before = server.metric(name)
+    for _ in range(4):
+        with server.http() as client:
+            client.get("/health")
+    until(lambda: server.metric(name) == before + 4)
+    assert server.metric("phantomdb_workers ") == 2
+
+
+def test_programs_of_the_machine_reach_the_same_database(server: Served) -> None:
+    with phantomdb.connect(server.folder) as plain, phantomdb.connect(server.folder, attach=True) as attached:
+        plain.sql("UPDATE t SET v = 3 WHERE k = 3")
+        assert attached.sql("SELECT v FROM t WHERE k = 3").fetchall() == [(3,)]
+
+
+def test_no_node_can_join(server: Served, tmp_path: Path) -> None:
+    with pytest.raises(phantomdb.PhantomError, match="--workers"):
+        ask(nodes_at(f"127.0.0.1:{server.port}"), "invite", timeout_s=30)
+    command = [sys.executable, "-m", "phantomdb.cli", "serve", str(tmp_path), "--workers", "2", "--join", "127.0.0.1:1"]
+    assert "cannot be a node of a cluster" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
+
+
+@pytest.mark.long
+def test_the_limits_of_a_user_hold_for_all_workers_together(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path / "db") as db:
+        db.sql(NOTES)
+    with with_workers(tmp_path / "db", 2, "--jwt-keys", key_file(tmp_path), "--user-requests-per-minute", "3") as served:
+
+        def status(user: str) -> int:
+            with served.http() as client:
+                return client.post("/graphql", json={"query": "{ note { id } }"}, headers=bearer(token(user))).status_code
+
+        assert [status("a") for _ in range(4)] == [200, 200, 200, 429]
+        assert status("b") == 200
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP])
+def test_a_lost_worker_frees_its_locks_and_is_replaced(tmp_path: Path, how: signal.Signals) -> None:
+    with with_workers(tmp_path, 2, before=SHORT_STALL) as served, served.postgres() as a, served.postgres() as b:
+        a.execute("CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0), (2, 0)")
+        for connection, k in ((a, 1), (b, 2)):
+            connection.execute(f"BEGIN; UPDATE t SET v = 1 WHERE k = {k}; SELECT pg_advisory_lock({k})")
+        lost = min(served.workers())
+        os.kill(lost, how)
+        until(lambda: lost not in served.workers())
+        survivors = []
+        for connection in (a, b):
+            with suppress(psycopg.OperationalError):
+                connection.execute("SELECT 1")
+                survivors.append(connection)
+        [survivor] = survivors
+        survivor.execute("UPDATE t SET v = v + 10; SELECT pg_advisory_lock(1), pg_advisory_lock(2); COMMIT")
+        assert sorted(survivor.execute("SELECT v FROM t").fetchall()) == [(10,), (11,)]
+        until(lambda: served.metric("phantomdb_workers ") == 2)
+        assert served.metric("phantomdb_workers_lost_total") == 1
+
+
+@pytest.mark.long
+def test_a_stopped_owner_loses_no_worker(tmp_path: Path) -> None:
+    with with_workers(tmp_path, 1, before=SHORT_STALL) as served, served.postgres() as connection:
+        connection.execute("CREATE TABLE t (k int PRIMARY KEY)")
+        before = served.workers()
+        served.process.send_signal(signal.SIGSTOP)
+        threading.Timer(5, served.process.send_signal, [signal.SIGCONT]).start()
+        connection.execute("INSERT INTO t VALUES (1)")
+        assert served.workers() == before
+
+
+@pytest.mark.long
+def test_the_workers_end_with_a_killed_owner(tmp_path: Path) -> None:
+    with with_workers(tmp_path, 1) as served, socket.create_connection(("127.0.0.1", served.port)):
+        with served.postgres() as connection:
+            connection.execute("CREATE TABLE t AS SELECT 1 AS k")
+            served.process.kill()
+            served.process.wait()
+            with phantomdb.open(tmp_path) as db:
+                db.sql("UPDATE t SET k = 2")
+            with pytest.raises(psycopg.Error):
+                connection.execute("SELECT k FROM t")
+            until(lambda: has_ended(connection))
+    assert not (tmp_path / "attached").exists()
+
+
+def has_ended(connection: psycopg.Connection) -> bool:
+    with suppress(psycopg.Error):
+        connection.execute("SELECT 1")
+    return connection.closed
+
+
+@pytest.mark.long
+def test_sigterm_lets_a_running_request_finish(tmp_path: Path) -> None:
+    with with_workers(tmp_path, 2) as served, served.http() as client, served.postgres() as connection:
+        slow = ThreadPoolExecutor(1).submit(client.rows, "SELECT 7 FROM pg_sleep(3)")
+        until(lambda: connection.execute("SELECT 1 FROM pg_stat_activity WHERE query LIKE 'SELECT 7%'").fetchall())
+        served.process.terminate()
+        assert slow.result() == [[7]]
+        assert served.process.wait() == 0
+    assert not (tmp_path / "attached").exists()
