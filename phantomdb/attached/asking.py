@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.attached import messages
-from phantomdb.attached.messages import GiveBack, Intents
+from phantomdb.attached.messages import GiveBack, Intents, Marks
 from phantomdb.cluster.locks import messages as lock_messages
 from phantomdb.cluster.locks.link import Link
 from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner
@@ -147,9 +147,9 @@ class RemoteRowLocks:
         number: int,
         keys: list[tuple[bytes, int]],
         ranges: list[tuple[bytes, bytes]],
-        marks: tuple[object, ...] | None,
+        marks: Marks | None,
     ) -> None:
         intents = Intents(*intents_state(core))
         row_locks.give_back(core, number, keys, ranges, marks)
         if intents.handle:
-            self._link.call(messages.GIVE_BACK, GiveBack(intents, number, keys, ranges, marks))  # type: ignore[arg-type]
+            self._link.call(messages.GIVE_BACK, GiveBack(intents, number, keys, ranges, marks))

@@ -21,8 +21,8 @@ class AttachedDatabase(Database):
 
     on_close: Callable[[], object] | None = None  # called once, when it is detached by close()
 
-    def __init__(self, connection: socket.socket, share: float = 1.0) -> None:
-        store = self.attached_store = AttachedStore(connection, share)
+    def __init__(self, connection: socket.socket, process_count: int = 1) -> None:
+        store = self.attached_store = AttachedStore(connection, process_count)
         try:
             store.link.start()
             super().__init__(store.home, store.options)

@@ -42,7 +42,7 @@ class WorkerLocks(Session):
         handlers.serve(messages.RELEASE, self._release)
 
     def begin(self, tell: Callable[[dict[int, int]], None]) -> None:
-        """Has tell() say on which relations the worker must ask for weak locks. Before that, collect() passes over it."""
+        """Has tell() say on which relations the worker must ask for weak locks. Until then collect() skips it."""
         with self._mutex:
             self._has_begun = True
             self.told.update(self.table.strong_relations())

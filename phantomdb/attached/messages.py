@@ -26,6 +26,7 @@ from phantomdb.protocol.sockets import NO_SIGNAL
 
 Q = TypeVar("Q")
 A = TypeVar("A")
+Marks = tuple[tuple[int, int, bytes, bytes | None], ...]  # of row_locks.mark_intents()
 REPORT_S = 0.5  # between two reports of a worker
 STALL_S = 10.0  # without a report or an answer, after which a worker is detached
 _SIZE_BYTES = 8
@@ -78,7 +79,7 @@ class GiveBack(Struct, array_like=True):
     number: int
     keys: list[tuple[bytes, int]]
     ranges: list[tuple[bytes, bytes]]
-    marks: tuple[tuple[int, int, bytes, bytes | None], ...] | None
+    marks: Marks | None
 
 
 WELCOME = Method("welcome", bool, Welcome)  # answers the greeting

@@ -50,18 +50,19 @@ class _Engine(AttachedEngine):
 
 class AttachedStore(LocalStore):
     """The store of the owner at the other end of `connection`, which has been greeted and now belongs to this object.
-    It has `share` of the owner's budgets of memory for itself.
+    It divides the owner's budgets of memory by `process_count`.
 
     Raises ConnectionLost, the owner's refusal, and FeatureNotSupported if the owner runs another release."""
 
     is_attached = has_workers = True
     replica = None
 
-    def __init__(self, connection: socket.socket, share: float = 1.0) -> None:  # the base's would open the folder
+    def __init__(self, connection: socket.socket, process_count: int = 1) -> None:  # the base's would open the folder
         with ExitStack() as failure, ExitStack() as descriptors:
             failure.callback(connection.close)
             welcome, (page, fence, numbers, notices) = _welcome(connection, descriptors)
-            self._take_settings(welcome, share)
+            self.process_count = process_count
+            self._take_settings(welcome)
             self.numbers = SharedNumbers(numbers)
             engine = self._attached = self._new_engine()
             self.engine = engine  # type: ignore[assignment]
@@ -77,11 +78,11 @@ class AttachedStore(LocalStore):
         self.link.handlers.serve(lock_messages.STRONG, lambda strong: self.lock_table.lend(strong.relation))
         self.link.handlers.serve(messages.ANNOUNCE, self.lock_table.announce_target)
 
-    def _take_settings(self, welcome: Welcome, share: float) -> None:
+    def _take_settings(self, welcome: Welcome) -> None:
         self.worker_number, self.format = welcome.number, welcome.format
         self.directory = self.home = welcome.directory
         options = Options.named(welcome.options)
-        self.options = options.with_values({name: _share_of(options, name, share) for name in OWN_BUDGETS})
+        self.options = options.with_values({name: _share_of(options, name, self.process_count) for name in OWN_BUDGETS})
         self.transaction_bytes = options.transaction_bytes
         self.file_system = as_file_system(None)
         self.stored = stored_options.read(self.file_system, self.directory)
@@ -196,6 +197,6 @@ def _welcome(connection: socket.socket, stack: ExitStack) -> tuple[Welcome, list
     return welcome, descriptors
 
 
-def _share_of(options: Options, name: str, share: float) -> int:
+def _share_of(options: Options, name: str, count: int) -> int:
     metadata: Mapping[str, int] = options.__dataclass_fields__[name].metadata
-    return max(int(getattr(options, name) * share), metadata["low"])
+    return max(int(getattr(options, name)) // count, metadata["low"])

@@ -86,7 +86,7 @@ class NodeServer(ServerState):
         self._thread: threading.Thread | None = None
         self._is_closing = False
         # Consensus needs the interpreter all the time, and on a single processor the client could not run meanwhile.
-        is_eager = database.store.replica is None and processor_count() > 1
+        is_eager = database.store.replica is None and processor_count() > database.store.process_count
         self._eager_poll = EagerPoll(self._poller).poll if is_eager else self._poller.poll
         self._keys_may_differ = self.admission.keys.watch()
         self._has_served = False

@@ -39,17 +39,13 @@ from phantomdb.server.workers.settings import CANCEL, HTTP, NODE, READY, Setting
 
 def main() -> None:
     settings = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=Settings)
-    options = ServerOptions(**{name: _tupled(value) for name, value in settings.options.items()})  # type: ignore[arg-type]
+    options = settings.options
     tune_for_serving()
     logs.begin(settings.log_level)
     ending = Ending(options.shutdown_timeout_s + GRACE_S, event="end of a worker")
     with suppress(SystemExit), ending.watching():
         _serve(settings, options, ending)
     leave_if_told()
-
-
-def _tupled(value: object) -> object:
-    return tuple(value) if isinstance(value, list) else value
 
 
 def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
@@ -68,7 +64,7 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
             stack.enter_context(renewing(tls, certificate, key))
         owner = socket.socket(fileno=settings.owner)
         owner.sendall(ATTACH_GREETING)
-        database = stack.enter_context(AttachedDatabase(owner, settings.share))
+        database = stack.enter_context(AttachedDatabase(owner, settings.count))
         store, link = database.attached_store, database.attached_store.link
         # Its clients learn of the loss as of any server's: by the end of their connections.
         link.on_end.append(lambda: store.is_closed or os._exit(1))

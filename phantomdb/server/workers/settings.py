@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from phantomdb.cluster.transactions.requests import Method
+from phantomdb.server.options import ServerOptions
 
 HTTP, NODE = "http", ""  # names of ports, beside those of frontends
 
@@ -15,11 +16,11 @@ CANCEL = Method("server.cancel", bytes, bool)  # the key of PostgreSQL's request
 class Settings(Struct):
     """The numbers are descriptors that the worker has inherited. `ports` has those on which it gets its clients."""
 
-    options: dict[str, object]  # of ServerOptions
+    options: ServerOptions
     log_level: str
     certificate: str | None
     certificate_key: str | None
     secret: bytes
-    share: float  # of the budgets of memory
+    count: int  # of workers
     owner: int
     ports: dict[str, int]

@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -94,8 +94,8 @@ class _Worker:
 
 
 class Supervisor:
-    """Keeps `count` workers for `listeners`, which are given by the names of their ports. It returns when all are ready, and
-    raises PhantomError if one has ended before that. Thread-safe."""
+    """Keeps `count` workers for `listeners`, which are given by the names of their ports. It returns when all are
+    ready, and raises PhantomError if one has ended before that. Thread-safe."""
 
     def __init__(
         self,
@@ -111,12 +111,12 @@ class Supervisor:
     ) -> None:
         self._owner, self._grace_s = owner, options.shutdown_timeout_s + GRACE_S / 2
         self._settings = Settings(
-            asdict(replace(options, backup_to=None)),
+            replace(options, backup_to=None),
             log_level,
             None if certificate is None else str(certificate),
             None if certificate_key is None else str(certificate_key),
             secret,
-            1 / count,
+            count,
             -1,
             dict.fromkeys(listeners, -1),
         )

@@ -38,7 +38,8 @@ static inline void *share_memory(size_t size, int *descriptor) {
         *descriptor = (int)syscall(SYS_memfd_create, "phantomdb", 3 /* MFD_CLOEXEC | MFD_ALLOW_SEALING */);
         if (*descriptor < 0) return NULL;
         if (ftruncate(*descriptor, (off_t)size) == 0) mapping = map_or_null(*descriptor, size, PROT_READ | PROT_WRITE);
-        if (mapping != NULL && fcntl(*descriptor, add_seals, no_seal_shrink_grow | no_future_write) == 0) return mapping;
+        if (mapping != NULL && fcntl(*descriptor, add_seals, no_seal_shrink_grow | no_future_write) == 0)
+            return mapping;
         error = errno;
         if (mapping != NULL) munmap(mapping, size);
         close(*descriptor);
@@ -47,7 +48,8 @@ static inline void *share_memory(size_t size, int *descriptor) {
         mapping = NULL;
     }
 #endif
-    snprintf(name, sizeof(name), "/phantomdb-%x-%x", (unsigned)getpid(), __atomic_add_fetch(&count, 1, __ATOMIC_RELAXED));
+    snprintf(name, sizeof(name), "/phantomdb-%x-%x", (unsigned)getpid(),
+             __atomic_add_fetch(&count, 1, __ATOMIC_RELAXED));
     shm_unlink(name);                               /* of a killed process that had this number */
     writable = shm_open(name, O_RDWR | O_CREAT | O_EXCL, 0600);
     if (writable < 0) return NULL;
@@ -108,7 +110,9 @@ static inline size_t receive_some(int socket, void *buffer, size_t least, size_t
     return size;
 }
 
-/* Whether there is something to receive within that time. A signal ends the wait early. */
+/* Whether there is something to receive within that time; -1: any. A signal ends the wait early.
+   Wait here for a request or an answer, not in recv(): Linux wakes a thread in recv() also when the other side takes
+   what was sent, which doubles the switches between threads. */
 static inline int await_input(int socket, int timeout_ms) {
     struct pollfd wanted = {socket, POLLIN, 0};
     return poll(&wanted, 1, timeout_ms) > 0;
@@ -124,7 +128,8 @@ typedef union { struct cmsghdr header; char bytes[CMSG_SPACE(sizeof(int))]; } on
 static inline int send_descriptor(int socket, int descriptor) {
     one_descriptor control;
     struct iovec part = {"", 1};
-    struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof(control)};
+    struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control,
+                             .msg_controllen = sizeof(control)};
     ssize_t sent;
     memset(&control, 0, sizeof(control));
     control.header.cmsg_level = SOL_SOCKET;
@@ -140,7 +145,8 @@ static inline int receive_descriptor(int socket) {
     one_descriptor control;
     char byte;
     struct iovec part = {&byte, 1};
-    struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof(control)};
+    struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control,
+                             .msg_controllen = sizeof(control)};
     ssize_t count;
     int descriptor = -1;
     do count = recvmsg(socket, &message, MSG_CMSG_CLOEXEC); while (count < 0 && errno == EINTR);

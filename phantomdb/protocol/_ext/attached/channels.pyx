@@ -4,7 +4,7 @@ from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy
 from posix.unistd cimport close
 
-from .between cimport receive_some, send_parts, shut_down
+from .between cimport await_input, receive_some, send_parts, shut_down
 from phantomdb.core._ext.storage.platform cimport (load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
                                                    store_u32)
 from phantomdb.core._ext.storage.sstable.format cimport buffer_free, buffer_reserve
@@ -116,6 +116,7 @@ cdef class Channels:
         # No more than the head is taken at first, since descriptors may follow the body.
         cdef size_t size
         channel.body.size = 0
+        await_input(channel.socket, -1)
         if not receive_some(channel.socket, &channel.answer, sizeof(Answer), sizeof(Answer)):
             return self.end_all(lost)
         size = channel.answer.body_size

@@ -1,4 +1,4 @@
-"""The attached engine: it reads the owner's memtables and files in place, and has the owner run all that changes them."""
+"""The attached engine: it reads the owner's memtables and files in place, and has the owner change them."""
 
 from collections.abc import Callable
 

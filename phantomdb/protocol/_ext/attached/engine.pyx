@@ -77,7 +77,7 @@ cdef Request request_of(uint32_t kind, const Intents *own, const Validation *val
 
 cdef int copy_intents(Channel *channel, Intents *own, uint64_t joined_flags, const char *payload,
                       size_t size) noexcept nogil:
-    """Adds to the transaction's own copy exactly what the owner has added, so that marks mean the same on both sides."""
+    """Adds to the transaction's copy exactly what the owner has added, so that marks mean the same to both."""
     if channel.decoded == NULL or not read_set_clear(channel.decoded):
         read_set_free(channel.decoded)
         channel.decoded = read_set_new(NO_LIMIT, NO_LIMIT)
@@ -191,7 +191,8 @@ cdef class AttachedEngine(Engine):
         cdef Buffer known = Buffer(NULL, 0, 0)
         cdef View *old = self.view
         cdef Head head
-        cdef int status = (list_known(old, &known) or self.channels.send(channel, &request, known.data, known.size, CLOSED)
+        cdef int status = (list_known(old, &known)
+                           or self.channels.send(channel, &request, known.data, known.size, CLOSED)
                            or self.channels.receive(channel, CLOSED))
         buffer_free(&known)
         if status < 0:

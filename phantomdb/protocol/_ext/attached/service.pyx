@@ -11,7 +11,7 @@ from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 from posix.unistd cimport close
 
-from .between cimport receive_some, send_descriptor, send_parts
+from .between cimport await_input, receive_some, send_descriptor, send_parts
 from .holders cimport Holder, Holders
 from .messages cimport (ADD_INTENTS, CALL, CHECK_WRITES, COMMIT, FINISH_COMMIT, HOLDER, LEARN_GAP, LOCK_KEY, MAY_WAIT,
                         RELEASE, VALIDATE_AND_LOCK, VALIDATES, VIEW, WATCH, WRITTEN_KEYS, Answer, Request, decode_reads,
@@ -93,6 +93,7 @@ cdef bint receive(int socket, Channel *channel) noexcept nogil:
     received.size = 0
     if buffer_reserve(received, KEPT_BYTES) < 0:
         return False
+    await_input(socket, -1)
     received.size = receive_some(socket, received.data, sizeof(Request), received.capacity)
     if received.size == 0:
         return False
@@ -375,7 +376,8 @@ cdef class Attachment:
         """The bounds take the places of reads and data."""
         cdef DeadKeys dead
         memset(&dead, 0, sizeof(DeadKeys))
-        dead.start.data, dead.start.size = <char *> channel.data - channel.request.reads_size, channel.request.reads_size
+        dead.start.size = channel.request.reads_size
+        dead.start.data = <char *> channel.data - dead.start.size
         dead.stop.data, dead.stop.size = <char *> channel.data, channel.request.data_size
         dead.snapshot = channel.request.argument
         if not (is_key_size(dead.start.size) and is_key_size(dead.stop.size)):

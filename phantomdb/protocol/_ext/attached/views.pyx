@@ -244,7 +244,7 @@ cdef int take_memtable(Source *source, const Partition *old, Partition *partitio
         status = status or memtable_add_tombstone(memtable, keys, tombstone.start_size, keys + tombstone.start_size,
                                                   tombstone.stop_size, tombstone.ts)
     store_u64(&memtable.max_ts, entry.max_ts)
-    store_u64(&memtable.entry_count, entry.entry_count or partition.memtable_count == 0)    # the active one may get some
+    store_u64(&memtable.entry_count, entry.entry_count or partition.memtable_count == 0)    # the active one gets some
     partition.memtable_count += 1
     return status
 
