@@ -398,9 +398,7 @@ class Database(Resource):
     def verify(self, progress: Callable[[str, int, int], None] | None = None) -> dict[str, int]:
         """Checks every byte of the table and value files, and that the indexes of tables agree with their rows.
         CorruptionError names the first damage."""
-        from phantomdb.core.maintenance import verify_store
-
-        counts = verify_store(self.store, progress)
+        counts = self._verify_files(progress)
         if any(True for _ in KeySpace(self.store.engine, CATALOG_PREFIX).scan(None, None, False, 1)):
             from phantomdb.core import context
             from phantomdb.core.tables.agreement import check_tables
@@ -408,6 +406,11 @@ class Database(Resource):
             with self.transaction(isolation="snapshot") as transaction, context.use(self.queries.background_context()):
                 counts.update(check_tables(self.queries.tables.rows(transaction)))
         return counts
+
+    def _verify_files(self, progress: Callable[[str, int, int], None] | None) -> dict[str, int]:
+        from phantomdb.core.maintenance import verify_store
+
+        return verify_store(self.store, progress)
 
     def ingest(self, pairs: Iterable[tuple[bytes, bytes]]) -> int:
         """Adds sorted, distinct (key, value) pairs directly as table files, bypassing log and memtable, and returns

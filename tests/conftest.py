@@ -49,7 +49,7 @@ Opener = Callable[..., phantomdb.Database]
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--spread", action="store_true", help="spread every table over groups in this process")
-    parser.addoption("--attached", action="store_true", help="open every database as a worker of an owner")
+    parser.addoption("--attached", type=int, metavar="N", help="open every database through an owner, with N workers")
     parser.addoption("--jitter", action="store_true", help="delay the start of each thread at random")
 
 
@@ -61,7 +61,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("--attached"):
         from tests.support.attached import attach_everything
 
-        attach_everything(pytest.MonkeyPatch())
+        attach_everything(pytest.MonkeyPatch(), config.getoption("--attached"))
     if config.getoption("--jitter"):
         from tests.support.jitter import delay_thread_starts
 

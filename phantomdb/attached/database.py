@@ -5,15 +5,20 @@ from __future__ import annotations
 import os
 import socket
 from collections.abc import Callable
-from typing import NoReturn
+from typing import TYPE_CHECKING, Unpack
 
+from phantomdb.attached import messages
 from phantomdb.attached.activity import AskingOwner
 from phantomdb.attached.sequences import WorkerSequences
 from phantomdb.attached.store import AttachedStore
 from phantomdb.core.database import Database
 from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.instance import Use, use_alone
+from phantomdb.core.instance import MEMORY, Use, use_alone
 from phantomdb.core.options import Options
+from phantomdb.core.storage.timestamps import AsOf, timestamp_of
+
+if TYPE_CHECKING:
+    from phantomdb.core.options.arguments import OptionArguments
 
 
 class AttachedDatabase(Database):
@@ -35,12 +40,25 @@ class AttachedDatabase(Database):
     def _begin_use(self, path: str | os.PathLike[str], options: Options | None) -> Use:
         return use_alone(self.attached_store)
 
-    def _refuse(self, *_arguments: object, **_named: object) -> NoReturn:
-        raise FeatureNotSupported(
-            "copying or verifying the files in a process that is attached to the database; use `phantomdb backup`"
-        )
+    def _verify_files(self, progress: Callable[[str, int, int], None] | None) -> dict[str, int]:
+        return self.attached_store.link.call(messages.VERIFY, True)
 
-    checkpoint = copy = verify = _refuse
+    def checkpoint(
+        self, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None, as_of: AsOf = None
+    ) -> None:
+        """As Database.checkpoint(); the owner writes it."""
+        if (timestamp := timestamp_of(as_of)) and not isinstance(as_of, int):
+            self.store.check_timestamp(timestamp)
+        request = os.path.abspath(path), None if since is None else os.path.abspath(since), timestamp or None
+        self.attached_store.link.call(messages.CHECKPOINT, request)
+
+    def copy(
+        self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
+    ) -> Database:
+        """As Database.copy(), but only into a folder."""
+        if os.fspath(path) == MEMORY:
+            raise FeatureNotSupported("a copy in memory of a database to which this process is attached; name a folder")
+        return super().copy(path, as_of=as_of, **options)
 
     def close(self) -> None:
         super().close()

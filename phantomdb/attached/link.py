@@ -114,7 +114,7 @@ class OwnerLink:
             while self._deferred:
                 self._deferred.popleft()()
             self.report()
-        if not self.engine.is_attached:
+        if not self.engine.is_attached:  # the owner's answer to this ends the thread
             self._connection.shutdown(socket.SHUT_WR)
 
     def _receive(self) -> None:

@@ -123,6 +123,9 @@ class Owner:
         session.handlers.serve(messages.STATISTICS, lambda _: self._database.stats())
         session.handlers.serve(messages.RAISE_FORMAT, self._raise_format)
         session.handlers.serve(messages.LOG_START, self._log_start)
+        session.serve_long(messages.MAINTAIN, self._maintain)
+        session.serve_long(messages.VERIFY, lambda _: self._database._verify_files(None))
+        session.serve_long(messages.CHECKPOINT, lambda request: self._database.checkpoint(*request))
         self._sequences.serve(session.handlers)
         self._activity.serve(session.handlers)
         return session
@@ -188,6 +191,9 @@ class Owner:
         if not self._closed.is_set():
             with suppress(PhantomError):
                 self._upkeep.resume_builds()
+
+    def _maintain(self, what: str) -> None:
+        {"flush": self._store.flush, "compact": self._store.compact, "sync": self._store.sync}[what]()
 
     def _raise_format(self, version: int) -> int:
         self._store.raise_format(min(version, self._store.allowed_format()))

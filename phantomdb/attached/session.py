@@ -59,7 +59,7 @@ class WorkerSession:
         self._snapshots: dict[int, Snapshot] = {}
         self._changed = threading.Condition()  # guards the next three
         self._channels: set[socket.socket] = set()
-        self._maintaining = 0  # channels that wait for a flush or a compaction
+        self._maintaining = 0  # channels that are in a call of serve_long()
         self.is_detached = False
         self.is_welcome = False  # it may be asked
         self.has_ended = threading.Event()  # its locks are free
@@ -68,7 +68,6 @@ class WorkerSession:
         self.handlers.serve(messages.REPORT, self._report)
         self.handlers.serve(messages.GIVE_BACK, self._give_back)
         self.handlers.serve(messages.LOCK_RANGES, self._lock_ranges)
-        self.handlers.serve(messages.MAINTAIN, self._maintain)
 
     def await_greeting(self) -> None:
         """Returns when the worker has sent its greeting, or has ended. A server's loop has read it already."""
@@ -227,18 +226,21 @@ class WorkerSession:
             core.rollback()
         return True
 
-    def _maintain(self, what: str) -> bool:
-        work = {"flush": self._store.flush, "compact": self._store.compact, "sync": self._store.sync}[what]
-        with self._changed:
-            if self.is_detached:
-                raise DatabaseClosed
-            self._maintaining += 1
-        try:
-            work()
-        finally:
+    def serve_long(self, method: Method[Q, A], handler: Callable[[Q], A]) -> None:
+        """Serves work on the files, for whose end the release of a lost worker's locks does not wait."""
+
+        def counted(request: Q) -> A:
             with self._changed:
-                self._maintaining -= 1
-        return True
+                if self.is_detached:
+                    raise DatabaseClosed
+                self._maintaining += 1
+            try:
+                return handler(request)
+            finally:
+                with self._changed:
+                    self._maintaining -= 1
+
+        self.handlers.serve(method, counted)
 
 
 def _shut_down(connection: socket.socket, how: int) -> None:

@@ -86,7 +86,7 @@ class AttachedStore(LocalStore):
         self.transaction_bytes = options.transaction_bytes
         self.file_system = as_file_system(None)
         self.stored = stored_options.read(self.file_system, self.directory)
-        self.mutex, self._closing = threading.RLock(), threading.Lock()
+        self.mutex = threading.RLock()
         self._users, self._unused = [], threading.Condition(self.mutex)
         self.is_closed, self._certain_ts = False, commit_clock_ts()
 
@@ -168,17 +168,20 @@ class AttachedStore(LocalStore):
     # ---------------------------------------------------------------- the end
 
     def close(self) -> None:
-        """Detaches. Calls in progress end first; later ones raise DatabaseClosed."""
-        if self.engine.in_child:
-            return
-        with self._closing:
+        """Detaches. Reads and commits in progress end first; later ones raise DatabaseClosed."""
+        if not self.engine.in_child:
+            self.is_closed = True
+            self.engine.close(False)
+            self.abandon()
+
+    def abandon(self) -> None:
+        """Detaches at once, as at the interpreter's exit."""
+        if not self.engine.in_child:
             self.is_closed = True
             self.engine.refuse()
             self.link.close()
             self.lock_table.notices.close()
             self.engine.piece_cache = None
-
-    abandon = close
 
 
 def _welcome(connection: socket.socket, stack: ExitStack) -> tuple[Welcome, list[int]]:

@@ -166,11 +166,13 @@ def test_the_feed_of_a_worker_has_the_commits_of_all(
     assert [batch.changes for batch in batches] == [((b"a", b"x" * 500, None),), ((b"a", None, None),)]
 
 
-def test_a_worker_refuses_to_copy_the_files(first: AttachedDatabase, tmp_path: Path) -> None:
-    for work in (first.verify, first.copy, lambda: first.checkpoint(tmp_path / "copy")):
-        with pytest.raises(FeatureNotSupported, match="attached"):
-            work()
-    assert not (tmp_path / "copy").exists()
+def test_the_owner_copies_and_verifies_the_files_for_a_worker(first: AttachedDatabase, tmp_path: Path) -> None:
+    first.sql("CREATE TABLE t AS SELECT 7 AS k")
+    with first.copy(tmp_path / "copy") as copy:
+        assert copy.sql("SELECT k FROM t").fetchall() == [(7,)]
+        assert copy.verify() == first.verify()
+    with pytest.raises(FeatureNotSupported, match="name a folder"):
+        first.copy()
 
 
 def test_a_database_that_a_program_has_opened_gets_no_owner(opened: Opener) -> None:

@@ -39,7 +39,7 @@ def queue() -> Iterator[Queue]:
     def start(session: SqlSession, *texts: str) -> Future[object]:
         transaction = session.session.rows.transaction
         future = threads.submit(lambda: [session.execute(text) for text in texts])
-        until(lambda: transaction.holder.session in [one.session for one in lock_waiters(transaction.term.locks)])
+        until(lambda: transaction.holder.pid in [one.pid for one in lock_waiters(transaction.term.locks)])
         return future
 
     with ThreadPoolExecutor(8) as threads:

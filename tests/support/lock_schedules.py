@@ -48,8 +48,8 @@ class Client:
     def start(self, *texts: str) -> Future[Any]:
         """Returns when the statements have ended, or wait for a lock."""
         future = self._pool.submit(self, *texts)
-        owner = self.session.advisory_holder.owner
-        until(lambda: future.done() or any(owner in (one, one.session) for one in self._waiters()))
+        owner, pid = self.session.advisory_holder.owner, self.session.backend.number
+        until(lambda: future.done() or any(owner in (one, one.session) or one.pid == pid for one in self._waiters()))
         return future
 
     def report_conflicts_early(self) -> None:

@@ -26,7 +26,8 @@ def until(found: Callable[[], T]) -> T:
 
 def lock_waiters(locks: Locks) -> list[Owner]:
     """Those whose requests stand in the queues of a lock table."""
-    return [entry.owner for entry in locks.listed() if not entry.is_granted]
+    table = getattr(locks, "granting_table", locks)  # of a worker's owner: see attached.py
+    return [entry.owner for entry in table.listed() if not entry.is_granted]
 
 
 @contextmanager

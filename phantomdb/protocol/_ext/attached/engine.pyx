@@ -320,7 +320,9 @@ cdef class AttachedEngine(Engine):
                  Answer *answer) noexcept nogil:
         cdef int lost = COMMIT_UNKNOWN if request.kind == COMMIT or request.kind == FINISH_COMMIT else CLOSED
         cdef Channel *channel
-        cdef int status = Engine.check_usable(self) or self.channels.take(&channel)
+        # close() waits for the commits that have begun
+        cdef int status = (0 if request.kind == FINISH_COMMIT else Engine.check_usable(self)) or self.channels.take(
+            &channel)
         cdef bint is_stale
         if status < 0:
             return self.channels.end_all(lost) if request.kind == FINISH_COMMIT else status
@@ -346,15 +348,16 @@ cdef class AttachedEngine(Engine):
         if not may_wait and holds_gil():                    # it comes again without, and then one request does all
             return BUSY
         request.flags |= MAY_WAIT if may_wait else 0
+        add_u32(&self.finishing, 1)
         cdef int status = self.ask(&request, own, validation.reads if validation != NULL else NULL, payload, size,
                                    &answer)
+        if status < 0 or self.durability != DURABILITY_COMMIT:
+            sub_u32(&self.finishing, 1)
         if status < 0:
             return status
         commit_ts[0], end_lsn[0] = answer.value, answer.end_lsn
         if own != NULL:
             own.is_listed = False                           # the owner releases them when the commit is visible
-        if self.durability == DURABILITY_COMMIT:
-            add_u32(&self.finishing, 1)
         return 0
 
     cdef int finish_commit(self, uint64_t commit_ts, uint64_t end_lsn) noexcept nogil:
@@ -382,8 +385,8 @@ cdef class AttachedEngine(Engine):
     cdef void release(self, Intents *intents) noexcept nogil:
         cdef Request request = request_of(RELEASE, intents, NULL)
         cdef Answer answer
-        if intents.is_listed and self.fork_counter[0] == self.fork_stamp and self.ask(
-                &request, NULL, NULL, NULL, 0, &answer) < 0:
+        if (intents.is_listed and Engine.check_usable(self) == 0
+                and self.ask(&request, NULL, NULL, NULL, 0, &answer) < 0 and not load_u32(&self.closed)):
             self.channels.end_all(CLOSED)                   # the other way to have them released
         intents_free(intents)
 
