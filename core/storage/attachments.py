@@ -1,7 +1,8 @@
 """What an owner of workers keeps in its database's folder (phantomdb/attached/), and the end of it.
 
-    attached/FENCE       zeros, which each worker has mapped and looks at before each read
-    attached/SEQUENCES   blocks of sequences          attached/7/   what the transactions of worker 7 have spilled
+    attached-workers/FENCE       zeros, which each worker has mapped and looks at before each read
+                     SEQUENCES   the blocks of sequences that are on offer
+                     7/          what the transactions of worker 7 have spilled
 
 The workers of a killed owner still see its last state. That is the newest until the folder is opened again, so whoever
 opens it sets the fence first.
@@ -11,6 +12,7 @@ from __future__ import annotations
 
 import os
 import shutil
+from contextlib import suppress
 
 from phantomdb.core.storage.file_names import ATTACHED
 
@@ -20,9 +22,6 @@ FENCE, FENCE_BYTES = "FENCE", 4
 def end_attachments(directory: str) -> None:
     """Makes all workers of the folder's last owner fail at their next read. The caller holds the folder's lock."""
     folder = os.path.join(directory, ATTACHED)
-    try:
-        with open(os.path.join(folder, FENCE), "r+b", buffering=0) as fence:
-            fence.write(b"\xff" * FENCE_BYTES)
-    except (FileNotFoundError, NotADirectoryError):
-        return
+    with suppress(FileNotFoundError), open(os.path.join(folder, FENCE), "r+b", buffering=0) as fence:
+        fence.write(b"\xff" * FENCE_BYTES)
     shutil.rmtree(folder, ignore_errors=True)

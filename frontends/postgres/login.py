@@ -38,7 +38,7 @@ on_unknown_key: list[Callable[[bytes], object]] = []  # for a server whose other
 def cancel(key: bytes) -> bool:
     """Cancels the statement of the connection with this process id and secret. False: this process has none such."""
     secret, interrupt = _cancellable.get(key[:4], (b"", None))
-    if interrupt is None or not hmac.compare_digest(secret, key[4:8]):
+    if interrupt is None or not hmac.compare_digest(secret, key[4:]):
         return False
     interrupt()
     return True
@@ -68,7 +68,7 @@ class Login:
         fields = Fields(body)
         version = fields.number(UINT32)
         if version == CANCEL_REQUEST:
-            if not cancel(key := body[4:]):
+            if not cancel(key := fields.take(8)):
                 for pass_on in on_unknown_key:
                     pass_on(key)
             self.is_over = True

@@ -11,7 +11,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
 from phantomdb.attached.messages import Handlers, Intents
 from phantomdb.cluster.transactions.requests import Method
@@ -92,7 +91,7 @@ class ServedCommits:
     def _commit(self, request: tuple[int, Intents]) -> int:
         core = self._take(request[0])
         try:
-            return self._attachment.with_intents(core, *astuple(request[1]), self._store._install, True) or 0
+            return self._attachment.with_intents(core, *request[1], self._store._install, True) or 0
         finally:
             core.rollback()
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 import array
 import socket
 from collections.abc import Callable, Sequence
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 import msgspec
 from msgspec import Raw, Struct
@@ -63,7 +63,7 @@ class Kept(Struct, array_like=True):
     removed_value_files: list[int]
 
 
-class Intents(Struct, array_like=True):
+class Intents(NamedTuple):
     """How a worker names the intents that the owner has for a transaction: intents_state()."""
 
     handle: int
@@ -93,7 +93,7 @@ STATISTICS = Method("statistics", bool, dict[str, object])
 RAISE_FORMAT = Method("raise_format", int, int)
 LOG_START = Method("log_start", bool, tuple[int, int])  # log_complete_from_ts and gc_floor_ts
 # From the owner. The worker tells the lock table the number of a transaction, or of all that use a relation.
-ANNOUNCE = Method("announce", Target, bool)  # type: ignore[arg-type]
+ANNOUNCE: Method[Target, bool] = Method("announce", Target, bool)
 
 encode = msgspec.msgpack.Encoder().encode
 _decode_call = msgspec.msgpack.Decoder(tuple[str, Raw]).decode

@@ -85,7 +85,7 @@ class Owner:
         self._closed = threading.Event()
         with ExitStack() as stack:
             end_attachments(store.directory)
-            os.makedirs(self._folder, 0o700, exist_ok=True)
+            os.mkdir(self._folder, 0o700)
             self._fence = self._new_file(stack, FENCE, FENCE_BYTES, os.O_RDONLY)
             self._numbers_file = self._new_file(stack, "SEQUENCES", FILE_BYTES, os.O_RDWR)
             self._sequences = OfferedSequences(database.queries.tables.sequences, SharedNumbers(self._numbers_file))
@@ -175,8 +175,6 @@ class Owner:
         self._watchdog.join()
         self._store.on_removal = None
         self._files.close()
-        if not self._store.is_lost:
-            end_attachments(self._store.directory)
 
     # ---------------------------------------------------------------- for the sessions
 

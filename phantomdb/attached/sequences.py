@@ -35,6 +35,11 @@ MERGE = Method("sequences.merge", Sequence, type(None))
 FORGET = Method("sequences.forget", list[int], type(None))
 
 
+def _slot(sequence: Sequence) -> int:
+    """A RESTART has a counter of its own, and so a block beside that of the definition before it."""
+    return sequence.restart_counter or sequence.id
+
+
 def _definition(sequence: Sequence) -> int:
     """A hash of what decides the sequence's values."""
     facts = sequence.increment, sequence.minimum, sequence.maximum, sequence.is_cyclic, sequence.restart_counter
@@ -59,11 +64,11 @@ class OfferedSequences:
         definition = _definition(sequence)
 
         def offer(last: int, count: int) -> Callable[[], int]:
-            generation = self._numbers.offer(sequence.id, definition, sequence.increment, last, count)
-            return partial(self._numbers.withdraw, sequence.id, generation)
+            generation = self._numbers.offer(_slot(sequence), definition, sequence.increment, last, count)
+            return partial(self._numbers.withdraw, _slot(sequence), generation)
 
         with self._mutex:
-            value = self._numbers.take(sequence.id, definition)
+            value = self._numbers.take(_slot(sequence), definition)
             return self._sequences.lend(sequence, offer, BLOCK_MAX) if value is None else value
 
 
@@ -83,11 +88,11 @@ class WorkerSequences(SequenceStore):
 
     def next(self, sequence: Sequence) -> int:
         self._store.check_usable()  # the block of a dead owner may be another's by now
-        value = self._numbers.take(sequence.id, self._definition(sequence))
+        value = self._numbers.take(_slot(sequence), self._definition(sequence))
         return self._call(NEXT, sequence) if value is None else value
 
     def take_back(self, sequence: Sequence, value: int) -> None:
-        self._numbers.take_back(sequence.id, self._definition(sequence), value)
+        self._numbers.take_back(_slot(sequence), self._definition(sequence), value)
 
     def current(self, sequence: Sequence) -> tuple[int, bool]:
         return self._call(CURRENT, sequence)

@@ -10,8 +10,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, TypeVar
 
-from msgspec.structs import astuple
-
 from phantomdb.attached import messages
 from phantomdb.attached.feeds import ServedFeeds
 from phantomdb.attached.granting import WorkerLocks
@@ -221,7 +219,7 @@ class WorkerSession:
             raise InvalidArgument("the transaction has no intents")
         core = TransactionCore(self._store.engine, False, 0, 0)
         try:
-            self._attachment.with_intents(core, *astuple(given.intents), change)
+            self._attachment.with_intents(core, *given.intents, change)
         finally:
             core.rollback()
         return True

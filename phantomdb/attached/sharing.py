@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.locks.leading_table import LeadingTable, is_strong
 from phantomdb.core.database import Database
 from phantomdb.core.instance import Use, use
+from phantomdb.core.storage.attachments import end_attachments
 from phantomdb.core.storage.file_names import all_numbered
 from phantomdb.core.storage.locks import LockTable, Mode, Owner, Target
 from phantomdb.core.storage.store import LocalStore
@@ -73,10 +75,17 @@ class SharingStore(LocalStore):
 
     def share(self) -> None:
         """Moves the memtables into shared memory, unless that was done."""
-        if not self.is_shared:
+        if not self.has_workers:
             self.sharing_engine.share()
             self.flush()
             self.has_workers = True
+
+    def _release(self, log_is_empty: bool) -> None:
+        """Sets the fence while the folder is still this store's, since its workers may not have been detached."""
+        if self.has_workers and not self.is_lost:
+            with suppress(OSError):
+                end_attachments(self.directory)
+        super()._release(log_is_empty)
 
     def _remove_dead_value_files(self) -> None:
         before = self._value_files() if self.on_removal is not None else set()

@@ -20,10 +20,8 @@ import pytest
 import phantomdb
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.server.tokens import NOTES, bearer, key_file, token
-from tests.support.server.workers import Served, with_workers
+from tests.support.server.workers import SHORT_STALL, Served, with_workers
 from tests.support.waiting import until
-
-SHORT_STALL = "from phantomdb.attached import messages; messages.STALL_S = 3.0"
 
 
 @pytest.fixture(scope="module")
@@ -171,7 +169,7 @@ def test_the_workers_end_with_a_killed_owner(tmp_path: Path) -> None:
             with pytest.raises(psycopg.Error):
                 connection.execute("SELECT k FROM t")
             until(lambda: has_ended(connection))
-    assert not (tmp_path / "attached").exists()
+    assert not (tmp_path / "attached-workers").exists()
 
 
 def has_ended(connection: psycopg.Connection) -> bool:
@@ -188,4 +186,4 @@ def test_sigterm_lets_a_running_request_finish(tmp_path: Path) -> None:
         served.process.terminate()
         assert slow.result() == [[7]]
         assert served.process.wait() == 0
-    assert not (tmp_path / "attached").exists()
+    assert not (tmp_path / "attached-workers").exists()

@@ -259,7 +259,7 @@ class StatisticsCache:
             if core is not None:
                 core.track_reads(tracks)
         self._cached[table.id] = table, statistics
-        if self._tables.store.engine.routing is not None:
+        if self._tables.store.engine.routing is not None or self._tables.store.has_workers:
             from phantomdb.core.query.planning.foreign_changes import ForeignChanges
 
             self.foreign = self.foreign or ForeignChanges(self._tables.store, self, CHANGED_ROWS + 1)

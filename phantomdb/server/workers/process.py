@@ -64,7 +64,8 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
             stack.enter_context(renewing(tls, certificate, key))
         owner = socket.socket(fileno=settings.owner)
         owner.sendall(ATTACH_GREETING)
-        database = stack.enter_context(AttachedDatabase(owner, settings.count))
+        database = AttachedDatabase(owner, settings.count)
+        stack.callback(database.close)
         store, link = database.attached_store, database.attached_store.link
         # Its clients learn of the loss as of any server's: by the end of their connections.
         link.on_end.append(lambda: store.is_closed or os._exit(1))

@@ -14,6 +14,8 @@ import psycopg
 
 from tests.support.server.served import Client, serving
 
+SHORT_STALL = "from phantomdb.attached import messages; messages.STALL_S = 3.0"
+
 
 class Served:
     """A server with workers. They get the connections to a port in turn."""

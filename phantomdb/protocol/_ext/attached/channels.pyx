@@ -7,9 +7,11 @@ from posix.unistd cimport close
 from .between cimport await_input, receive_some, send_parts, shut_down
 from phantomdb.core._ext.storage.platform cimport (load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
                                                    store_u32)
+from phantomdb.core._ext.storage.sharding cimport RAISED
 from phantomdb.core._ext.storage.sstable.format cimport buffer_free, buffer_reserve
 from phantomdb.core._ext.storage.status cimport (CLOSED, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail,
                                                  fail_errno)
+from phantomdb.core._ext.storage.status import keep_raised
 from phantomdb.core._ext.storage.transactions.read_set cimport read_set_free
 
 cdef enum:
@@ -72,8 +74,9 @@ cdef class Channels:
             return self.end_all(CLOSED)
         except OSError as error:
             return fail_errno(error.errno or 0, "a channel to the database's owner", NULL)
-        except BaseException:
-            return self.end_all(CLOSED)
+        except BaseException as error:                      # Ctrl-C
+            keep_raised(error)
+            return RAISED
         return 0 if out[0] != NULL else fail(NO_MEMORY, "channel", NULL, <uint64_t> NO_OFFSET)
 
     cdef void give_back(self, Channel *channel) noexcept nogil:

@@ -1,0 +1,128 @@
+"""The end of a worker or of the owner: what is released, and that nobody gives an old answer afterwards."""
+
+from __future__ import annotations
+
+import os
+import socket
+import struct
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import phantomdb
+from phantomdb.attached import messages
+from phantomdb.attached.database import AttachedDatabase
+from phantomdb.core._ext.sharding.batches import encode, encode_range
+from phantomdb.core._ext.storage.transactions.open_commits import log_commit
+from phantomdb.core.errors import DatabaseClosed, InvalidArgument
+from phantomdb.core.storage.attachments import end_attachments
+from tests.support.attached import Owned, owned
+from tests.support.waiting import lock_waiters, until
+
+REQUEST, ANSWER, COMMIT, INVALID = struct.Struct("=IIQQQQQQ"), struct.Struct("=qQQQ"), 1, -12
+
+
+def test_a_detached_worker_loses_its_locks_and_answers_nothing(
+    one: Owned, first: AttachedDatabase, second: AttachedDatabase
+) -> None:
+    first.sql("CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0)")
+    first.sql("BEGIN ISOLATION LEVEL READ COMMITTED; UPDATE t SET v = 1; SELECT pg_advisory_lock(1)")
+    with ThreadPoolExecutor(1) as thread:
+        waiting = thread.submit(second.sql, "UPDATE t SET v = v + 2; SELECT pg_advisory_lock(1)")
+        until(lambda: lock_waiters(one.db.store.term.locks))
+        one.sessions[first].detach()
+        waiting.result()
+    assert second.sql("SELECT v FROM t").scalar() == 2
+    for call in (lambda: first.kv.get(b"k"), lambda: first.sql("COMMIT"), lambda: first.kv.put(b"k", b"")):
+        with pytest.raises(DatabaseClosed, match="no longer attached"):
+            call()
+
+
+def test_a_worker_without_reports_is_detached_and_holds_no_versions(
+    one: Owned, first: AttachedDatabase, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first.kv.put(b"k", b"1")
+    snapshot = first.kv.snapshot()
+    one.db.kv.put(b"k", b"2")
+    first.attached_store.link.report()
+    assert one.db.stats()["snapshots"] == 1
+    monkeypatch.setattr(first.attached_store.link, "report", lambda: None)
+    monkeypatch.setattr(messages, "STALL_S", messages.REPORT_S)
+    one.sessions[first].has_ended.wait()
+    until(lambda: not one.owner.sessions())
+    one.db.compact()
+    assert one.db.stats()["oldest_readable_ts"] > snapshot.timestamp
+    assert one.db.stats()["snapshots"] == 0
+    with pytest.raises(DatabaseClosed):
+        snapshot.get(b"k")
+
+
+@pytest.mark.parametrize("one", ["commit"], indirect=True)
+def test_the_owner_finishes_the_commit_of_a_lost_worker(one: Owned, first: AttachedDatabase) -> None:
+    transaction = first.transaction()
+    transaction.kv.put(b"k", b"1")
+    assert log_commit(transaction.core) is not None
+    assert one.db.kv.get(b"k") is None
+    one.sessions[first].detach()
+    one.sessions[first].has_ended.wait()
+    assert one.db.kv.get(b"k") == b"1"
+    first.attached_store.abandon()
+
+
+def test_the_next_owner_of_the_folder_stops_the_reads_at_once(one: Owned, first: AttachedDatabase) -> None:
+    assert first.kv.get(b"k") is None
+    end_attachments(one.db.path)
+    with pytest.raises(DatabaseClosed):
+        first.kv.get(b"k")
+
+
+def test_a_closed_owner_leaves_nothing_behind(tmp_path: Path) -> None:
+    with owned(tmp_path) as one:
+        worker = one.worker()
+        worker.sql("CREATE SEQUENCE s; SELECT nextval('s')")
+        one.close_owner()
+        with pytest.raises(DatabaseClosed):
+            worker.sql("SELECT nextval('s')")
+    assert "attached-workers" not in os.listdir(tmp_path)
+    with phantomdb.open(tmp_path) as db:
+        assert db.sql("SELECT nextval('s')").scalar() == 2
+
+
+@pytest.mark.parametrize(
+    "writes",
+    [
+        b"\x01\x00\x00\x7fk",  # a key that is longer than the batch
+        b"\x02\x00\x00\x02kx\x20" + bytes(32),  # a pointer into a value file
+        encode([(b"h1234", b"rule")]),
+        encode_range(b"ka", b"kz", 1),
+        encode([(b"kx", b"in another partition")], 7),
+        b"",
+    ],
+)
+def test_the_owner_refuses_malformed_writes(tmp_path: Path, small: dict[str, Any], writes: bytes) -> None:
+    with owned(tmp_path, **{**small, "partitions": 4}) as one:
+        worker = one.worker()
+        with socket.socket(fileno=worker.attached_store.link.open_channel()) as channel:
+            channel.sendall(REQUEST.pack(COMMIT, 0, 0, 0, 0, 0, 0, len(writes)) + writes)
+            assert ANSWER.unpack(channel.recv(ANSWER.size, socket.MSG_WAITALL))[0] == INVALID
+        worker.kv.put(b"k", b"1")
+        assert list(one.db.kv.scan()) == [(b"k", b"1")]
+
+
+def test_a_program_attaches_to_the_server_of_a_folder(tmp_path: Path) -> None:
+    with phantomdb.connect(tmp_path, attach=True) as attached:
+        attached.sql("CREATE TABLE t (k serial PRIMARY KEY)")
+        with phantomdb.connect(tmp_path) as plain:
+            plain.sql("INSERT INTO t DEFAULT VALUES")
+        assert attached.sql("INSERT INTO t DEFAULT VALUES RETURNING k").scalar() == 2  # the server has stayed for it
+        attached.create_function("twice", lambda k: 2 * k, parameters=[int], returns=int)
+        assert attached.sql("SELECT sum(twice(k)) FROM t").scalar() == 6
+    with phantomdb.open(tmp_path) as db:  # the server has let go
+        assert db.sql("SELECT count(*) FROM t").scalar() == 2
+
+
+def test_only_a_folder_can_be_attached_to() -> None:
+    with pytest.raises(InvalidArgument, match="takes a folder"):
+        phantomdb.connect("phantomdb://127.0.0.1:1", attach=True)
