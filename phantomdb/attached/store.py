@@ -88,7 +88,8 @@ class AttachedStore(LocalStore):
         self.stored = stored_options.read(self.file_system, self.directory)
         self.mutex = threading.RLock()
         self._users, self._unused = [], threading.Condition(self.mutex)
-        self.is_closed, self._certain_ts = False, commit_clock_ts()
+        self.is_closed = self._is_released = False
+        self._certain_ts = commit_clock_ts()
 
     def _new_engine(self) -> _Engine:
         options = self.options
@@ -169,7 +170,7 @@ class AttachedStore(LocalStore):
 
     def close(self) -> None:
         """Detaches. Reads and commits in progress end first; later ones raise DatabaseClosed."""
-        if not self.engine.in_child:
+        if not (self.engine.in_child or self._is_released):
             self.is_closed = True
             self.engine.close(False)
             self.abandon()
@@ -177,7 +178,7 @@ class AttachedStore(LocalStore):
     def abandon(self) -> None:
         """Detaches at once, as at the interpreter's exit."""
         if not self.engine.in_child:
-            self.is_closed = True
+            self.is_closed = self._is_released = True
             self.engine.refuse()
             self.link.close()
             self.lock_table.notices.close()

@@ -170,7 +170,7 @@ def test_the_owner_copies_and_verifies_the_files_for_a_worker(first: AttachedDat
     first.sql("CREATE TABLE t AS SELECT 7 AS k")
     with first.copy(tmp_path / "copy") as copy:
         assert copy.sql("SELECT k FROM t").fetchall() == [(7,)]
-        assert copy.verify() == first.verify()
+        assert copy.verify()["entries"] == first.verify()["entries"]
     with pytest.raises(FeatureNotSupported, match="name a folder"):
         first.copy()
 

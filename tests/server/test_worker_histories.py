@@ -23,7 +23,7 @@ from tests.support.waiting import until
 
 pytestmark = pytest.mark.long
 KEYS = 60
-SMALL = "--memtable-bytes", "262144", "--table-bytes", "65536", "--retention-s", "0", "--value-threshold-bytes", "256"
+SMALL = "--memtable-bytes", "262144", "--level0-compaction-count", "2", "--retention-s", "0"
 APPEND = "UPDATE list SET elements = elements || %s::int, padding = %s WHERE k = %s RETURNING elements"
 
 
@@ -53,7 +53,7 @@ class Clients:
                     [(seen,)] = connection.execute("SELECT elements FROM list WHERE k = %s", [k]).fetchall()
                     one.reads[b"%d" % k] = tuple(seen)
                 else:
-                    [(seen,)] = connection.execute(APPEND, [name, chance.randbytes(chance.choice((9, 900))), k])
+                    [(seen,)] = connection.execute(APPEND, [name, chance.randbytes(chance.choice((900, 1900, 5000))), k])
                     one.reads[b"%d" % k], one.appends[b"%d" % k] = tuple(seen[:-1]), (name,)
             is_committing = True
             connection.execute("COMMIT")
