@@ -92,6 +92,7 @@ class WorkerSession:
             if self.is_detached:
                 return
             self.is_detached = True
+            self._attachment.stop()
             for channel in self._channels:
                 _shut_down(channel, socket.SHUT_RDWR)
             _shut_down(self._connection, socket.SHUT_RD)

@@ -105,6 +105,7 @@ def test_the_owner_refuses_malformed_writes(tmp_path: Path, small: dict[str, Any
     with owned(tmp_path, **{**small, "partitions": 4}) as one:
         worker = one.worker()
         with socket.socket(fileno=worker.attached_store.link.open_channel()) as channel:
+            channel.sendall(b"\0")  # a line without mailboxes
             channel.sendall(REQUEST.pack(COMMIT, 0, 0, 0, 0, 0, 0, len(writes)) + writes)
             assert ANSWER.unpack(channel.recv(ANSWER.size, socket.MSG_WAITALL))[0] == INVALID
         worker.kv.put(b"k", b"1")

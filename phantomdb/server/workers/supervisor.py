@@ -44,7 +44,7 @@ class _Worker:
     """One process. It is killed when its session ends, and its session ends when it does."""
 
     def __init__(self, owner: Owner, settings: Settings, prepare: Callable[[WorkerSession], None]) -> None:
-        self.is_ready = False
+        self.is_ready = self.is_ending = False
         self._mutex = threading.Lock()  # guards the closing of the ports
         with ExitStack() as theirs, ExitStack() as ours:
             pairs = {port: messages.blocking_pair() for port in (None, *settings.ports)}
@@ -63,7 +63,7 @@ class _Worker:
             ours.pop_all()
         self._ports = {port: own for port, (own, _) in pairs.items() if port is not None}
         self.session = owner.session_for(pairs[None][0])
-        self.session.on_end.append(self.process.kill)
+        self.session.on_end.append(lambda: self.is_ending or self.process.kill())
         prepare(self.session)
         self._settings = structs.replace(settings, owner=inherited.pop(None), ports=inherited)
 
@@ -216,6 +216,7 @@ class Supervisor:
             self._is_closing = True
             self._changed.notify_all()
         for worker in self._workers:
+            worker.is_ending = True  # it has its last lines to log
             (worker.process.terminate if worker.is_ready else worker.process.kill)()
         deadline = time.monotonic() + self._grace_s
         for thread in self._threads:

@@ -1,4 +1,5 @@
-/* The system calls between an owner and its workers: shared memory, and descriptors over Unix sockets. */
+/* The system calls between an owner and its workers: shared memory, descriptors over Unix sockets, and the lines for
+ * requests. Those that only Linux has stand beside a twin, as in system.h. */
 #ifndef PHANTOMDB_BETWEEN_H
 #define PHANTOMDB_BETWEEN_H
 
@@ -7,12 +8,17 @@
 #include <stdio.h>
 #include <sys/socket.h>
 #ifdef __linux__
+#include <linux/futex.h>
 #include <sys/syscall.h>
 #endif
 
 #ifndef MSG_NOSIGNAL
 #define MSG_NOSIGNAL 0                              /* Python ignores SIGPIPE */
 #endif
+#define ADD_SEALS 1033                              /* by number, since some C libraries lack the names */
+#define GET_SEALS 1034
+#define SEALS_OF_SIZE 0x7                           /* F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW */
+#define SEAL_OF_FUTURE_WRITES 0x10
 #ifndef MSG_CMSG_CLOEXEC
 #define MSG_CMSG_CLOEXEC 0
 #endif
@@ -24,30 +30,36 @@ static inline void *map_or_null(int descriptor, size_t size, int protection) {
 
 static inline void *map_for_reading(int descriptor, size_t size) { return map_or_null(descriptor, size, PROT_READ); }
 
+/* Zeroed memory for writing, whose descriptor has these seals. NULL: see errno, which is EINVAL if the system has no
+   such seals. */
+static inline void *sealed_memory(size_t size, int seals, int *descriptor) {
+#ifdef __linux__
+    void *mapping = NULL;
+    int error;
+    if (!phantomdb_is_portable) {
+        *descriptor = (int)syscall(SYS_memfd_create, "phantomdb", 3 /* MFD_CLOEXEC | MFD_ALLOW_SEALING */);
+        if (*descriptor < 0) return NULL;
+        if (ftruncate(*descriptor, (off_t)size) == 0) mapping = map_or_null(*descriptor, size, PROT_READ | PROT_WRITE);
+        if (mapping != NULL && fcntl(*descriptor, ADD_SEALS, seals) == 0) return mapping;
+        error = errno;
+        if (mapping != NULL) munmap(mapping, size);
+        close(*descriptor);
+        errno = error;
+        return NULL;
+    }
+#endif
+    errno = EINVAL;
+    return NULL;
+}
+
 /* Zeroed memory that only the returned mapping can change. `descriptor` lets other processes map it for reading.
    NULL: see errno. */
 static inline void *share_memory(size_t size, int *descriptor) {
     static uint32_t count;
     char name[32];
-    void *mapping = NULL;
+    void *mapping = sealed_memory(size, SEALS_OF_SIZE | SEAL_OF_FUTURE_WRITES, descriptor);
     int writable, error;
-#if defined(__linux__) && defined(SYS_memfd_create)
-    if (!phantomdb_is_portable) {
-        /* The seals, by number, since F_SEAL_FUTURE_WRITE is newer than some C libraries. */
-        const int add_seals = 1033, no_seal_shrink_grow = 0x7, no_future_write = 0x10;
-        *descriptor = (int)syscall(SYS_memfd_create, "phantomdb", 3 /* MFD_CLOEXEC | MFD_ALLOW_SEALING */);
-        if (*descriptor < 0) return NULL;
-        if (ftruncate(*descriptor, (off_t)size) == 0) mapping = map_or_null(*descriptor, size, PROT_READ | PROT_WRITE);
-        if (mapping != NULL && fcntl(*descriptor, add_seals, no_seal_shrink_grow | no_future_write) == 0)
-            return mapping;
-        error = errno;
-        if (mapping != NULL) munmap(mapping, size);
-        close(*descriptor);
-        errno = error;
-        if (error != EINVAL) return NULL;           /* else Linux is older than 5.1, and the twin serves */
-        mapping = NULL;
-    }
-#endif
+    if (mapping != NULL || errno != EINVAL) return mapping;
     snprintf(name, sizeof(name), "/phantomdb-%x-%x", (unsigned)getpid(),
              __atomic_add_fetch(&count, 1, __ATOMIC_RELAXED));
     shm_unlink(name);                               /* of a killed process that had this number */
@@ -110,14 +122,6 @@ static inline size_t receive_some(int socket, void *buffer, size_t least, size_t
     return size;
 }
 
-/* Whether there is something to receive within that time; -1: any. A signal ends the wait early.
-   Wait here for a request or an answer, not in recv(): Linux wakes a thread in recv() also when the other side takes
-   what was sent, which doubles the switches between threads. */
-static inline int await_input(int socket, int timeout_ms) {
-    struct pollfd wanted = {socket, POLLIN, 0};
-    return poll(&wanted, 1, timeout_ms) > 0;
-}
-
 /* Sends a number unless that would wait. */
 static inline void send_notice(int socket, uint64_t number) {
     send(socket, &number, sizeof(number), MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -155,6 +159,116 @@ static inline int receive_descriptor(int socket) {
     return descriptor;
 }
 
-static inline void shut_down(int socket) { shutdown(socket, SHUT_RDWR); }
+/* ---- lines
+   A line carries messages in turns: a request, its answer, the next request. On Linux a short one goes through shared
+   memory, and a futex wakes the other side, which costs half of what the socket does. Long ones, descriptors and the
+   end of the line go through the socket, and so does everything on other systems. */
+#define MAILBOX_BYTES 8128
+#define LOOK_MS 200                                 /* between two looks whether the socket has ended */
+
+typedef struct {
+    uint32_t count;                                 /* of messages; the futex */
+    uint32_t size;                                  /* of the newest; 0: it is on the socket */
+    char padding[56];
+    char data[MAILBOX_BYTES];
+} mailbox_t;
+
+typedef struct {
+    int socket;
+    mailbox_t *in, *out;                            /* NULL: there are none. The other side may write anything there */
+    uint32_t count;                                 /* of the messages that have come */
+    size_t offset, size;                            /* of the unread part of the newest, if that is in the mailbox */
+} line_t;
+
+static inline void futex_call(uint32_t *word, int waits, uint32_t value, int timeout_ms) {
+#ifdef __linux__
+    struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000L};
+    syscall(SYS_futex, word, waits ? FUTEX_WAIT : FUTEX_WAKE, value, waits ? &timeout : NULL, NULL, 0);
+#endif
+}
+
+/* The side that asks begins the line. The socket stays the caller's. */
+static inline int line_offer(line_t *line, int socket) {
+    int descriptor, is_sent;
+    mailbox_t *both = sealed_memory(2 * sizeof(mailbox_t), SEALS_OF_SIZE, &descriptor);
+    *line = (line_t){.socket = socket, .out = both, .in = both == NULL ? NULL : both + 1};
+    if (both == NULL) return send_parts(socket, "", 1, NULL, 0, NULL, 0);
+    is_sent = send_descriptor(socket, descriptor);
+    close(descriptor);
+    return is_sent;
+}
+
+/* It takes only memory that cannot shrink, since a read beyond the end would be a signal. */
+static inline int line_accept(line_t *line, int socket) {
+    struct stat status;
+    int descriptor = receive_descriptor(socket), seals;
+    *line = (line_t){.socket = socket};
+    if (descriptor < 0) return 1;
+    seals = fcntl(descriptor, GET_SEALS);
+    if (seals >= 0 && (seals & SEALS_OF_SIZE) == SEALS_OF_SIZE && fstat(descriptor, &status) == 0
+        && (size_t)status.st_size == 2 * sizeof(mailbox_t))
+        line->in = map_or_null(descriptor, 2 * sizeof(mailbox_t), PROT_READ | PROT_WRITE);
+    close(descriptor);
+    line->out = line->in == NULL ? NULL : line->in + 1;
+    return line->in != NULL;
+}
+
+/* Ends the line, and the waits on both sides. Any thread may call this. */
+static inline void line_end(line_t *line) {
+    shutdown(line->socket, SHUT_RDWR);
+    if (line->in == NULL) return;
+    futex_call(&line->in->count, 0, 1, 0);
+    futex_call(&line->out->count, 0, 1, 0);
+}
+
+static inline void line_free(line_t *line) {
+    if (line->in != NULL) munmap(line->in < line->out ? line->in : line->out, 2 * sizeof(mailbox_t));
+}
+
+static inline int line_send(line_t *line, const void *head, size_t head_size, const void *first, size_t first_size,
+                            const void *second, size_t second_size) {
+    size_t size = head_size + first_size + second_size;
+    mailbox_t *out = line->out;
+    if (out != NULL) {
+        out->size = size <= MAILBOX_BYTES ? (uint32_t)size : 0;
+        if (size <= MAILBOX_BYTES) {
+            memcpy(out->data, head, head_size);
+            if (first_size) memcpy(out->data + head_size, first, first_size);
+            if (second_size) memcpy(out->data + head_size + first_size, second, second_size);
+        }
+        __atomic_add_fetch(&out->count, 1, __ATOMIC_SEQ_CST);
+        futex_call(&out->count, 0, 1, 0);
+        if (size <= MAILBOX_BYTES) return 1;
+    }
+    return send_parts(line->socket, head, head_size, first, first_size, second, second_size);
+}
+
+/* Waits for the next message, for LOOK_MS at most. 1: line_receive() gets it, or finds that the line has ended. */
+static inline int line_await(line_t *line) {
+    struct pollfd wanted = {line->socket, line->in == NULL ? POLLIN : 0, 0};
+    /* Not in recv(): Linux wakes a thread there also when the other side takes what was sent. */
+    if (line->in == NULL) return poll(&wanted, 1, LOOK_MS) > 0;
+    line->offset = line->size = 0;
+    if (__atomic_load_n(&line->in->count, __ATOMIC_ACQUIRE) == line->count)
+        futex_call(&line->in->count, 1, line->count, LOOK_MS);
+    if (__atomic_load_n(&line->in->count, __ATOMIC_ACQUIRE) == line->count) {
+        if (poll(&wanted, 1, 0) <= 0) return 0;
+        if (__atomic_load_n(&line->in->count, __ATOMIC_ACQUIRE) == line->count) return 1;
+    }
+    line->count++;
+    line->size = __atomic_load_n(&line->in->size, __ATOMIC_RELAXED);
+    if (line->size > MAILBOX_BYTES) line->size = MAILBOX_BYTES;
+    return 1;
+}
+
+/* As receive_some(), for the message of line_await(). */
+static inline size_t line_receive(line_t *line, void *buffer, size_t least, size_t most) {
+    size_t size = line->size - line->offset < most ? line->size - line->offset : most;
+    if (line->size == 0) return receive_some(line->socket, buffer, least, most);
+    if (size < least) return 0;
+    memcpy(buffer, line->in->data + line->offset, size);
+    line->offset += size;
+    return size;
+}
 
 #endif

@@ -3,13 +3,14 @@
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t
 
+from .between cimport line_t
 from .messages cimport Answer, Request
 from phantomdb.core._ext.storage.platform cimport mutex_t
 from phantomdb.core._ext.storage.sstable.format cimport Buffer
 from phantomdb.core._ext.storage.transactions.read_set cimport ReadSet
 
 cdef struct Channel:
-    int socket
+    line_t line
     bint is_busy
     Buffer reads                     # of the next request
     ReadSet *decoded                 # NULL, or room to decode them
@@ -26,8 +27,9 @@ cdef class Channels:
     cdef int take(self, Channel **out) noexcept nogil        # it may need the GIL
     cdef void give_back(self, Channel *channel) noexcept nogil
     cdef void drop(self, Channel *channel) noexcept nogil     # for one whose answer nobody will read
-    # These two return `lost` if the owner is gone, which ends all channels; else 0, and the second the answer's status.
+    # These return `lost` if the owner is gone, which ends all channels; else 0, or the answer's status.
     cdef int send(self, Channel *channel, Request *request, const char *data, size_t size, int lost) noexcept nogil
     cdef int receive(self, Channel *channel, int lost) noexcept nogil
+    cdef int take_answer(self, Channel *channel, int lost) noexcept nogil    # receive() after line_await()
     cdef int end_all(self, int status) noexcept nogil        # returns `status`, with the detail that the owner is gone
     cdef int open(self, Channel **out) noexcept with gil

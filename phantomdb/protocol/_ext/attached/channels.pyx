@@ -4,7 +4,7 @@ from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy
 from posix.unistd cimport close
 
-from .between cimport await_input, receive_some, send_parts, shut_down
+from .between cimport line_await, line_end, line_free, line_offer, line_receive, line_send
 from phantomdb.core._ext.storage.platform cimport (load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
                                                    store_u32)
 from phantomdb.core._ext.storage.sharding cimport RAISED
@@ -20,7 +20,8 @@ cdef enum:
 
 
 cdef void channel_free(Channel *channel) noexcept nogil:
-    close(channel.socket)
+    line_free(&channel.line)
+    close(channel.line.socket)
     buffer_free(&channel.reads)
     buffer_free(&channel.body)
     read_set_free(channel.decoded)
@@ -45,13 +46,14 @@ cdef class Channels:
         if channel == NULL:
             close(socket)
             return NULL
-        channel.socket, channel.is_busy = socket, True
+        cdef bint is_offered = line_offer(&channel.line, socket)
+        channel.is_busy = True
         mutex_lock(&self.mutex)
         while link[0] != NULL:                              # last, so that few channels and threads do most of the work
             link = &link[0].next
         link[0] = channel
-        if load_u32(&self.has_ended):
-            shut_down(socket)
+        if load_u32(&self.has_ended) or not is_offered:
+            line_end(&channel.line)
         mutex_unlock(&self.mutex)
         return channel
 
@@ -98,6 +100,7 @@ cdef class Channels:
             link[0] = channel.next
         mutex_unlock(&self.mutex)
         if not is_kept:
+            line_end(&channel.line)
             channel_free(channel)
 
     cdef void drop(self, Channel *channel) noexcept nogil:
@@ -107,24 +110,29 @@ cdef class Channels:
             link = &link[0].next
         link[0] = channel.next
         mutex_unlock(&self.mutex)
+        line_end(&channel.line)
         channel_free(channel)
 
     cdef int send(self, Channel *channel, Request *request, const char *data, size_t size, int lost) noexcept nogil:
         request.reads_size, request.data_size = channel.reads.size, size
-        if not send_parts(channel.socket, request, sizeof(Request), channel.reads.data, channel.reads.size, data, size):
+        if not line_send(&channel.line, request, sizeof(Request), channel.reads.data, channel.reads.size, data, size):
             return self.end_all(lost)
         return 0
 
     cdef int receive(self, Channel *channel, int lost) noexcept nogil:
+        while not line_await(&channel.line):
+            pass
+        return self.take_answer(channel, lost)
+
+    cdef int take_answer(self, Channel *channel, int lost) noexcept nogil:
         # No more than the head is taken at first, since descriptors may follow the body.
         cdef size_t size
         channel.body.size = 0
-        await_input(channel.socket, -1)
-        if not receive_some(channel.socket, &channel.answer, sizeof(Answer), sizeof(Answer)):
+        if not line_receive(&channel.line, &channel.answer, sizeof(Answer), sizeof(Answer)):
             return self.end_all(lost)
         size = channel.answer.body_size
         if size and (buffer_reserve(&channel.body, size + 8) < 0
-                     or not receive_some(channel.socket, channel.body.data, size, size)):
+                     or not line_receive(&channel.line, channel.body.data, size, size)):
             return self.end_all(lost)
         channel.body.size = size
         if channel.answer.status < 0:
@@ -137,7 +145,7 @@ cdef class Channels:
         channel = NULL if load_u32(&self.has_ended) else self.first
         store_u32(&self.has_ended, 1)
         while channel != NULL:
-            shut_down(channel.socket)
+            line_end(&channel.line)
             channel = channel.next
         mutex_unlock(&self.mutex)
         return fail(status, "this process is no longer attached to the one that owns the database", NULL,

@@ -15,7 +15,7 @@ from libc.string cimport memcpy, memset
 from posix.mman cimport munmap
 from posix.unistd cimport close
 
-from .between cimport await_input, map_for_reading
+from .between cimport line_await, map_for_reading
 from .channels cimport Channel, Channels
 from .messages cimport (ADD_INTENTS, CALL, CHECK_WRITES, COMMIT, FINISH_COMMIT, HAS_ENDED, HOLDER, IS_WATCHED,
                         LEARN_GAP, LOCK_KEY, LOCKS_READS, MAY_WAIT, ONLY_LOCKS, RELEASE, VALIDATE_AND_LOCK, VALIDATES,
@@ -42,9 +42,6 @@ from phantomdb.core._ext.storage.transactions.row_locks cimport bit_of, intents_
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.storage.tree.view cimport View, view_release, view_retain
 from phantomdb.core._ext.storage.value_log.values cimport value_log_remove
-
-cdef enum:
-    CHECK_MS = 100                   # between the checks of a call that waits
 
 cdef size_t NO_LIMIT = <size_t> 1 << 40
 
@@ -198,7 +195,7 @@ cdef class AttachedEngine(Engine):
         if status < 0:
             return status
         cdef BorrowedView *borrowed = <BorrowedView *> malloc(sizeof(BorrowedView))
-        if borrowed == NULL or build_view(self, self.folder_path, channel.body.data, channel.socket, &head,
+        if borrowed == NULL or build_view(self, self.folder_path, channel.body.data, channel.line.socket, &head,
                                           &borrowed.view) < 0:
             free(borrowed)
             return self.channels.end_all(CLOSED)            # descriptors may be left in the channel
@@ -441,10 +438,11 @@ cdef class AttachedEngine(Engine):
         try:
             with nogil:
                 status = self.channels.send(channel, &request, data, size, CLOSED)
-                while status == 0 and is_checked and not await_input(channel.socket, CHECK_MS):
-                    with gil:
-                        check()
-                status, has_answer = status or self.channels.receive(channel, CLOSED), True
+                while status == 0 and not line_await(&channel.line):
+                    if is_checked:
+                        with gil:
+                            check()
+                status, has_answer = status or self.channels.take_answer(channel, CLOSED), True
             if status < 0:
                 raise_status(status)
             return PyBytes_FromStringAndSize(channel.body.data, channel.body.size)

@@ -1,4 +1,4 @@
-# What travels on a channel, a Unix socket on which one thread of a worker asks and one of the owner answers.
+# What travels on a channel, a line (between.h) on which one thread of a worker asks and one of the owner answers.
 #
 #   request := Request | reads | data            reads: as between nodes (../sharding/batches.pxd)
 #   answer  := Answer | body                     body: after a status below 0, the ErrorDetail

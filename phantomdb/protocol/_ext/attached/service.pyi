@@ -20,6 +20,9 @@ class Attachment:
     def serve(self, socket: int) -> None:
         """Answers the requests of one channel until it ends."""
 
+    def stop(self) -> None:
+        """Has each serve() return soon, after the request that it runs."""
+
     def close(self) -> None:
         """Call it when all its channels have ended. Finishes the worker's commits, and releases all that it held."""
 

@@ -11,7 +11,7 @@ from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 from posix.unistd cimport close
 
-from .between cimport await_input, receive_some, send_descriptor, send_parts
+from .between cimport line_accept, line_await, line_end, line_free, line_receive, line_send, line_t, send_descriptor
 from .holders cimport Holder, Holders
 from .messages cimport (ADD_INTENTS, CALL, CHECK_WRITES, COMMIT, FINISH_COMMIT, HOLDER, LEARN_GAP, LOCK_KEY, MAY_WAIT,
                         RELEASE, VALIDATE_AND_LOCK, VALIDATES, VIEW, WATCH, WRITTEN_KEYS, Answer, Request, decode_reads,
@@ -23,8 +23,8 @@ from phantomdb.core._ext.storage.cursors.gaps cimport DeadKeys
 from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Validation
 from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
 from phantomdb.core._ext.storage.keys cimport MAX_VALUE_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.storage.platform cimport (add_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
-                                                   mutex_t, mutex_unlock, sub_u32)
+from phantomdb.core._ext.storage.platform cimport (add_u32, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
+                                                   mutex_t, mutex_unlock, store_u32, sub_u32)
 from phantomdb.core._ext.storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
 from phantomdb.core._ext.storage.sharding cimport LATE_PREFIX, RULES_PREFIX
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
@@ -51,6 +51,7 @@ cdef struct LentView:                # the worker may read its files
     LentView *next
 
 cdef struct Channel:
+    line_t line
     Request request
     const char *data                 # of the request
     Buffer received
@@ -86,15 +87,14 @@ cdef int check_writes(SharingEngine engine, const char *p, size_t size, bint is_
     return has_large
 
 
-cdef bint receive(int socket, Channel *channel) noexcept nogil:
+cdef bint receive(Channel *channel) noexcept nogil:
     """False: the channel has ended, or makes no sense any more."""
     cdef Buffer *received = &channel.received
     cdef size_t size
     received.size = 0
     if buffer_reserve(received, KEPT_BYTES) < 0:
         return False
-    await_input(socket, -1)
-    received.size = receive_some(socket, received.data, sizeof(Request), received.capacity)
+    received.size = line_receive(&channel.line, received.data, sizeof(Request), received.capacity)
     if received.size == 0:
         return False
     memcpy(&channel.request, received.data, sizeof(Request))
@@ -105,10 +105,10 @@ cdef bint receive(int socket, Channel *channel) noexcept nogil:
         return False
     channel.data = received.data + sizeof(Request) + channel.request.reads_size
     size -= received.size
-    return size == 0 or receive_some(socket, received.data + received.size, size, size) != 0
+    return size == 0 or line_receive(&channel.line, received.data + received.size, size, size) != 0
 
 
-cdef bint answer(int socket, Channel *channel, int status) noexcept nogil:
+cdef bint answer(Channel *channel, int status) noexcept nogil:
     cdef const int *descriptors = <const int *> channel.descriptors.data
     cdef const void *body = channel.body.data
     cdef size_t i
@@ -116,9 +116,9 @@ cdef bint answer(int socket, Channel *channel, int status) noexcept nogil:
     channel.answer.status, channel.answer.body_size = status, channel.body.size
     if status < 0:
         body, channel.answer.body_size = error_detail(), sizeof(ErrorDetail)
-    is_sent = send_parts(socket, &channel.answer, sizeof(Answer), body, channel.answer.body_size, NULL, 0)
+    is_sent = line_send(&channel.line, &channel.answer, sizeof(Answer), body, channel.answer.body_size, NULL, 0)
     for i in range(channel.descriptors.size // sizeof(int)):
-        is_sent = is_sent and (status < 0 or send_descriptor(socket, descriptors[i]))
+        is_sent = is_sent and (status < 0 or send_descriptor(channel.line.socket, descriptors[i]))
         close(descriptors[i])
     error_detail().status = 0
     channel.body.size = channel.descriptors.size = 0
@@ -139,6 +139,7 @@ cdef class Attachment:
     cdef uint64_t worker
     cdef int notices
     cdef object on_call
+    cdef uint32_t is_stopped         # atomic
     cdef mutex_t mutex               # guards the fields below
     cdef LentView *views
     cdef uint64_t last_serial
@@ -155,14 +156,23 @@ cdef class Attachment:
     def serve(self, int socket):
         """Answers the requests of one channel until it ends."""
         cdef Channel channel
+        cdef bint is_open
         memset(&channel, 0, sizeof(Channel))
         with nogil:
-            while receive(socket, &channel) and answer(socket, &channel, self.run(&channel)):
-                pass
+            is_open = line_accept(&channel.line, socket)
+            while is_open and not load_u32(&self.is_stopped):
+                if line_await(&channel.line):
+                    is_open = receive(&channel) and answer(&channel, self.run(&channel))
+            line_end(&channel.line)
+            line_free(&channel.line)
         buffer_free(&channel.received)
         buffer_free(&channel.body)
         buffer_free(&channel.descriptors)
         read_set_free(channel.reads)
+
+    def stop(self):
+        """Has each serve() return soon, after the request that it runs."""
+        store_u32(&self.is_stopped, 1)
 
     def close(self):
         """Call it when all its channels have ended. Finishes the worker's commits, and releases all that it held."""
