@@ -82,7 +82,7 @@ class ChangeStream:
         self._table = table
         self._rows = session.changes(None if table is None else {table}, since, has_definitions=name is not None)
         # Otherwise the changes of the commit may have another order than when their positions were counted.
-        self._positions_hold = since is not None and self._engine.store.log_complete_from_ts <= since
+        self._positions_hold = since is not None and self._engine.store.feed_start()[0] <= since
         self._token: Mapping[str, Any] = token or _token(self._rows._token, _WHOLE)
 
     @property
