@@ -19,7 +19,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import product
 from pathlib import Path
 from typing import NamedTuple
@@ -78,7 +78,7 @@ def postgres(stack: ExitStack, folder: Path, syncs: bool, settings: Sequence[str
     )
 
 
-def phantomdb(stack: ExitStack, folder: Path, syncs: bool) -> Server:
+def phantomdb(stack: ExitStack, folder: Path, syncs: bool, options: Sequence[str] = ()) -> Server:
     port = free_port()
     return stack.enter_context(
         serving(
@@ -95,6 +95,7 @@ def phantomdb(stack: ExitStack, folder: Path, syncs: bool) -> Server:
                 "--log-level",
                 "error",
                 *([] if syncs else ["--durability", "none"]),
+                *options,
             ],
             port,
             "main",
@@ -102,14 +103,21 @@ def phantomdb(stack: ExitStack, folder: Path, syncs: bool) -> Server:
     )
 
 
+def children_of(process: int) -> list[int]:
+    children: list[int] = []
+    for path in Path(f"/proc/{process}/task").glob("*/children"):
+        with suppress(OSError):  # the thread has ended
+            children += map(int, path.read_text().split())
+    return children
+
+
 def processor_s(process: int) -> float:
     """Of a process and all its children, those that have ended, too."""
     try:
         ticks = sum(map(int, Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[11:15]))
-        children = Path(f"/proc/{process}/task/{process}/children").read_text().split()
     except OSError:
         return 0.0
-    return ticks / os.sysconf("SC_CLK_TCK") + sum(processor_s(int(child)) for child in children)
+    return ticks / os.sysconf("SC_CLK_TCK") + sum(map(processor_s, children_of(process)))
 
 
 def pgbench(server: Server, *arguments: str) -> str:
