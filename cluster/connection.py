@@ -9,7 +9,9 @@ from itertools import count
 import zmq
 from zmq.utils.monitor import recv_monitor_message
 
+from phantomdb.cluster._ext import sockets
 from phantomdb.cluster.keys import Keys
+from phantomdb.core.support.events import READABLE, new_poller
 
 ATTEMPT_S = 3.0  # for one address; also ends TCP's long pauses between attempts
 _monitors = count()
@@ -24,13 +26,16 @@ class ConnectionEvents:
     lost. The node waits with `poller`, which includes them all."""
 
     def __init__(self) -> None:
-        self.poller = zmq.Poller()
+        self.poller = new_poller()
         self.descriptors: set[int] = set()
         self._alone = select.poll()
 
+    def __del__(self) -> None:
+        self.poller.close()  # not earlier: a node that has failed still adds and removes replicas
+
     def add(self, descriptor: int) -> None:
         self.descriptors.add(descriptor)
-        self.poller.register(descriptor, zmq.POLLIN)
+        self.poller.register(descriptor, READABLE)
         self._alone.register(descriptor, select.POLLIN)
 
     def remove(self, descriptor: int) -> None:
@@ -60,7 +65,7 @@ class Connection:
         """Connect, or try the next address or key pair if the last attempt has failed. Return whether the connection
         was up without interruption since the last call."""
         was_up, has_broken = self.is_up, False
-        while self._sockets and self._sockets[1].poll(0):
+        while self._sockets and sockets.is_readable(self._sockets[1]):
             self.is_up = recv_monitor_message(self._sockets[1])["event"] != zmq.EVENT_DISCONNECTED
             if not self.is_up:
                 has_broken, self._deadline = True, now + ATTEMPT_S
@@ -98,19 +103,13 @@ class Connection:
 
     def send(self, frame: bytes) -> bool:
         """Queue a frame. Return False if it was dropped, because there is no connection or the queue is full."""
-        if self._sockets is None:
-            return False
-        try:
-            self._sockets[0].send(frame, zmq.NOBLOCK)
-        except zmq.Again:
-            return False
-        return True
+        return self._sockets is not None and sockets.send(self._sockets[0], frame)
 
     def last_answer(self) -> bytes | None:
         """Return the last frame that has come back since the previous call, and discard earlier ones."""
         answer = None
-        while self._sockets and self._sockets[0].poll(0):
-            answer = self._sockets[0].recv()
+        while self._sockets and (parts := sockets.receive(self._sockets[0])):
+            answer = parts[-1]
         return answer
 
     def close(self) -> None:

@@ -1,8 +1,15 @@
-"""The state and duties of a replica while it leads: from its election until the term ends or it steps down."""
+"""The state and duties of a replica while it leads: from its election until the term ends or it steps down.
+
+A *thrifty* leader sends new entries at once only to the followers whose answers made its last commit. The others, its
+*spares*, get them in batches: with each round of heartbeats, or when much has been written. If a commit takes much
+longer than usual they get them at once, too, and whoever answers first is no spare from then on. So a commit of three
+replicas costs two messages and two syncs. What counts as committed is not affected.
+"""
 
 from __future__ import annotations
 
 from collections import deque
+from math import inf
 
 from phantomdb.cluster.log import LogFull, Section
 from phantomdb.cluster.members import Members
@@ -14,6 +21,9 @@ from phantomdb.cluster.rounds import LEASE_SHARE, Rounds
 ENTRY_OVERHEAD_BYTES = 64  # what a message counts in the window besides its data
 LARGE_BYTES = 8 << 20  # a turn ends after reading so much, so that heartbeats go out before it reads on
 SLOWEST_BYTES_PER_S = 10 << 20  # a disk that has much to write is not taken to hang while it could be this fast
+SPARE_BYTES = 256 << 10  # the most that is held back from a spare
+OVERDUE_FACTOR, OVERDUE_MIN_S = 3, 0.002  # a commit is overdue after so many times its usual duration, plus this
+USUAL_WEIGHT = 1 / 8  # of the newest commit in that duration
 
 
 class ChangeRefused(Exception):
@@ -36,8 +46,12 @@ class Leader:
         self.peers: dict[int, Peer] = {}
         self.safe = 0  # the last entry on this replica's own disk
         self.syncing: deque[tuple[int, int]] = deque()  # (last entry, `written` with it)
-        self.uncommitted: deque[tuple[int, int]] = deque()  # (last entry, `written` with it)
-        self.committed_written = self.log.written
+        self.uncommitted: deque[tuple[int, int, float]] = deque()  # the same, and when the leader saw it
+        self.committed_written = self._released_written = self.log.written
+        self.acknowledged = 0  # the newest entry that any follower has acknowledged
+        self.released = 0  # spares are sent the entries up to this one
+        self.overdue_at = inf  # when they get the rest, unless that is committed; the leader then needs a turn
+        self._usual_s = 0.0  # how long recent commits took
         self.synced, self.hangs_s = self.log.synced, 0.0  # how long its own disk has made no progress
         self.ticked = now
         self.transferee = 0  # the replica that is to take over
@@ -60,33 +74,48 @@ class Leader:
             if replica != self.raft.replica
         }
         self._grow(now)
+        self.released, self.overdue_at = index, inf
         return index
 
     def _grow(self, now: float) -> None:
         """Take note of what commits have appended since the last turn."""
-        last, written = self.log.last, self.log.written  # in this order: `written` has to cover `last`
+        last = self.log.last
         if last > (self.uncommitted[-1][0] if self.uncommitted else self.raft.committed):
+            written = self.log.written  # after `last`, which it has to cover
             self.term_index.newest.last = last
             self.syncing.append((last, written))
-            self.uncommitted.append((last, written))
+            self.uncommitted.append((last, written, now))
             self.stay_awake(now)
 
     @property
     def uncommitted_bytes(self) -> int:
         return self.log.written - self.committed_written
 
-    def _commit(self) -> None:
+    @property
+    def may_commit(self) -> bool:
+        """Whether a commit may be possible without a further answer of a follower."""
+        return self.acknowledged > self.raft.committed or len(self.term_index.newest.members.voters) == 1
+
+    def _commit(self, now: float) -> None:
         """Advance the commit index to the newest entry that a majority has on disk."""
         synced = self.log.synced
         while self.syncing and self.syncing[0][1] <= synced:
             self.safe = self.syncing.popleft()[0]
-        if not self.uncommitted:
+        if not self.uncommitted or not self.may_commit:
             return
         reached = self.raft.members.agreed(self._match)
         if reached >= self.first and reached > self.raft.committed:
             self.raft.commit(reached)
+            if self.raft.settings.is_thrifty:
+                self._choose_spares(now - self.uncommitted[0][2])
             while self.uncommitted and self.uncommitted[0][0] <= reached:
                 self.committed_written = self.uncommitted.popleft()[1]
+
+    def _choose_spares(self, took_s: float) -> None:
+        """Learn from a commit which followers the next one can do without, and how long it should take."""
+        self._usual_s += (took_s - self._usual_s) * USUAL_WEIGHT
+        for peer in self.peers.values():
+            peer.is_spare = peer.match < self.raft.committed
 
     def _match(self, replica: int) -> int:
         return self.safe if replica == self.raft.replica else self.peers[replica].match
@@ -127,30 +156,54 @@ class Leader:
     def turn(self, now: float) -> bool:
         """Commit entries, and send what is due. Return False if the group has removed this replica from its voters."""
         self._grow(now)
-        self._commit()
-        raft = self.raft
-        if raft.committed >= self.term_index.newest.index:
-            if raft.members.outgoing:
+        if self.syncing or self.uncommitted:
+            self._commit(now)
+        raft, rounds, newest = self.raft, self.rounds, self.term_index.newest
+        if raft.committed >= newest.index:
+            if newest.members.outgoing:
                 self._end_change(now)
-            elif raft.replica not in raft.members.voters:
+            elif raft.replica not in newest.members.voters:
                 self.step_down()
                 return False
-        if self.rounds.answered < self.rounds.newest:
-            own = raft.replica
-            self.rounds.answer(
-                raft.members.agreed(lambda replica: self.rounds.newest if replica == own else self.peers[replica].round)
-            )
-        self._answer_reads()
+        if rounds.answered < rounds.newest:
+            rounds.answer(raft.members.agreed(self._round))
+        if rounds.waiting:
+            self._answer_reads()
         if self.transferee:
             self._hand_over(now)
+        last = self.term_index.newest.last
+        if self.released < last:
+            self._release(last, now)
         if now >= self.next_round:
             self._begin_round(now)
+        retry_before = now - raft.settings.retry_s
         for peer in self.peers.values():
-            before = peer.flight_bytes
-            self._feed(peer, now)
-            if peer.flight_bytes > before + LARGE_BYTES:
-                break
+            due = self.released if peer.is_spare else last
+            if peer.sent < due or peer.asked <= retry_before:
+                before = peer.flight_bytes
+                self._feed(peer, due, now)
+                if peer.flight_bytes > before + LARGE_BYTES:
+                    break
         return True
+
+    def _round(self, replica: int) -> int:
+        return self.rounds.newest if replica == self.raft.replica else self.peers[replica].round
+
+    def _release(self, last: int, now: float) -> None:
+        """Let the spares have all entries, or note when that will be necessary."""
+        uncommitted, written = self.uncommitted, self.committed_written
+        self.overdue_at = inf
+        if uncommitted:
+            written = uncommitted[-1][1]
+            self.overdue_at = uncommitted[0][2] + OVERDUE_FACTOR * self._usual_s + OVERDUE_MIN_S
+        if (
+            not self.raft.settings.is_thrifty
+            or now >= self.overdue_at
+            or now >= self.next_round
+            or self.transferee
+            or written > self._released_written + SPARE_BYTES
+        ):
+            self.released, self._released_written, self.overdue_at = last, written, inf
 
     def _begin_round(self, now: float) -> None:
         settings, last = self.raft.settings, self.term_index.newest.last
@@ -159,10 +212,9 @@ class Leader:
             and not self.syncing
             and all(peer.match == last and not (peer.waits or peer.is_lost) for peer in self.peers.values())
         )
-        # The quiet groups of a node begin their rounds together, so that they share frames.
-        self.next_round = (
-            (now // settings.quiet_s + 1) * settings.quiet_s if self.is_quiet else now + settings.heartbeat_s
-        )
+        # The groups of a node begin their rounds together, so that they share passes of its loop, and frames.
+        interval_s = settings.quiet_s if self.is_quiet else settings.heartbeat_s
+        self.next_round = (now // interval_s + 1) * interval_s if settings.quiet_s else now + interval_s
         number = self.rounds.begin(now)
         for peer in self.peers.values():
             self.raft.send(self.heartbeat(peer, number))
@@ -197,16 +249,12 @@ class Leader:
 
     # ---- sending entries -------------------------------------------------------------------------
 
-    def _feed(self, peer: Peer, now: float) -> None:
-        """Send a follower as many entries as its window allows, or repeat a probe."""
+    def _feed(self, peer: Peer, due: int, now: float) -> None:
+        """Send a follower the entries up to `due`, as far as its window allows, or repeat a probe."""
         settings = self.raft.settings
-        while (
-            peer.streaming
-            and peer.sent < self.term_index.newest.last
-            and peer.has_room(settings.window_messages, settings.window_bytes)
-        ):
+        while peer.streaming and peer.sent < due and peer.has_room(settings.window_messages, settings.window_bytes):
             self._append(peer, settings.append_bytes, now)
-        if peer.waits and now >= peer.asked + settings.retry_s:
+        if peer.asked <= now - settings.retry_s and peer.waits:
             peer.asked = now
             self._append(peer, 0, now)
 

@@ -16,10 +16,8 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import closing, suppress
 from functools import partial
-from math import ceil, inf
+from math import inf
 from typing import Protocol, TypeVar
-
-import zmq
 
 from phantomdb.cluster import members
 from phantomdb.cluster.checkpoints import CheckpointMessage
@@ -29,17 +27,19 @@ from phantomdb.cluster.keys import KeySet
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Message
-from phantomdb.cluster.raft import Raft
+from phantomdb.cluster.raft import Raft, Turn
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT, LocalReplica, Replace
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transport import CALM_S, Transport
 from phantomdb.cluster.work import WorkQueue
+from phantomdb.core.support.events import READABLE
 
 T = TypeVar("T")
 TICK_S = 0.05
 IDLE_PASSES = 6  # more passes than this between two ticks mean that the node is under load
 HELD_UP_S = 5.0  # how long to wait for a silent but connected node: a long query may hold its GIL
+GROUP_HEARTBEAT_S = 0.2  # of a group under load; its lease outlasts two
 QUIET_S = 2.0  # between the heartbeats of an idle group
 
 
@@ -61,11 +61,11 @@ class Service(Protocol):
         """Return the time at which the service needs a pass of the loop, even between two ticks."""
 
     def work(self) -> None:
-        """Run in each pass, before the replicas take their turns, so that what it appends to their logs is sent at
-        once."""
+        """Run in each pass (but those in which only followers of groups have work), before the replicas take their
+        turns, so that what it appends to their logs is sent at once."""
 
     def turn(self, now: float) -> None:
-        """Run at the end of each pass, after what was committed has become visible."""
+        """Run at the end of the same passes, after what was committed has become visible."""
 
 
 def begin_group(log: StoreLog, *voters: int) -> None:
@@ -114,7 +114,7 @@ class Node:
         self._service: Service | None = None
         self._watchers: list[Callable[[LocalReplica], object]] = []
         self._poller = transport.news.poller
-        self._by_waker: dict[object, LocalReplica] = {}
+        self._by_waker: dict[int, LocalReplica] = {}
         self._is_ending = False
         self._thread = threading.Thread(target=self._drive, name="phantomdb-raft", daemon=True)
 
@@ -146,6 +146,8 @@ class Node:
         self.wake()
         if self._thread.ident is not None:
             self._thread.join()
+        for replica in self.replicas.values():
+            replica.syncs.stop()
         self._work.join()
         for replica in self.replicas.values():
             replica.stop()
@@ -197,7 +199,13 @@ class Node:
 
     def add(self, group: int, number: int, log: StoreLog, replace: Replace) -> LocalReplica:
         """Start a replica of a group that has no replica on this node."""
-        settings = Settings(held_up_s=HELD_UP_S, lease_reads=self._lease_reads, quiet_s=QUIET_S)
+        settings = Settings(
+            heartbeat_s=GROUP_HEARTBEAT_S,
+            held_up_s=HELD_UP_S,
+            lease_reads=self._lease_reads,
+            quiet_s=QUIET_S,
+            is_thrifty=True,  # unlike the root's, a group's followers serve no reads
+        )
         replica = LocalReplica(
             group,
             number,
@@ -213,7 +221,7 @@ class Node:
     def remove(self, replica: LocalReplica) -> None:
         """End a group's replica; the caller then closes its store."""
         self._in_loop(partial(self._end, replica))
-        while (replica.is_syncing or replica.is_installing) and not self._is_ending:
+        while (replica.syncs.is_active or replica.is_installing) and not self._is_ending:
             time.sleep(TICK_S / 3)
         replica.close()
 
@@ -238,7 +246,7 @@ class Node:
         replica.start()
         self.replicas = self.replicas | {replica.group: replica}
         self._by_waker[replica.waker.read_fd] = replica
-        self._poller.register(replica.waker.read_fd, zmq.POLLIN)
+        replica.waker.watch(self._poller)
 
     def _end(self, replica: LocalReplica) -> None:
         if replica.is_stopped:  # its store has failed before
@@ -268,19 +276,23 @@ class Node:
             self._fail(error)
 
     def _take_turns(self) -> None:
-        poller, waker, calls = self._poller, self._work.waker, self._work.calls
-        news = self.transport.news.descriptors
-        for socket in (waker.read_fd, *self.transport.sockets()):
-            poller.register(socket, zmq.POLLIN)
-        next_tick = wakes_at = time.monotonic()
+        transport, waker, calls, clock = self.transport, self._work.waker, self._work.calls, time.monotonic
+        poll, news = self._poller.poll, transport.news.descriptors
+        waker.watch(self._poller)
+        for socket in transport.sockets():
+            self._poller.register(socket.fileno(), READABLE)
+        next_tick = wakes_at = clock()
+        service_alarm = inf
         passes = 0  # since the last tick
         while not self._is_ending:
-            has_messages = False
-            for source, _ in poller.poll(max(0, ceil((wakes_at - time.monotonic()) * 1000))):
+            has_messages, serves = transport.may_have_input, False
+            timeout_s = 0 if has_messages else wakes_at - clock()
+            for source, _ in poll(timeout_s if timeout_s > 0 else 0):
                 if source == waker.read_fd:
-                    waker.clear()
+                    waker.rearm()
+                    serves = True
                 elif replica := self._by_waker.get(source):
-                    replica.waker.clear()
+                    replica.waker.rearm()
                     replica.is_due = True
                 elif source in news:
                     next_tick = 0.0
@@ -288,21 +300,28 @@ class Node:
                     has_messages = True
             while calls:
                 calls.popleft()()
-            is_due = time.monotonic() >= next_tick
-            if has_messages or is_due:  # after a stall, read messages before timing out the leader
-                self._receive()
-            if is_due:
-                next_tick = time.monotonic() + TICK_S
+                serves = True
+            now = clock()
+            is_tick = now >= next_tick
+            if has_messages or is_tick:  # after a stall, read messages before timing out the leader
+                serves |= self._receive()
+            if is_tick:
+                next_tick = (clock() // TICK_S + 1) * TICK_S  # in step with the heartbeats of groups
                 self._tick()
-            if self._service:
+            serves = serves or is_tick or now >= service_alarm
+            if serves and self._service:
                 self._service.work()
-            self._turn()
-            if self._service:
-                self._service.turn(time.monotonic())
-            passes = 0 if is_due else passes + 1  # under load it is cheaper to tick than to ask
+            serves |= self._turn()
+            if serves and self._service:
+                self._service.turn(clock())
+                service_alarm = self._service.alarm()
+            passes = 0 if is_tick else passes + 1  # under load it is cheaper to tick than to ask
             wakes_at = max(next_tick, self._due(next_tick - TICK_S)) if passes < IDLE_PASSES else next_tick
-            if self._service:
-                wakes_at = min(wakes_at, self._service.alarm())
+            if service_alarm < wakes_at:
+                wakes_at = service_alarm
+            for replica in self.replicas.values():
+                if replica.alarm < wakes_at:
+                    wakes_at = replica.alarm
 
     def _due(self, ticked: float) -> float:
         """Return when the next tick is needed."""
@@ -314,17 +333,20 @@ class Node:
             *(replica.due(ticked) for replica in self.replicas.values()),
         )
 
-    def _receive(self) -> None:
+    def _receive(self) -> bool:
+        """Hand all messages to their recipients. Return whether any was for the service."""
+        has_requests = False
         for message in self.transport.receive():
-            if isinstance(message, Message):
-                self.root.step(message)
-            elif isinstance(message, GroupMessage):
+            if isinstance(message, GroupMessage):
                 replica = self.replicas.get(message.group)
                 if replica and replica.raft.replica == message.message.to:
                     replica.step(message.message)
             elif isinstance(message, Request):
                 if self._service:
+                    has_requests = True
                     self._service.receive(message.sender, message.body, time.monotonic())
+            elif isinstance(message, Message):
+                self.root.step(message)
             elif isinstance(message, Report):
                 self.on_report(message)
             elif isinstance(message, GroupCheckpointMessage):
@@ -334,6 +356,7 @@ class Node:
                 self.root.copying.receive(message)
             elif self.key_renewal:
                 self.key_renewal.step(message)
+        return has_requests
 
     def _tick(self) -> None:
         self.connected = connected = self.transport.connected()
@@ -345,27 +368,34 @@ class Node:
         if self._service:
             self._service.tick(connected, now)
 
-    def _turn(self) -> None:
-        turns = [
-            (replica, replica.turn())
-            for replica in self.replicas.values()
-            if replica.is_due and not replica.is_installing
-        ]
+    def _turn(self) -> bool:
+        """Let the replicas take their turns. Return whether that may concern the service, which a follower of a group
+        does not."""
+        turns: list[tuple[LocalReplica, Turn]] = []
         of_groups: list[GroupMessage] = []
-        for replica, turn in turns:
-            if replica is not self.root:
-                of_groups += [GroupMessage(replica.group, message) for message in turn.messages]
-            elif turn.messages:
-                for lost in self.transport.send(turn.messages):
-                    replica.raft.unreachable(lost)
+        now = time.monotonic()
+        for replica in self.replicas.values():
+            if (replica.is_due or replica.alarm <= now) and not replica.is_installing:
+                turn = replica.turn()
+                turns.append((replica, turn))
+                if replica is not self.root:
+                    for message in turn.messages:
+                        of_groups.append(GroupMessage(replica.group, message))
+                elif turn.messages:
+                    for lost in self.transport.send(turn.messages):
+                        replica.raft.unreachable(lost)
         if of_groups:
             for dropped in self.transport.send_of_groups(of_groups):
                 self.replicas[dropped.group].raft.unreachable(dropped.message.to)
+        concerns_service = False
         for replica, turn in turns:
+            was_leading = replica.is_leading
             if replica.failure is not None and not replica.raft.leading:  # else it resigns in its next turn
                 self._end_failed(replica, replica.failure)
             elif replica.sent(turn):
                 self._tell_watchers(replica)
+            concerns_service = concerns_service or was_leading or replica.is_leading or replica is self.root
+        return concerns_service
 
     def _end_failed(self, replica: LocalReplica, failure: Exception) -> None:
         if replica is self.root:

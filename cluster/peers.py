@@ -21,6 +21,7 @@ class Peer:
         self.match = 0  # its log matches the leader's up to here, and is on its disk
         self.sent = sent  # the last entry sent; while asking, the entry in question
         self.streaming = False
+        self.is_spare = False  # a thrifty leader's last commit did without it
         self.answered = now  # when it last gave a sign of life in this term
         self.is_lost = True  # its process seems to be gone, not just held up
         self.round = 0  # the newest heartbeat that it answered
@@ -35,7 +36,8 @@ class Peer:
         self.flight_bytes = 0
 
     def has_room(self, messages: int, bytes_max: int) -> bool:
-        return len(self._flights) < min(messages, self._window) and self.flight_bytes < bytes_max
+        count = len(self._flights)
+        return count < messages and count < self._window and self.flight_bytes < bytes_max
 
     @property
     def is_recovering(self) -> bool:
@@ -57,7 +59,8 @@ class Peer:
     def acknowledged(self, last: int, now: float) -> None:
         if last > self.match:
             self.match, self.progressed, self._arrived_bytes = last, now, 0
-        self.sent = max(self.sent, self.match) if self.streaming else self.match
+        if not self.streaming or self.sent < self.match:
+            self.sent = self.match
         self.streaming = True
         while self._flights and self._flights[0][0] <= self.match:
             self.flight_bytes -= self._flights.popleft()[1]

@@ -34,6 +34,8 @@ from enum import Enum
 from typing import NamedTuple
 from zlib import crc32
 
+from msgspec import Struct
+
 from phantomdb.cluster.leader import ChangeRefused, Leader
 from phantomdb.cluster.log import Log, LogFull, Section
 from phantomdb.cluster.members import node_of
@@ -58,6 +60,8 @@ from phantomdb.cluster.term_index import TermIndex
 
 LAST_RESORT = 10  # election timeouts without a leader, after which a learner campaigns
 RELUCTANCE = 2  # longest election timeouts that a replica on an unfit node leaves to the others
+STAGGER_SHARE = 1 / 6  # of the shortest election timeout, between the campaigns of a lost leader's followers
+_FROM_LEADER = Heartbeat, Append, Behind, TakeOver
 
 
 class Role(Enum):
@@ -75,7 +79,7 @@ class RoleChange(NamedTuple):
     reason: str
 
 
-class Turn(NamedTuple):
+class Turn(Struct, gc=False):
     """What the driver has to do after a turn."""
 
     messages: list[AnyMessage]
@@ -119,6 +123,12 @@ class Raft(RaftState):
         return max(0.0, leading.rounds.lease_until) if leading and self.committed >= leading.first else 0.0
 
     @property
+    def awaits_disk(self) -> bool:
+        """Whether the end of a sync has to be followed by a turn. If not, the next message or tick is soon enough."""
+        leading = self.leading
+        return bool(self._promises or (leading and leading.syncing and leading.may_commit))
+
+    @property
     def is_recovering(self) -> bool:
         """Whether this replica's log went back, and may still lack entries that it had acknowledged."""
         newest = self.term_index.newest
@@ -156,6 +166,14 @@ class Raft(RaftState):
         """Handle one message."""
         if message.to != self.replica:
             return
+        if message.term == self.term:  # nearly all messages are these two
+            if type(message) is Append:
+                self._hear_leader(message.sender, now)
+                self._append_entries(message)
+                return
+            if type(message) is AppendReply and self.leading:
+                self._step_leader(self.leading, message, now)
+                return
         if isinstance(message, VoteRequest):
             self._answer_vote_request(message, now)
             return
@@ -172,7 +190,7 @@ class Raft(RaftState):
             if isinstance(message, Heartbeat | Append | Behind):  # from a leader that does not know it was deposed
                 self.send(HeartbeatReply(self.replica, message.sender, self.term, 0))
             return
-        if isinstance(message, Heartbeat | Append | Behind | TakeOver):
+        if isinstance(message, _FROM_LEADER):
             self._hear_leader(message.sender, now)
             self._step_follower(message, now)
         elif isinstance(message, VoteReply):
@@ -196,13 +214,12 @@ class Raft(RaftState):
             voters = [voter for voter in self.members.voting if voter != replica]
             rank = voters.index(self.replica) if self.replica in voters else len(voters)
             # The voters campaign one after the other, once the leader lease has expired.
-            self._deadline = (
-                max(now, self._heard + self.settings.election_min_s) + (rank + 0.5) * self.settings.heartbeat_s
-            )
+            timeout_s = self.settings.election_min_s
+            self._deadline = max(now, self._heard + timeout_s) + (rank + 0.5) * STAGGER_SHARE * timeout_s
 
     def turn(self, now: float) -> Turn:
         """Commit what has a majority, and return the messages to send and the reads that may go on."""
-        synced = self.log.synced
+        synced = self.log.synced if self._promises else 0
         while self._promises and self._promises[0][0] <= synced:
             message = self._promises.popleft()[1]
             if message.term == self.term:  # a promise of an earlier term is useless
@@ -212,7 +229,8 @@ class Raft(RaftState):
                     self._messages.append(message)
         if self.leading and not self.leading.turn(now):
             self._become_follower(self.term, now, "it is no voter")
-        self.term_index.drop(self.log.start)
+        if len(self.term_index.sections) > 1:
+            self.term_index.drop(self.log.start)
         turn = Turn(self._messages, self.committed, self.reads, self._behind, self._role_changes)
         self._messages, self.reads, self._behind, self._role_changes = [], [], 0, []
         return turn
@@ -286,7 +304,8 @@ class Raft(RaftState):
         """Restart the election timer. A hash of replica, term and attempt takes the place of a random number."""
         settings = self.settings
         share = crc32(b"%d %d %d" % (self.replica, self.term, self._attempts)) / (1 << 32)
-        self._deadline = now + settings.election_min_s + share * (settings.election_max_s - settings.election_min_s)
+        self._timeout_s = settings.election_min_s + share * (settings.election_max_s - settings.election_min_s)
+        self._deadline = now + self._timeout_s
 
     def _set_role(self, role: Role, reason: str) -> None:
         self.role = role
@@ -417,9 +436,9 @@ class Raft(RaftState):
         if self.role is not Role.FOLLOWER or self._followed != (leader, self.term):
             self._followed = leader, self.term
             self._set_role(Role.FOLLOWER, f"node {node_of(leader)} leads")
-        self._heard = now
+            self._reset_election_timer(now)
+        self._heard, self._deadline = now, now + self._timeout_s
         self._is_lost, self._quiet_until = False, 0.0
-        self._reset_election_timer(now)
 
     def _step_follower(self, message: Heartbeat | Append | Behind | TakeOver, now: float) -> None:
         if isinstance(message, Heartbeat):
@@ -449,7 +468,7 @@ class Raft(RaftState):
         overtake its entries."""
         if index > self._leader_committed:
             self._leader_committed = index
-        self.commit(min(self._leader_committed, self._shared))
+        self.commit(self._leader_committed if self._leader_committed < self._shared else self._shared)
 
     def _answer_heartbeat(self, message: Heartbeat) -> None:
         is_shared = message.match > self.committed and self.term_index.has(message.match, message.match_term)
@@ -507,11 +526,13 @@ class Raft(RaftState):
         if peer is None:
             return
         peer.answered, peer.is_lost = now, False
-        if isinstance(message, HeartbeatReply):
+        if isinstance(message, AppendReply):
+            peer.acknowledged(message.last, now)
+            if message.last > leading.acknowledged:
+                leading.acknowledged = message.last
+        elif isinstance(message, HeartbeatReply):
             peer.round = max(peer.round, message.round)
             if message.went_back:
                 leading.went_back(peer, message.round)
-        elif isinstance(message, AppendReply):
-            peer.acknowledged(message.last, now)
         else:
             leading.refused(peer, message)

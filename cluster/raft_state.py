@@ -29,6 +29,7 @@ class Settings(Struct, frozen=True):
     lease_reads: bool = True  # else every read waits for a round of heartbeats
     held_up_s: float = 0.0  # how long to wait for a silent replica that is not lost; 0: lost() is never called
     quiet_s: float = 0.0  # between the heartbeats of an idle leader; 0: it never slows down
+    is_thrifty: bool = False  # only the followers that make a majority get entries at once (leader.py)
 
     def __post_init__(self) -> None:
         if not 0 < 2 * self.heartbeat_s <= self.election_min_s < self.election_max_s:
@@ -93,4 +94,6 @@ class RaftState:
             if index > self.log.last:
                 raise Impossible(f"entry {index} is committed, and this log ends at {self.log.last}")
             self.committed = index
-            self.is_gone = self.is_gone or self.has_removed(self.replica)
+            newest = self.term_index.newest
+            if index < newest.index or self.replica not in newest.members.voters:
+                self.is_gone = self.is_gone or self.has_removed(self.replica)

@@ -28,6 +28,7 @@ from phantomdb.cluster.raft import Raft, Turn
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
 from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.syncs import LogSyncs
 from phantomdb.cluster.work import Call, WorkQueue
 from phantomdb.core.errors import NotLeader, PhantomError, StorageError
 from phantomdb.core.storage.store import LocalStore
@@ -39,7 +40,6 @@ ANSWER_S = 0.5  # how long a read waits for the leader's read index
 PAUSE_S = 0.05  # before the read asks again
 OUTCOMES_S = 1.0  # after a step-down, in which the commits that waited get their outcome
 PROLONG_S = 1.0  # between two extensions of the time that commits wait for a majority
-RETRY_S = 0.25  # between two attempts to save term and vote on a disk that refuses them
 HELD_BACK_S = 2.0  # a leader tries again more often than this
 logger = logging.getLogger("phantomdb.cluster")
 
@@ -73,13 +73,14 @@ class LocalReplica:
         self.commit_times = CommitTimes()
         self.is_frozen = False  # see freeze()
         self.is_due = True  # whether it needs a turn
-        self.is_syncing = self.is_installing = self.is_stopped = False
-        self.sync_began = -inf
+        self.alarm = inf  # when it needs one, even between two ticks
+        self.is_installing = self.is_stopped = False
         self.failure: PhantomError | None = None  # of its store; the node then ends the replica
         self.paused_at = -inf  # see pause()
         self._pause = 0, -inf  # the term, and the time at which it ends
         self._held_back_at = -inf
-        self.waker = Waker()  # signalled by commits, from start() to close()
+        self.waker = Waker()  # signalled by commits and syncs, from start() to close()
+        self.syncs = LogSyncs(log, work, self.waker.write_fd, self._note_synced)
         self._work, self._replace = work, replace
         self._deferred: list[Call] = []  # calls that wait for the end of an installation
         self._reads: dict[int, tuple[float, Confirmed]] = {}  # by number: (deadline, callback)
@@ -191,6 +192,7 @@ class LocalReplica:
 
     def stop(self) -> None:
         self.is_stopped, self.is_leading = True, False
+        self.syncs.stop()
         self.log.follow()
         self._refuse_reads(inf)
         while self._deferred and not self.is_installing:
@@ -231,18 +233,20 @@ class LocalReplica:
         if self.is_installing or self.failure:
             return
         raft = self.raft
-        for replica in raft.members.all:
-            node = node_of(replica)
-            if node not in connected:
-                raft.lost(replica, now)
-            elif node in arriving:
-                raft.arriving(replica, arriving[node], now)
         if raft.leading:
+            for replica in raft.leading.peers:
+                node = node_of(replica)
+                if node not in connected:
+                    raft.lost(replica, now)
+                elif node in arriving:
+                    raft.arriving(replica, arriving[node], now)
             self._led_at, uses = now, self.requests + self.log.replica.lease_uses
             if uses != self._uses:
                 self._uses = uses
                 raft.leading.stay_awake(now)
             raft.leading.vouch(now)
+        elif raft.leader and node_of(raft.leader) not in connected and raft.leader in raft.members.all:
+            raft.lost(raft.leader, now)
         self.log.replica.expire()
         if self._reads:
             self._refuse_reads(now)
@@ -274,37 +278,42 @@ class LocalReplica:
         raft, log = self.raft, self.log
         self.is_due = False
         log.replica.rearm_wake_fd()  # commits from now on wake the loop again
-        log.replica.set_paused(not raft.accepts)  # before a transferee is told that it has all
+        if raft.leading:
+            log.replica.set_paused(not raft.accepts)  # before a transferee is told that it has all
         turn = raft.turn(time.monotonic())
-        if not self.is_syncing and log.written > log.synced:
-            self.is_syncing, self.sync_began = True, time.monotonic()
-            self._work.in_thread(self._sync, self._note_synced)
-        if not raft.lease_until or self.is_paused:
-            log.replica.lease(0)  # before a message gives the lease away
+        awaits_disk = raft.awaits_disk  # perhaps for a sync that has ended during the turn
+        if awaits_disk or log.written > log.synced:
+            self.syncs.request(awaits_disk)
+        if leading := raft.leading:
+            if not raft.lease_until or self.is_paused:
+                log.replica.lease(0)  # before a message gives the lease away
+            self.commit_times.note(raft.term_index.newest.last, turn.committed)
+            self.alarm = leading.overdue_at
+        elif turn.role_changes:
+            self.commit_times.forget()
+            self.alarm = inf
         # Commit before others hear of it: a client that reads it there must also find it here, under the lease.
         if turn.committed > self.visible:
             log.commit(turn.committed)
             self.visible = turn.committed
-        if raft.leading:
-            self.commit_times.note(log.last, turn.committed)
-        else:
-            self.commit_times.forget()
         return turn
 
     def sent(self, turn: Turn) -> bool:
         """Complete a turn whose messages have been sent. Return whether `is_leading` has changed."""
         raft = self.raft
-        if (lease_until := raft.lease_until) and not self.is_paused:
+        if raft.leading and (lease_until := raft.lease_until) and not self.is_paused:
             self.log.replica.lease(lease_until)  # after all that was committed is visible
-        if turn.role_changes or raft.is_recovering != self._is_recovering:
+        if turn.role_changes or (raft.vote_floor[0] and raft.is_recovering != self._is_recovering):
             self._log_changes(turn)
         if turn.behind:
             self.note_held_back()
             self.copying.fetch_from(turn.behind)
         if turn.reads or self._ready:
             self._answer_reads(turn)
-        if self._arrived and not self.is_syncing:
-            self._install(self._arrived)
+        if self._arrived:
+            self.syncs.stop()
+            if not self.syncs.is_active:
+                self._install(self._arrived)
         is_leading = raft.leading is not None and self.visible >= raft.leading.first
         has_changed, self.is_leading = is_leading != self.is_leading, is_leading
         return has_changed
@@ -316,16 +325,8 @@ class LocalReplica:
             self.is_due = True
             call()
 
-    def _sync(self) -> None:
-        try:
-            self.log.sync()
-        except LogFull:  # its messages wait, and the next turn tries again
-            time.sleep(RETRY_S)
-        except STORE_ERRORS as error:
-            self.failure = error
-
-    def _note_synced(self) -> None:
-        self.is_syncing, self.is_due = False, True
+    def _note_synced(self, failure: PhantomError | None) -> None:
+        self.failure, self.is_due = self.failure or failure, True
 
     def _answer_reads(self, turn: Turn) -> None:
         answers = [(number, False) for number, index in turn.reads if index is None]

@@ -25,7 +25,7 @@ class Rounds:
         self.lease_until = float("-inf")
         self.leased = lease_s > 0  # False once the leader has asked another to take over
         self._sent: deque[tuple[int, float]] = deque()  # rounds after `answered`
-        self._reads: deque[tuple[int, int, int]] = deque()  # (round it waits for, replica that asks, its number)
+        self.waiting: deque[tuple[int, int, int]] = deque()  # reads: (round they wait for, replica, its number)
 
     def begin(self, now: float) -> int:
         self.newest += 1
@@ -46,16 +46,16 @@ class Rounds:
     def read(self, replica: int, number: int, now: float) -> bool:
         """Register a read; return whether a new round has to begin for it."""
         leased = now < self.lease_until
-        self._reads.append((0 if leased else self.newest + 1, replica, number))
+        self.waiting.append((0 if leased else self.newest + 1, replica, number))
         return not leased
 
     def reads(self) -> list[tuple[int, int]]:
         """Take the reads that may proceed, as (replica, number)."""
         ready = []
-        while self._reads and self._reads[0][0] <= self.answered:
-            ready.append(self._reads.popleft()[1:])
+        while self.waiting and self.waiting[0][0] <= self.answered:
+            ready.append(self.waiting.popleft()[1:])
         return ready
 
     def unread(self) -> list[tuple[int, int]]:
         """Return the reads that still wait. Called when the leadership ends."""
-        return [read[1:] for read in self._reads]
+        return [read[1:] for read in self.waiting]

@@ -81,6 +81,8 @@ class StoreLog:
 
     @property
     def synced(self) -> int:
+        if self._saves_synced == self._saves:  # no thread is saving, and only the caller's would begin
+            return self._written_before + self.replica.synced + self._saves_synced * STATE_BYTES
         with self._mutex:
             synced = self._written_before + self.replica.synced + self._saves_synced * STATE_BYTES
             return synced if self._unsaved_from is None else min(synced, self._unsaved_from)
@@ -108,6 +110,10 @@ class StoreLog:
                 self._unsaved_from = self.written
             self._state = state
             self._saves += 1
+
+    def has_unsaved_state(self) -> bool:
+        """Return whether sync() is needed. If not, it is enough to sync the engine's log."""
+        return self._unsaved_from is not None
 
     def sync(self) -> None:
         """Put all that was written before the call on disk. Raises LogFull if the term and the vote cannot be saved for

@@ -25,13 +25,12 @@ class TermIndex:
         if not sections:
             raise ValueError("a log has at least one section")
         self.sections = sections
-
-    @property
-    def newest(self) -> Section:
-        return self.sections[-1]
+        self.newest = sections[-1]
 
     def at(self, index: int) -> Section:
         """Return the section that contains the entry, or the oldest section if the entry is older."""
+        if index >= self.newest.index:
+            return self.newest
         return self.sections[max(bisect_right(self.sections, index, key=_index) - 1, 0)]
 
     def after(self, section: Section) -> Section | None:
@@ -81,10 +80,12 @@ class TermIndex:
         if section.index <= self.newest.last or section.term < self.newest.term:
             raise ValueError("a log's indexes grow, and its terms never fall")
         self.sections.append(section)
+        self.newest = section
 
     def cut(self, after: int) -> None:
         while self.newest.index > after and len(self.sections) > 1:
             self.sections.pop()
+            self.newest = self.sections[-1]
         self.newest.last = min(self.newest.last, after)
 
     def drop(self, start: int) -> None:

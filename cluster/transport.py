@@ -33,6 +33,7 @@ import msgspec
 import zmq
 from zmq.utils import z85
 
+from phantomdb.cluster._ext import sockets
 from phantomdb.cluster.checkpoints import CheckpointMessage
 from phantomdb.cluster.connection import Connection, ConnectionEvents, endpoint
 from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
@@ -62,7 +63,6 @@ RECEIVER_TIMEOUT_MS = 30_000  # only frees what a vanished sender has left
 REBIND_S = 10.0
 CALM_S = 0.5  # between looks at the connections, while all are up and have nothing to send
 _ZAP_DOMAIN = b"phantomdb"
-_EVENTS, _POLLIN = int(zmq.EVENTS), int(zmq.POLLIN)
 _SENDER = struct.Struct("<I")
 
 Received = AnyMessage | CheckpointMessage | KeyMessage | GroupMessage | GroupCheckpointMessage | Report | Request
@@ -166,6 +166,7 @@ class Transport:
         self._links: dict[int, _Link] = {}
         self._assembly = Assembly()
         self.news = ConnectionEvents()  # when it has an event, call connected()
+        self.may_have_input = True  # although no descriptor of sockets() says so
         self._calm_until = 0.0
         self.refused = 0  # frames that were malformed or from another cluster
         if keys:
@@ -211,7 +212,8 @@ class Transport:
         return host, port
 
     def sockets(self) -> list[zmq.Socket[bytes]]:
-        """Return the sockets to poll for input. When one is readable, call receive()."""
+        """Return the sockets to poll for input. Call receive() when the descriptor of one is readable, and while
+        `may_have_input`."""
         return [self._receiver, *([self._doorman] if self._doorman else [])]
 
     # ---- connections -----------------------------------------------------------------------------
@@ -248,6 +250,7 @@ class Transport:
         for link in self._links.values():
             if not link.control.is_up and link.inbound and link.reads_backwards:
                 self._receiver.send_multipart([link.inbound, UNREACHABLE])
+                self.may_have_input = True
         if len(connected) == len(self._links) and all(link.is_calm for link in self._links.values()):
             self._calm_until = now + CALM_S
         return connected
@@ -267,6 +270,7 @@ class Transport:
         before, self._keys, self._calm_until = self._keys[0], keys, 0.0
         if keys[0] == before:
             return
+        self.may_have_input = True
         self._receiver.unbind(self._endpoint)
         self._receiver.curve_secretkey = keys[0].secret
         deadline = time.monotonic() + REBIND_S
@@ -303,6 +307,12 @@ class Transport:
 
     def send_of_groups(self, messages: list[GroupMessage]) -> list[GroupMessage]:
         """Send each message to the node of its recipient. Return the entries that were dropped."""
+        if len(messages) == 1:  # the usual case, as most groups have nothing to say in most passes
+            message = messages[0].message
+            if type(message) is Append:
+                return [] if self._send_bulk(node_of(message.to), GROUPS, encode(messages)) else messages
+            self._send_control(node_of(message.to), GROUPS, encode(messages))
+            return []
         control: dict[int, list[GroupMessage]] = {}
         bulk: list[tuple[int, list[GroupMessage]]] = []
         last_of: dict[int, tuple[list[GroupMessage], int]] = {}  # by node: its last frame of entries, and the size
@@ -357,15 +367,13 @@ class Transport:
         """Yield the received messages of up to FRAMES_A_TURN frames; the rest waits for the next call."""
         if self._doorman:
             self._let_in(self._doorman)
+        self.may_have_input = True
         for _ in range(FRAMES_A_TURN):
-            if not int(self._receiver.get(_EVENTS)) & _POLLIN:  # much cheaper than the exception of an empty socket
+            if (parts := sockets.receive(self._receiver)) is None:
+                self.may_have_input = False
                 return
             try:
-                parts = self._receiver.recv_multipart(zmq.NOBLOCK)
-            except zmq.Again:
-                return
-            try:
-                messages = self._read(parts[0], parts[-1])
+                messages = self._read(*parts)
             except (msgspec.DecodeError, ValueError):
                 self.refused += 1
                 continue
@@ -380,14 +388,12 @@ class Transport:
             raise ValueError("of another cluster or version")
         if decode := _decode.get(kind):
             messages = decode(body)
-            first = messages[0] if messages else None
             # The root's messages and reports name their node, and all but entries come on its control connection.
-            if (
-                isinstance(first, _NAMING_THEIR_NODE)
-                and type(first) is not Append
-                and (link := self._links.get(first.sender))
-            ):
-                link.inbound = connection
+            if kind in (CONSENSUS, REPORTS) and messages:
+                first = messages[0]
+                is_control = type(first) is not Append
+                if is_control and isinstance(first, _NAMING_THEIR_NODE) and (link := self._links.get(first.sender)):
+                    link.inbound = connection
             return messages
         if kind not in _WHOLE_OF:
             raise ValueError("of an unknown kind")
@@ -403,7 +409,7 @@ class Transport:
         accepted.
 
         A question (RFC 27) has a version, request, domain, address, identity and mechanism, and then the peer's key."""
-        while doorman.poll(0):
+        while sockets.is_readable(doorman):
             version, request, _, _, _, mechanism, *credentials = doorman.recv_multipart()
             is_one = mechanism == b"CURVE" and credentials == [z85.decode(self._keys[0].public)]
             code, text = (b"200", b"OK") if is_one else (b"400", b"not a node of this cluster")

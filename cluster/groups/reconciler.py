@@ -40,7 +40,7 @@ def current(raft: Raft) -> tuple[int, ...]:
 def _has_caught_up(raft: Raft, replica: int) -> bool:
     if raft.leading is None or replica == raft.replica or replica not in current(raft):
         return False
-    return (raft.term_index.newest.last - raft.leading.peers[replica].match) >> LOGICAL_BITS <= LAG_MS_MAX
+    return (raft.leading.released - raft.leading.peers[replica].match) >> LOGICAL_BITS <= LAG_MS_MAX
 
 
 def next_members(group: Group, raft: Raft) -> tuple[tuple[int, ...], tuple[int, ...]] | None:

@@ -39,6 +39,14 @@ class Waker:
         """Call it only when `read_fd` is readable."""
         os.read(self.read_fd, _PIPE_BYTES if IS_PORTABLE else len(_ONE))
 
+    def watch(self, poller: Poller) -> None:
+        """Have the poller report each wake(). Call rearm() after each report, and never clear()."""
+        poller.register(self.read_fd, READABLE if IS_PORTABLE else READABLE | select.EPOLLET)
+
+    def rearm(self) -> None:
+        if IS_PORTABLE:  # epoll reports the edge, which saves this read and its release of the GIL
+            self.clear()
+
     def close(self) -> None:
         for descriptor in {self.read_fd, self.write_fd} - {-1}:
             os.close(descriptor)

@@ -37,6 +37,7 @@ class Group:
             window_bytes=random.choice([300, 8 << 20]),
             uncommitted_bytes=random.choice([2000, 64 << 20]),
             held_up_s=election_s * self.doubts.choice([0, 5]),
+            is_thrifty=Random(f"thrift {seed}").random() < 0.4,
         )
         self.sync_s = election_s * random.choice([0.001, 0.02, 0.1])  # of a healthy disk
         self.tick_s = election_s * random.choice([0.03, 0.1])

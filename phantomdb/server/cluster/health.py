@@ -203,7 +203,7 @@ class Health:
             return "disk_full" if isinstance(failure, DiskFull) else "disk_fails", str(failure)
         if self._conditions.free_bytes < self._conditions.reserve_bytes:
             return "disk_full", f"{self._conditions.free_bytes >> 20} MiB are free"
-        if any(replica.is_syncing and now > replica.sync_began + HANGS_S for replica in replicas):
+        if any(now > replica.syncs.began + HANGS_S for replica in replicas):
             return "disk_fails", f"a sync takes more than {HANGS_S:g} s"
         return None
 

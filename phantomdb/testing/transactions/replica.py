@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from msgspec.structs import replace
+
 from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.groups.map import Group
 from phantomdb.cluster.groups.stores import GroupStore
@@ -78,6 +80,7 @@ class SimulatedReplica:
         )
 
     def start(self, settings: Settings) -> None:
+        settings = replace(settings, is_thrifty=self.group != ROOT)
         self.raft = Raft(self._process.replica, self.log, self._process.now(), settings)
         self.visible = 0
         self.is_leading = self._is_syncing = False

@@ -160,6 +160,8 @@ def fail_syncs(monkeypatch: pytest.MonkeyPatch, replicas: list[LocalReplica]) ->
         sync(log)
 
     monkeypatch.setattr(StoreLog, "sync", failing)
+    for log in logs:
+        monkeypatch.setattr(log, "has_unsaved_state", lambda: True)  # so sync() is called
 
 
 @pytest.mark.long

@@ -13,6 +13,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
 from itertools import count
+from math import inf
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -215,7 +216,7 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
     steps = mock.Mock()
     steps.log.written = steps.log.synced = 0
     steps.raft.lease_until = 1.0
-    steps.raft.leading, steps.raft.is_recovering = None, False
+    steps.raft.leading.first, steps.raft.vote_floor = 1, (0, 0)
     steps.raft.turn.return_value = Turn([mock.Mock()], 5, [], 0, [])
     steps.transport.send.return_value = ()
     root, node = LocalReplica.__new__(LocalReplica), Node.__new__(Node)
@@ -226,9 +227,10 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
         visible=0,
         is_due=True,
         _ready=[],
-        is_syncing=False,
+        syncs=mock.Mock(),
+        alarm=inf,
         is_installing=False,
-        is_leading=False,
+        is_leading=True,
         _is_recovering=False,
         _arrived=None,
         _pause=(0, 0.0),

@@ -99,6 +99,6 @@ MUTANTS = {
         Leader, "went_back", "number > peer.reset_round", "False", "has not recovered|without end", 4
     ),
     "a removed leader goes on": Mutant(
-        Leader, "turn", "raft.replica not in raft.members.voters", "False", "has not recovered", 43
+        Leader, "turn", "raft.replica not in newest.members.voters", "False", "has not recovered", 43
     ),
 }

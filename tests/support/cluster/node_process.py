@@ -50,6 +50,7 @@ def main(folder: str, replica: int) -> None:
 
     def slow(seconds: float) -> None:
         """The disk, from now on."""
+        node.log.has_unsaved_state = lambda: seconds > 0 or StoreLog.has_unsaved_state(node.log)  # so sync() is called
         node.log.sync = lambda: (time.sleep(seconds), StoreLog.sync(node.log))
 
     commands: dict[str, Callable[..., Any]] = {

@@ -1,4 +1,4 @@
-# Reads and writes the entries of a replicated engine, in its log and memtables. Internal to replication.pyx.
+# Reads and writes the entries of a replicated engine, in its log and memtables. For replication.pyx.
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
@@ -22,6 +22,9 @@ cdef int replica_reserve(Engine engine, const char *entries, size_t size) noexce
 cdef int replica_append(Engine engine, const char *payload, size_t size, uint64_t index) noexcept nogil
 # In the log a mark begins with the index of the entry before it.
 cdef int replica_append_mark(Engine engine, const char *mark, size_t size, uint64_t index) noexcept nogil
+
+# Returns when everything written before the call is on disk, or the log was cut meanwhile. No lock may be held.
+cdef int replica_sync(Engine engine) noexcept nogil
 
 # Removes the entries after `after` from log and memtables, and tells their waiters. `last_mark` is the newest mark that
 # stays. `removed_bytes` receives the bytes cut off the log. Takes the commit lock itself.

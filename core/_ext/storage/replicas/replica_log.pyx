@@ -11,16 +11,18 @@ from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_RANGE_DELETE
 from ..engine cimport WORK_LOG, Engine
 from .entries cimport ENTRY_HEADER_BYTES
+from ..guard cimport guard_enter, guard_exit
 from ..late cimport late_add_room
 from ..limits cimport MAX_MEMTABLES, MAX_PARTITIONS
-from ..log.writer cimport LOG_HEADER_BYTES, Log, log_append, log_current_segment, log_end_lsn, log_oldest_segment
+from ..log.writer cimport (LOG_HEADER_BYTES, Log, log_append, log_current_segment, log_end_lsn, log_oldest_segment,
+                           log_wait_durable)
 from ..log.cut cimport log_cut
 from ..log.reader cimport LogCursor, log_cursor_close, log_cursor_next, log_cursor_open, log_record_bytes
 from ..log.segments cimport segment_grain, segments_lock, segments_prepare, segments_unlock
 from ..memtable.memtable cimport memtable_entry_bytes
 from ..platform cimport get_u64, load_u32, load_u64, mutex_lock, mutex_unlock, put_u64, sleep_us, store_u32
 from .quorum cimport quorum_resolve, quorum_waiting
-from ..status cimport FAILED, FEED_LOST, NO_OFFSET, NOT_LEADER, fail
+from ..status cimport CLOSED, FAILED, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
 from .take_back cimport take_back
 from ..tree.view cimport Partition
@@ -160,6 +162,19 @@ cdef int replica_append_mark(Engine engine, const char *mark, size_t size, uint6
     if status == 0:
         engine.quorum.last_mark = index
         engine.last_ts = index - 1                          # later commits get larger timestamps
+    return status
+
+
+cdef int replica_sync(Engine engine) noexcept nogil:
+    cdef uint32_t token = guard_enter(engine.guard)
+    cdef int status = engine.check_usable()
+    if status == 0:
+        status = log_wait_durable(engine.log, log_end_lsn(engine.log))
+    guard_exit(engine.guard, token)
+    if status == INVALID:            # cut meanwhile: another sync is due
+        return 0
+    if status < 0 and status != CLOSED:
+        store_u32(&engine.failed, 1)
     return status
 
 

@@ -23,14 +23,14 @@ from ..engine cimport DURABILITY_COMMIT, WORK_FLUSH, Engine
 from .entries cimport ENTRY_HEADER_BYTES, entry_get, entry_localise, entry_pack
 from ..guard cimport guard_enter, guard_exit
 from ..keyspace cimport Payload, payload_add
-from ..log.writer cimport log_current_segment, log_durable_lsn, log_end_lsn, log_oldest_segment, log_wait_durable
+from ..log.writer cimport log_current_segment, log_durable_lsn, log_end_lsn, log_oldest_segment
 from ..log.reader cimport LogCursor, log_cursor_close
 from ..platform cimport (add_u32, condition_broadcast, condition_wait_ms, full_fence, get_u64, load_u32, load_u64,
                          monotonic_ns, mutex_lock, mutex_unlock, sleep_us, store_u32, store_u64, sub_u32)
 from .quorum cimport OPEN, quorum_new, quorum_resolve
 from .replica_log cimport (replica_append, replica_append_mark, replica_check, replica_cut, replica_enter,
-                           replica_find, replica_is_behind, replica_last, replica_next, replica_reserve)
-from ..status cimport BUSY, CLOSED, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
+                           replica_find, replica_is_behind, replica_last, replica_next, replica_reserve, replica_sync)
+from ..status cimport BUSY, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
 from ..sstable.format cimport Buffer, buffer_free
 from ..value_log.values cimport value_log_sync
 
@@ -159,17 +159,10 @@ cdef class Replica:
     def sync(self):
         """Returns when everything written before the call is on disk."""
         cdef Engine engine = self.engine
-        cdef uint32_t token
         cdef int status
         with nogil:
-            token = guard_enter(engine.guard)
-            status = engine.check_usable()
-            if status == 0:
-                status = log_wait_durable(engine.log, log_end_lsn(engine.log))
-            guard_exit(engine.guard, token)
-        if status < 0 and status != INVALID:                # cut meanwhile: another sync is due
-            if status != CLOSED:
-                store_u32(&engine.failed, 1)
+            status = replica_sync(engine)
+        if status < 0:
             raise_status(status)
 
     # ---------------------------------------------------------------- leading
@@ -571,16 +564,15 @@ cdef class Replica:
         cdef Engine engine = self.engine
         cdef uint64_t ts = index & ~<uint64_t> 1
         cdef uint64_t withheld
-        with nogil:
-            mutex_lock(&engine.snapshot_mutex)
-            if ts > engine.visible_ts:
-                store_u64(&engine.visible_ts, ts)
-            mutex_unlock(&engine.snapshot_mutex)
-            quorum_resolve(engine.quorum, 0, index, 0)
-            withheld = load_u64(&engine.quorum.withheld)
-            if withheld and withheld <= ts:
-                store_u64(&engine.quorum.withheld, 0)
-                engine.wake(WORK_FLUSH)
-            elif load_u32(&engine.watchers):
-                engine.wake(0)
+        mutex_lock(&engine.snapshot_mutex)                  # with the GIL: these locks are never held for long
+        if ts > engine.visible_ts:
+            store_u64(&engine.visible_ts, ts)
+        mutex_unlock(&engine.snapshot_mutex)
+        quorum_resolve(engine.quorum, 0, index, 0)
+        withheld = load_u64(&engine.quorum.withheld)
+        if withheld and withheld <= ts:
+            store_u64(&engine.quorum.withheld, 0)
+            engine.wake(WORK_FLUSH)
+        elif load_u32(&engine.watchers):
+            engine.wake(0)
         self.settle(0, index, 0)

@@ -1,0 +1,1 @@
+"""Compiled parts of a node's loop."""

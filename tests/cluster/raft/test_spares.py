@@ -1,0 +1,111 @@
+"""A thrifty leader sends entries at once only to a majority, and to its other followers in batches."""
+
+from __future__ import annotations
+
+from collections import Counter
+from math import inf
+
+import pytest
+
+from phantomdb.cluster.leader import SPARE_BYTES
+from phantomdb.cluster.messages import Append
+from tests.support.cluster.steps import Group
+
+
+def thrifty(count: int, prompt: tuple[int, ...]) -> Group:
+    """Return a group whose last commit was made by replica 1, the leader, and the `prompt` followers."""
+    group = Group(count, is_thrifty=True)
+    assert group.campaign(1)
+    group.hanging = {*group.rafts} - {1, *prompt}
+    group.commit(1, b"first")
+    group.exchange()
+    group.hanging = set()
+    group.exchange()
+    group.passed.clear()
+    return group
+
+
+def appends(group: Group) -> Counter[int]:
+    return Counter(message.to for message in group.passed if isinstance(message, Append))
+
+
+@pytest.mark.parametrize(("count", "prompt"), [(3, (2,)), (3, (3,)), (5, (2, 5))])
+def test_commits_take_only_a_majority_and_the_next_heartbeat_brings_the_rest(
+    count: int, prompt: tuple[int, ...]
+) -> None:
+    group = thrifty(count, prompt)
+    for number in range(10):
+        index = group.commit(1, b"%d" % number)
+        group.exchange()
+        assert group[1].committed == index and group[1].leading.overdue_at == inf
+    assert appends(group) == dict.fromkeys(prompt, 10)
+    group.beat()
+    assert appends(group) == {replica: 10 if replica in prompt else 1 for replica in range(2, count + 1)}
+    assert all(group.data(replica, committed=True) == group.data(1) for replica in group.rafts)
+
+
+@pytest.mark.parametrize("stalled", [1, 2], ids=["the leader's disk", "the follower's disk"])
+def test_an_overdue_commit_goes_to_the_spare_which_gets_later_ones_at_once(stalled: int) -> None:
+    group = thrifty(3, (2,))
+    group.hanging = {stalled}
+    index = group.commit(1, b"overdue")
+    group.exchange()
+    leading = group[1].leading
+    assert group[1].committed < index and group.now < leading.overdue_at < leading.next_round
+    group.now = leading.overdue_at
+    group.exchange()
+    assert group[1].committed == index and leading.overdue_at == inf
+    index = group.commit(1, b"next")
+    group.exchange()
+    assert group[1].committed == index
+
+
+def test_little_is_held_back_from_a_spare() -> None:
+    group = thrifty(3, (2,))
+    for _ in range(3):
+        group.commit(1, b"x" * (SPARE_BYTES // 3 + 1))
+        group.exchange()
+    assert appends(group) == {2: 3, 3: 1} and group.data(3) == group.data(1)
+
+
+def test_a_spare_takes_over_without_delay() -> None:
+    group = thrifty(3, (2,))
+    group.commit(1, b"held back")
+    group.exchange()
+    group[1].transfer(3, group.now)
+    group.exchange()
+    assert group.leaders() == [3] and group.data(3) == [b"first", b"held back"]
+
+
+@pytest.mark.parametrize("prompt", [2, 3])
+def test_a_commit_that_the_spare_lacks_survives_the_leader(prompt: int) -> None:
+    group = thrifty(3, (prompt,))
+    group.commit(1, b"held back")
+    group.exchange()
+    del group.rafts[1]
+    for raft in group.rafts.values():
+        raft.lost(1, group.now)
+    for _ in range(16):
+        group.wait(0.05)
+        for raft in group.rafts.values():
+            raft.tick(group.now)
+        group.exchange()
+    assert group.leaders() == [prompt] and group.data(prompt, committed=True) == [b"first", b"held back"]
+
+
+def test_a_sync_is_awaited_only_when_a_message_or_a_commit_depends_on_it() -> None:
+    group = Group()
+    assert group.campaign(1)
+    group.hanging = {1, 2, 3}
+    group.commit(1, b"entry")
+    group.exchange()
+    assert [raft.awaits_disk for raft in group.rafts.values()] == [False, True, True]
+    group.hanging = {1, 3}
+    group.exchange()
+    assert [raft.awaits_disk for raft in group.rafts.values()] == [True, False, True]
+    alone = Group(1)
+    assert alone.campaign(1)
+    alone.hanging = {1}
+    alone.commit(1, b"entry")
+    alone.exchange()
+    assert alone[1].awaits_disk
