@@ -18,6 +18,7 @@ from phantomdb.cluster.peers import Peer
 from phantomdb.cluster.raft_state import RaftState
 from phantomdb.cluster.rounds import LEASE_SHARE, Rounds
 
+FOLLOWER_LEASE_S = 0.3
 ENTRY_OVERHEAD_BYTES = 64  # what a message counts in the window besides its data
 LARGE_BYTES = 8 << 20  # a turn ends after reading so much, so that heartbeats go out before it reads on
 SLOWEST_BYTES_PER_S = 10 << 20  # a disk that has much to write is not taken to hang while it could be this fast
@@ -44,6 +45,7 @@ class Leader:
         self.is_quiet = False
         self._used = now  # when the leader last had an entry, a read or a lost follower
         self.peers: dict[int, Peer] = {}
+        self._lessees: dict[int, float] = {}  # the followers that hold a read lease, with its end
         self.safe = 0  # the last entry on this replica's own disk
         self.syncing: deque[tuple[int, int]] = deque()  # (last entry, `written` with it)
         self.uncommitted: deque[tuple[int, int, float]] = deque()  # the same, and when the leader saw it
@@ -97,13 +99,16 @@ class Leader:
         return self.acknowledged > self.raft.committed or len(self.term_index.newest.members.voters) == 1
 
     def _commit(self, now: float) -> None:
-        """Advance the commit index to the newest entry that a majority has on disk."""
+        """Advance the commit index to the newest entry that a majority has on disk, and each follower with a lease."""
         synced = self.log.synced
         while self.syncing and self.syncing[0][1] <= synced:
             self.safe = self.syncing.popleft()[0]
         if not self.uncommitted or not self.may_commit:
             return
         reached = self.raft.members.agreed(self._match)
+        for replica, until in self._lessees.items():
+            if now < until:
+                reached = min(reached, self.peers[replica].match if replica in self.peers else 0)
         if reached >= self.first and reached > self.raft.committed:
             self.raft.commit(reached)
             if self.raft.settings.is_thrifty:
@@ -140,7 +145,7 @@ class Leader:
         self.hangs_s = self.hangs_s + elapsed if synced == self.synced < self.log.written else 0.0
         self.synced = synced
         if self.hangs_s > settings.election_max_s + (self.log.written - synced) / SLOWEST_BYTES_PER_S:
-            self.step_down()  # otherwise the followers would wait, since this process is alive
+            self.step_down(now)  # otherwise the followers would wait, since this process is alive
             return f"its disk has synced nothing for {self.hangs_s:.1f} s"
         return f"no majority has answered for {now - heard:.1f} s" if now - heard > settings.election_max_s else ""
 
@@ -163,7 +168,7 @@ class Leader:
             if newest.members.outgoing:
                 self._end_change(now)
             elif raft.replica not in newest.members.voters:
-                self.step_down()
+                self.step_down(now)
                 return False
         if rounds.answered < rounds.newest:
             rounds.answer(raft.members.agreed(self._round))
@@ -304,6 +309,22 @@ class Leader:
         if self.rounds.read(replica, number, now):
             self.next_round = now
 
+    def lease_to(self, replica: int, now: float) -> float:
+        """Give a follower a read lease, and return for how many seconds from its request on it may use the lease.
+
+        No entry is committed without that follower meanwhile. So while all its entries are committed, it has all
+        commits. The lease ends within this leader's own, since a successor knows nothing of it. A follower that lags
+        gets none, and so a follower that stops holds up commits for one lease only."""
+        until, peer = min(now + FOLLOWER_LEASE_S, self.rounds.lease_until), self.peers.get(replica)
+        if until <= now or self.transferee or peer is None or peer.match < self.raft.committed:
+            return 0.0
+        self._lessees[replica] = max(until, self._lessees.get(replica, 0.0))
+        return (until - now) * LEASE_SHARE
+
+    def _leased_s(self, now: float) -> float:
+        """Return how long it takes until no follower has a lease."""
+        return max(0.0, max(self._lessees.values(), default=now) - now)
+
     def _answer_reads(self) -> None:
         raft = self.raft
         if raft.committed < self.first:
@@ -371,7 +392,9 @@ class Leader:
         peer = self.peers.get(self.transferee)
         if peer is None or now > self.transfer_until:
             self.transferee = 0  # go on leading, without a lease if the transferee may still campaign
-        elif not self.has_sent_take_over and min(peer.match, self.raft.committed) >= self.term_index.newest.last:
+        elif self.has_sent_take_over or self._leased_s(now):
+            return
+        elif min(peer.match, self.raft.committed) >= self.term_index.newest.last:
             # All is committed, so nobody who waits here is left without an outcome.
             self.has_sent_take_over = True
             self.transfer_until = now + self.raft.settings.election_min_s
@@ -379,8 +402,8 @@ class Leader:
             self.rounds.give_up_lease()
             self.raft.send(TakeOver(self.raft.replica, self.transferee, self.raft.term))
 
-    def step_down(self) -> None:
-        self.raft.send(TakeOver(self.raft.replica, self._best(), self.raft.term))
+    def step_down(self, now: float) -> None:
+        self.raft.send(TakeOver(self.raft.replica, self._best(), self.raft.term, self._leased_s(now) / LEASE_SHARE))
 
     def _best(self) -> int:
         """Return the best successor among the other voters, or 0. A connected and fit voter comes first, then the

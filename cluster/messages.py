@@ -84,8 +84,9 @@ class Behind(Message, frozen=True, array_like=True, tag=8):
 
 
 class TakeOver(Message, frozen=True, array_like=True, tag=9):
-    """Tells the recipient to campaign at once: the leader has stopped taking commits, and the recipient has all of
-    them."""
+    """Tells the recipient to campaign: the leader has stopped taking commits, and the recipient has all of them."""
+
+    wait_s: float = 0.0  # before it does, until the read leases of followers have ended
 
 
 class Gone(Message, frozen=True, array_like=True, tag=10):

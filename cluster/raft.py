@@ -16,6 +16,8 @@ A replica has one `Role` at a time; leader.py has what only a leader does. Beyon
 - **Leader lease**: a replica that has heard from a leader within the shortest election timeout votes for no one else,
   unless the leader itself has asked for it. Lease reads depend on that (rounds.py). A starting replica counts as having
   heard, because it may have made that promise before it stopped.
+- **Follower leases**: a follower may get a part of the leader's lease. Nothing is committed without it meanwhile, so it
+  reads without asking (Leader.lease_to()).
 - **Check quorum**: a leader that hears no majority, or whose own disk hangs, steps down within the longest election
   timeout.
 - **Held up or gone**: consensus shares its process with long queries and slow disks. A silent replica for which the
@@ -105,6 +107,7 @@ class Raft(RaftState):
         self._heard = now
         self._quiet_until = 0.0  # a quiet leader's next heartbeat is not overdue before
         self._is_lost = True  # whether the leader seems to be gone
+        self._take_over: tuple[TakeOver, float] | None = None  # a request that has to wait, and until when
         self._reset_election_timer(now)
         if self.members.newest_id == 1 and self.members.voters == (1,):
             self._deadline = now  # there has never been anyone else to wait for
@@ -141,6 +144,9 @@ class Raft(RaftState):
         if self.leading:
             if reason := self.leading.tick(now):
                 self._become_follower(self.term, now, reason)
+        elif self._take_over and now >= self._take_over[1]:
+            (request, _), self._take_over = self._take_over, None
+            self._campaign_for(request)
         elif now >= self._deadline and (self._is_lost or now >= self._heard + self.settings.held_up_s):
             self._reset_election_timer(now)
             silent_s, settings = now - self._heard, self.settings
@@ -155,7 +161,7 @@ class Raft(RaftState):
         """Before this time a tick would have no effect, and need no turn."""
         if self.leading:
             return self.leading.next_round if self.leading.is_quiet else 0.0
-        return 0.0 if self._is_lost else self._heard + self.settings.held_up_s
+        return 0.0 if self._is_lost or self._take_over else self._heard + self.settings.held_up_s
 
     def is_quiet(self, now: float) -> bool:
         """Return whether the leader is idle, which means that all members had all its entries at its last heartbeat."""
@@ -254,13 +260,13 @@ class Raft(RaftState):
         wait meanwhile, and resume here if it takes too long."""
         self._leader().transfer(transferee, now)
 
-    def resign(self) -> list[AnyMessage]:
+    def resign(self, now: float) -> list[AnyMessage]:
         """Leave the group's work to the others, because this replica's store has failed and it takes no further turn.
 
         Return its last messages. Without them the others would wait for a leader whose process is alive."""
         self._messages = []
         if self.leading:
-            self.leading.step_down()
+            self.leading.step_down(now)
             self.leading = None
         self.leader, self.role = 0, Role.FOLLOWER
         return self._messages
@@ -448,12 +454,18 @@ class Raft(RaftState):
         elif isinstance(message, Append):
             self._append_entries(message)
         elif isinstance(message, TakeOver):
-            if not self.is_reluctant:
-                self.campaign(f"node {node_of(message.sender)} has asked it to take over")
+            if message.wait_s > 0:
+                self._take_over = message, now + min(message.wait_s, self.settings.election_min_s)
+            else:
+                self._campaign_for(message)
         elif self.committed < message.start:
             self._behind = message.sender
         else:
             self.send(AppendReply(self.replica, message.sender, self.term, self.committed), promise=True)
+
+    def _campaign_for(self, request: TakeOver) -> None:
+        if request.term == self.term and not self.is_reluctant:
+            self.campaign(f"node {node_of(request.sender)} has asked it to take over")
 
     def learn_commit(self, term: int, index: int) -> bool:
         """Record that the leader of this term has committed an entry, whoever reports it. Return whether this replica's

@@ -272,7 +272,7 @@ class LocalReplica:
                 return self._turn()
         except STORE_ERRORS as error:
             self.failure = error
-        return Turn(self.raft.resign(), self.visible, [], 0, [])
+        return Turn(self.raft.resign(time.monotonic()), self.visible, [], 0, [])
 
     def _turn(self) -> Turn:
         raft, log = self.raft, self.log

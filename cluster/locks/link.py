@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, TypeVar
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.messages import LEASE_S, OfOwner
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
+from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import NotLeader
+from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support import stopping
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions
-    from phantomdb.cluster.transactions.tasks import Future
     from phantomdb.core.storage.term import Term
 
 Q = TypeVar("Q")
@@ -41,10 +42,21 @@ class Link:
     def __init__(self, transactions: Transactions, term: Term, leader: int, session: int) -> None:
         self._transactions, self.term, self.leader, self.session = transactions, term, leader, session
         self._trusted_until = time.monotonic() + TRUSTED_S
+        self._renewed_at = 0.0  # in the background
 
     def renew_if_due(self) -> None:
         if time.monotonic() > self._trusted_until:
+            if not stopping.thread.may_wait:
+                raise WouldBlock
             self.ask(messages.RENEW, self.session)
+
+    def is_trusted(self) -> bool:
+        """Return whether the lease needs no renewal now. One that is about to need it is renewed in the background."""
+        now = time.monotonic()
+        if now > max(self._trusted_until, self._renewed_at + TRUSTED_S) - TRUSTED_S / 2:
+            self._renewed_at = now
+            self.tell(messages.RENEW, self.session)
+        return now <= self._trusted_until
 
     def tell(self, method: Method[Q, bool], request: Q, call: _Call | None = None) -> None:
         """Send a request without waiting for the answer. If the request is lost, the term ends."""
@@ -60,6 +72,16 @@ class Link:
 
         if not self.term.is_over:
             self._transactions.submit(self._transactions.asking(self.leader, method, request), done)
+
+    async def sent(self) -> None:
+        """Wait in the node's loop until the requests of all earlier calls of tell() are on their way."""
+
+        async def nothing() -> None:
+            pass
+
+        has_begun: Future[None] = Future()
+        self._transactions.submit(nothing(), lambda _: has_begun.set(None))
+        await has_begun
 
     def ask(self, method: Method[Q, bool], request: Q, check: Callable[[], None] | None = None) -> bool:
         """Send a request, and return the answer. Raises the leader's error, and NotLeader once the term is over.
@@ -93,8 +115,8 @@ class Link:
 
     def release(self, method: Method[Q, bool], request: Q) -> None:
         """Send a release and wait for the answer, so that a client that hears of the release finds the lock free at any
-        node. In the node's loop, where a finalizer may run, it does not wait."""
-        if self._transactions.is_in_loop():
+        node. It does not wait in the server's loop, nor in the node's, where a finalizer may run."""
+        if self._transactions.is_in_loop() or not stopping.thread.may_wait:
             self.tell(method, request)
         else:
             with suppress(NotLeader):

@@ -12,6 +12,7 @@ from phantomdb.cluster.locks.older import messages as older
 from phantomdb.cluster.locks.older.remote_table import OlderRemoteTable
 from phantomdb.cluster.locks.remote_table import RemoteTable
 from phantomdb.cluster.members import node_of
+from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.locks import Mode
@@ -32,14 +33,25 @@ class RemoteTerm(Term):
 
     def __init__(self, transactions: Transactions, leader: int) -> None:
         super().__init__()
-        self._transactions = transactions
+        self._transactions, self._root = transactions, transactions.agent.host.replicas[ROOT]
         self.number = 0  # the leader's Raft term
         self.link = Link(transactions, self, leader, int.from_bytes(os.urandom(7)))
         self.locks = self.table = RemoteTable(self.link)
 
     def require(self) -> None:
-        super().require()
+        if self.is_over or self._root.raft.term != self.number:  # it may take a moment to end
+            raise NotLeader
         self.link.renew_if_due()
+
+    def has_leases(self) -> bool:
+        """Return whether a statement may run without asking the root's leader, as far as it stays within the root and
+        the groups that this node leads: this node has a lease on the root, and one on its locks."""
+        return (
+            self._transactions.agent.grants.has_lease()
+            and self._root.raft.term == self.number
+            and not self.is_over
+            and self.link.is_trusted()
+        )
 
     def catch_up(self) -> None:
         self._transactions.catch_up()
@@ -115,9 +127,11 @@ class LockClient:
     async def _strong(self, _node: int, strong: Strong) -> list[tuple[Who, Mode]]:
         """Hand this node's weak locks on a relation to the leader. A session that this node has given up has no
         transactions, and so no locks."""
-        if self._newest is None or self._newest.link.session != strong.session:
+        if (term := self._newest) is None or term.link.session != strong.session:
             return []
-        return self._newest.table.lend(strong.relation)
+        lent = term.table.lend(strong.relation)
+        await term.link.sent()  # the numbers of their transactions
+        return lent
 
     async def _weak(self, _node: int, weak: Weak) -> bool:
         if (term := self._newest) is not None and term.link.session == weak.session:

@@ -1,7 +1,8 @@
 """The lock table as a follower's statements see it. It asks the leader as late as it can.
 
-A transaction's number is sent when a group is about to learn it, since nobody can wait for it before. Weak locks on a
-table are only noted, until the leader asks for them (strong.py). So a transaction that only reads sends nothing.
+A transaction's number is sent when another node or transaction learns it, since nobody can wait for it before. Weak
+locks on a table are only noted, until the leader asks for them (strong.py). So a transaction sends nothing if it only
+reads, or writes to a group that its node leads.
 """
 
 from __future__ import annotations
@@ -66,13 +67,24 @@ class RemoteTable:
         return [owner for owner in self._records.copy() if owner.number]
 
     def announce(self, number: int) -> None:
-        """Tell the leader a transaction's number. Called before the number goes to any group, where others may learn it
-        and wait for it."""
-        if (owner := self._unsent.pop(number, None)) is not None:
-            record = self._record(owner)
-            record.sent.add((("transaction", number), Mode.EXCLUSIVE))
-            who = self._who(owner, record)
-            self._link.tell(messages.ENTER, Enter(who.session, who.owner, who.party, who.age, who.pid, number))
+        """Tell the leader the number, if it is that of a transaction of this node. Called when others may learn it and
+        wait for it. Any thread may call this, also while the transaction ends."""
+        if (owner := self._unsent.get(number)) is None or (record := self._records.get(owner)) is None:
+            return
+        lock: Lock = ("transaction", number), Mode.EXCLUSIVE
+        record.sent.add(lock)
+        self._unsent.pop(number, None)
+        who = self._who(owner, record)
+        self._link.tell(messages.ENTER, Enter(who.session, who.owner, who.party, who.age, who.pid, number))
+        if self._records.get(owner) is not record or owner.number != number:  # its own release may have come first
+            self._send_release(record, [lock], waits=False)
+
+    def owner_of(self, number: int) -> Owner | None:
+        return self._unsent.get(number) or next((owner for owner in self.entered() if owner.number == number), None)
+
+    def is_known(self, owner: Owner) -> bool:
+        """Return whether the leader has to hear of the owner's end."""
+        return (record := self._records.get(owner)) is not None and record.is_known
 
     def acquire(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> None:
         if not self._take(owner, target, mode, timeout_s):
@@ -111,6 +123,8 @@ class RemoteTable:
         return True
 
     def wait_for(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> None:
+        if target[0] == "transaction" and isinstance(target[1], int):
+            self.announce(target[1])
         try:
             if not self._ask(messages.ACQUIRE, owner, target, mode, timeout_s, keeps=False):
                 raise timed_out(target, timeout_s)
@@ -197,6 +211,8 @@ class RemoteTable:
                     record.lent.add(lock)
                     if owner in self._records and _holds(owner, lock):
                         found.append((who, mode))
+                        if mode is Mode.ROW_EXCLUSIVE:  # a definition may wait for the end of a table's writers
+                            self.announce(owner.number)
         return found
 
     def listed(self) -> list[Entry]:

@@ -10,6 +10,7 @@ from phantomdb.cluster.transactions.horizon import Horizons
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.leadership import Leaderships
+from phantomdb.cluster.transactions.local_intents import LocalIntents
 from phantomdb.cluster.transactions.recovery import Recovery
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.cluster.transactions.serving import ParticipantServer
@@ -36,7 +37,9 @@ class Agent:
         self.grants = grants = TimestampGrants(host, tasks, leaders)
         self.oracle = TimestampOracle(tasks, requests, leaderships, grants)
         self.coordinator = Coordinator(tasks, requests, leaders, grants, self.oracle, count(seed))
-        self.serving = serving = ParticipantServer(host, tasks, requests, leaderships, grants, count(seed + 1))
+        tokens = count(seed + 1)
+        self.serving = serving = ParticipantServer(host, tasks, requests, leaderships, grants, tokens)
+        self.local_intents = LocalIntents(host.number, leaderships, self.coordinator, tokens)
         self.recovery = Recovery(tasks, requests, leaders, serving)
         self.horizons = Horizons(host, tasks, requests, leaders, leaderships, grants)
         self.sweeping = OutcomeSweeper(host, tasks, leaders, serving, self.horizons)

@@ -81,7 +81,7 @@ class Coordinator:
         self._tasks, self._leaders, self._grants, self._oracle = tasks, leaders, grants, oracle
         self._node, self._numbers = requests.node, numbers
         self._open: set[bytes] = set()  # attempts with prepares, whose outcome is not known
-        self._tokens: dict[int, dict[int, int]] = {}  # of the transactions with intents: by holder, by group
+        self.tokens: dict[int, dict[int, int]] = {}  # of the transactions with intents: by holder, by group
         self.bound: set[int] = set()  # the holders that cannot give intents back; any thread may read it
         requests.serve(messages.OPEN, self._still_open)
 
@@ -89,7 +89,7 @@ class Coordinator:
         """Return those of the transactions that this node still works on."""
         return Open(
             [name for name in asked.names if name in self._open],
-            [holder for holder in asked.holders if holder in self._tokens],
+            [holder for holder in asked.holders if holder in self.tokens],
         )
 
     async def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
@@ -149,7 +149,7 @@ class Coordinator:
     def _renewed_tokens(self, holder: int) -> dict[int, int]:
         """Replace the transaction's tokens by a copy, and return the copy. The requests of a cancelled statement may
         still be running, and the tokens that they get must not count."""
-        tokens = self._tokens[holder] = dict(self._tokens.get(holder, ()))
+        tokens = self.tokens[holder] = dict(self.tokens.get(holder, ()))
         return tokens
 
     async def _take_intents(
@@ -158,25 +158,25 @@ class Coordinator:
         request = LockRequest(group, work.parts[group], Intents(work.holder, tokens.get(group, 0)), step)
         answer = await self._leaders.ask(group, method, request)
         tokens[group] = answer.token
-        if not answer.can_give_back and work.holder in self._tokens:
+        if not answer.can_give_back and work.holder in self.tokens:
             self.bound.add(work.holder)
         return answer.outcome
 
     async def give_back(self, given: Return, groups: Iterable[int]) -> None:
         """Release some of a transaction's intents, and give it a new number. Meanwhile this node vouches for both
         numbers."""
-        self._tokens[given.successor] = dict(self._tokens.get(given.holder, ()))
+        self.tokens[given.successor] = dict(self.tokens.get(given.holder, ()))
         await _all(
             [self._tasks.start(self._leaders.ask(one, messages.GIVE_BACK, GiveBack(one, given))) for one in groups]
         )
-        self._forget(given.holder)
+        self.forget(given.holder)
 
     async def release(self, holder: int, groups: Iterable[int], *, waits: bool = False) -> bool:
         """Release all intents of a transaction. If the call `waits`, return whether all of them have lasted until now.
 
         A release that is lost does no lasting harm: a group asks the coordinator about intents that it has held for a
         while."""
-        tokens = self._tokens.get(holder)
+        tokens = self.tokens.get(holder)
         if tokens is None:
             return True
         answers = [
@@ -189,15 +189,16 @@ class Coordinator:
             answer.then(report)
         if waits:
             await _all(answers)
-        self._forget(holder)
+        self.forget(holder)
         return not waits or all(answer.error is None and answer.result() for answer in answers)
 
-    def _forget(self, holder: int) -> None:
-        self._tokens.pop(holder, None)
+    def forget(self, holder: int) -> None:
+        """Stop vouching for a transaction's intents."""
+        self.tokens.pop(holder, None)
         self.bound.discard(holder)
 
     def _intents(self, work: WorkByGroup, group: int) -> Intents | None:
-        return Intents(work.holder, self._tokens.get(work.holder, {}).get(group, 0)) if work.holder else None
+        return Intents(work.holder, self.tokens.get(work.holder, {}).get(group, 0)) if work.holder else None
 
     # ---- commit ----------------------------------------------------------------------------------
 
@@ -264,7 +265,7 @@ class Coordinator:
             grants.newest,
             self._intents(work, primary),
             above,
-            None if primary == ROOT else parts.get(ROOT),
+            work.root_part(primary),
             attempt.term,
         )
         try:

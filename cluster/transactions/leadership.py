@@ -21,6 +21,7 @@ class Leadership:
     """One term of one replica, from the commit of its first entry on."""
 
     def __init__(self, replica: Replica, host: AgentHost, tasks: Tasks) -> None:
+        self.on_commit: Callable[[int], object] = lambda _visible: None  # called before anybody hears of the entries
         self.replica, self.group, self.term = replica, replica.group, replica.raft.term
         self._leader, self._host, self._tasks = replica.raft.leading, host, tasks
         self.ready: Future[Participant] = Future()  # any thread may use it once it is done
@@ -40,6 +41,14 @@ class Leadership:
         if self.is_over:
             raise Elsewhere(node_of(self.replica.raft.leader))
 
+    @property
+    def has_lease(self) -> bool:
+        """Whether the participant is ready, and no other replica leads. Any thread may read this."""
+        ready = self.ready
+        return (
+            ready.is_done and not ready.error and self._host.now() < self.replica.raft.lease_until and not self.is_over
+        )
+
     async def confirm(self) -> None:
         """Make sure that no other replica led at some time after the call began. Raises Elsewhere if that cannot be
         confirmed."""
@@ -49,6 +58,10 @@ class Leadership:
             if not await answer:
                 raise Elsewhere(0)
         self.require()
+
+    def lease_to(self, node: int) -> float:
+        """Give the root's replica on a node a read lease; see Leader.lease_to()."""
+        return self._leader.lease_to(node, self._host.now()) if self._leader else 0.0
 
     async def participant(self) -> Participant:
         """Return the term's participant once it is ready. Raises Elsewhere if that takes too long, or the term ends."""
@@ -66,6 +79,11 @@ class Leadership:
         if self._change is None:
             self._change = Future()
         return self._change
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether a task may be waiting for the end of intents. Any thread may read this."""
+        return self._change is not None
 
     def note_change(self) -> None:
         if (change := self._change) is not None:
@@ -90,6 +108,7 @@ class Leadership:
         waiting, visible = self._waiting, self.replica.visible
         if visible > self._visible:
             self._visible = visible
+            self.on_commit(visible)
             while waiting and waiting[0][0] <= visible:
                 heappop(waiting)[2].set(None)
             self.note_change()

@@ -61,13 +61,16 @@ class LocalCommits:
 
     # ---- for one other thread --------------------------------------------------------------------
 
+    def leads(self, group: int) -> bool:
+        return group in self._leaderships
+
     def add(self, commit: SmallCommit, done: Done, needs_grant: bool) -> bool:
         """Queue a commit, and return True; return False if this node does not lead the group.
 
         Call hand_over() soon. The node's loop calls `done`, perhaps even before that. `needs_grant` says that the
         transaction has run without a timestamp grant."""
         group = commit.group
-        if group not in self._leaderships:
+        if not self.leads(group):
             return False
         queue = self._queues.get(group) or self._queues.setdefault(group, _Queue())
         queue.waiting.append((commit, self._root.raft.term, needs_grant, done))
@@ -152,14 +155,13 @@ class LocalCommits:
             return None
         leadership.replica.requests += len(begun)
         majority = leadership.committed(stamp)
-        majority.then(partial(self._answer, begun, stamp))
+        majority.then(partial(_answer, begun))
         return majority
 
-    def _answer(self, begun: list[Done], stamp: int, majority: Future[None]) -> None:
-        if majority.error is None:
-            self._grants.advance(stamp)  # a client's next statement may run before its grant
-        for done in begun:
-            done(None if majority.error is None else _unknown(majority.error))
+
+def _answer(begun: list[Done], majority: Future[None]) -> None:
+    for done in begun:
+        done(None if majority.error is None else _unknown(majority.error))
 
 
 def _unknown(error: Exception) -> CommitUnknown:

@@ -51,6 +51,10 @@ class TimestampGrant(_Message, frozen=True):
     term: Number = 0  # of the root's leader
 
 
+class GrantAnswer(TimestampGrant, frozen=True):
+    lease_s: float = 0.0  # of the asking node's lease on the root, counted from its request
+
+
 class Intents(_Message, frozen=True):
     """Identifies the intents that a transaction holds in one group before its commit."""
 
@@ -106,7 +110,7 @@ class Commit(_Message, frozen=True):
     grant: TimestampGrant
     intents: Intents | None
     above: Number  # the newest of its prepares
-    root_part: bytes | None  # what it has read in the root, unless that is the primary
+    root_part: bytes | None  # what it has read in the root, as far as `part` lacks that
     term: Number  # of the root, which must not have ended
 
 
@@ -157,7 +161,7 @@ class Horizon(_Message, frozen=True):
 
 
 # The request says whether a timestamp range is needed.
-GRANT = Method("tick", bool, TimestampGrant, timeout_s=1.0, is_repeatable=True)
+GRANT = Method("tick", bool, GrantAnswer, timeout_s=1.0, is_repeatable=True)
 READ = Method("read", Read, bytes, is_repeatable=True)
 VALIDATE_AND_LOCK = Method("settle", LockRequest, LockAnswer, is_repeatable=True)
 LOCK = Method("lock", LockRequest, LockAnswer, is_repeatable=True)

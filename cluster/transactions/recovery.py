@@ -53,8 +53,8 @@ class Recovery:
                     if name in participant.prepared and name not in resolving:
                         held[coordinator_of(name)].names.append(name)
                 for holder in sorted(holders):
-                    if holder in leadership.intents:
-                        held[leadership.intents[holder][0]].holders.append(holder)
+                    if (its_intents := leadership.intents.get(holder)) is not None:
+                        held[its_intents[0]].holders.append(holder)
                     else:
                         participant.release(holder)
                 for node, its in held.items():

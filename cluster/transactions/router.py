@@ -10,7 +10,9 @@ from typing import TypeVar
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.groups.map import GroupMap
 from phantomdb.cluster.locks.remote import RemoteTerm
+from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions import tasks
+from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.service import Transactions
@@ -34,6 +36,9 @@ class ClusterRouter:
         self._transactions, self._groups, self._root = transactions, groups, groups.node.root
         agent = transactions.agent
         self._grants, self._coordinator, self._leaderships = agent.grants, agent.coordinator, agent.leaderships.by_group
+        self._local_intents = agent.local_intents
+        self.local = agent.local_intents.participant
+        agent.serving.on_met, agent.oracle.has_older_nodes = self._announce, has_older_nodes
         self._owners = GroupMap(), b""
         self._attaching = threading.Lock()
 
@@ -55,6 +60,7 @@ class ClusterRouter:
         return owners
 
     def now(self) -> int:
+        self._transactions.take_deferred_grant()
         if self._grants.is_behind and stopping.thread.may_wait and not self._transactions.is_in_loop():
             with suppress(NotLeader):  # the next call of a client is refused
                 self._transactions.catch_up()
@@ -62,11 +68,10 @@ class ClusterRouter:
 
     def led(self, group: int) -> Participant | None:
         leadership = self._leaderships.get(group)
-        if leadership is None or not leadership.ready.is_done or leadership.ready.error:
+        if leadership is None or not leadership.has_lease:
             return None
         leadership.replica.requests += 1
-        replica = leadership.replica.store.replica
-        return leadership.ready.value if replica and replica.strict_ts() else None
+        return leadership.ready.value
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         if len(requests) == 1 and (participant := self.led(requests[0][0])):
@@ -82,12 +87,20 @@ class ClusterRouter:
         return self._wait(self._coordinator.validate_and_lock(work, step))
 
     def lock(self, work: WorkByGroup, granted: set[int]) -> int:
+        (group, part), *others = work.parts.items()
+        if not others and group != ROOT and (participant := self.local(group, work.holder)):
+            with suppress(*NOT_HERE):
+                outcome = participant.lock(part, True)
+                if outcome == 0:
+                    granted.add(group)
+                if outcome >= 0:  # else the leader has to wait until the next snapshot has the change
+                    return outcome
         self._announce(work.holder)
         return self._wait(self._coordinator.lock(work, granted))
 
     def _announce(self, holder: int) -> None:
-        """Tell the root's leader the transaction's number: whoever meets its intents will wait for that number
-        there."""
+        """Tell the root's leader the number, if it is that of a transaction of this node. Whoever meets the
+        transaction's intents waits for that number there."""
         if isinstance(term := self._root.store.term, RemoteTerm):
             term.table.announce(holder)
 
@@ -96,10 +109,26 @@ class ClusterRouter:
 
     def give_back(self, given: Return, groups: Sequence[int]) -> None:
         self._announce(given.successor)
-        self._wait_briefly(self._coordinator.give_back(given, groups))
+        self._local_intents.arriving.add(given.successor)
+        self._wait_briefly(self._giving_back(given, groups))
+
+    async def _giving_back(self, given: Return, groups: Sequence[int]) -> None:
+        try:
+            await self._coordinator.give_back(given, groups)
+        finally:
+            self._local_intents.arriving.discard(given.successor)
 
     def release_now(self, holder: int, groups: Sequence[int]) -> bool:
-        return bool(self._wait_briefly(self._coordinator.release(holder, groups, waits=True)))
+        return self._release_here(holder, groups) or bool(
+            self._wait_briefly(self._coordinator.release(holder, groups, waits=True))
+        )
+
+    def _release_here(self, holder: int, groups: Sequence[int]) -> bool:
+        """Release intents without the node's loop. Return False if that is not possible."""
+        leadership = self._local_intents.release(holder, groups)
+        if leadership is not None and leadership.is_awaited:
+            self._transactions.submit(_note_change(leadership))
+        return leadership is not None
 
     def _wait_briefly(self, work: tasks.Coro[T]) -> T | None:
         """Run work that must go on whatever becomes of the caller's statement. Return its result, or None if it has not
@@ -113,12 +142,15 @@ class ClusterRouter:
             return None
 
     def release(self, holder: int, groups: Sequence[int]) -> None:
-        self._transactions.submit(self._coordinator.release(holder, groups))
+        if not self._release_here(holder, groups):
+            self._transactions.submit(self._coordinator.release(holder, groups))
 
     def commit(self, work: WorkByGroup) -> int:
         """Commit, and return the timestamp. Once the commit is on its way, a cancellation does not stop it, so the call
         waits GRACE_S more for the program to learn the outcome."""
         coordinator = self._coordinator
+        if work.holder:  # all its statements may have run under the lease on the root
+            self._transactions.take_deferred_grant()
         attempt = coordinator.begin(work, self._root.raft.term)
         try:
             for piece in work.pieces or ():
@@ -162,3 +194,7 @@ class ClusterRouter:
             self._transactions.catch_up()
             self._groups.refresh()
             raise HashSlotsMoved from None
+
+
+async def _note_change(leadership: Leadership) -> None:
+    leadership.note_change()

@@ -21,6 +21,7 @@ from phantomdb.cluster.transactions.agent import Agent
 from phantomdb.cluster.transactions.host import Replica
 from phantomdb.cluster.transactions.requests import Handler, Method, NoAnswer, report
 from phantomdb.cluster.transactions.tasks import Coro, Future
+from phantomdb.cluster.transactions.timestamp_grants import CATCH_UP_S
 from phantomdb.core.errors import NotLeader, PhantomError
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support import stopping
@@ -85,6 +86,10 @@ def _note_error(groups: GroupManager, group: int, error: Exception) -> bool:
     return replica is None or groups.note_error(replica, error)
 
 
+class _Caller(threading.local):
+    owes_grant = False
+
+
 class Transactions:
     """Runs the Agent as the node's Service.
 
@@ -98,6 +103,7 @@ class Transactions:
         self._submitted: deque[tuple[Coro[object], Callable[[Future[Any]], object]]] = deque()
         self._is_awake = self._is_closed = False
         self._loop = 0  # its thread
+        self._caller = _Caller()
         node.log.before_leading = self.agent.oracle.before_leading
         node.attach(self)
         groups.on_report = self._forget_leaders
@@ -211,6 +217,18 @@ class Transactions:
                 self.wait(self.catching_up(), timeout_s)
             except NoAnswer:
                 raise NotLeader("no leader has answered") from None
+        self._caller.owes_grant = False
+
+    def defer_grant(self) -> bool:
+        """Put catch_up() off until this thread calls take_deferred_grant(), if this node has a lease on the root.
+        Return whether it has. A statement that stays with its transaction's snapshot then needs no grant at all."""
+        has_lease = self._caller.owes_grant = self.agent.grants.has_lease()
+        return has_lease
+
+    def take_deferred_grant(self) -> None:
+        """Called before a new snapshot. Raises as catch_up()."""
+        if self._caller.owes_grant:
+            self.catch_up(CATCH_UP_S)
 
     async def catching_up(self) -> None:
         """The same as catch_up(), as a coroutine for submit()."""

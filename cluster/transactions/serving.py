@@ -62,6 +62,7 @@ MAP_S = 0.02  # between two looks at the map
 class ParticipantServer:
     """The handlers of a participant's requests.
 
+    `on_met` is called with a transaction whose intents a request has met, since its sender may now wait for it.
     `on_held` is called with a leadership that may have prepared transactions or intents, and `on_decided` with one that
     may have outcomes. `on_error` is called with a group whose store could not read or write, and returns whether
     another node will lead that group."""
@@ -82,6 +83,7 @@ class ParticipantServer:
             grants,
             tokens,
         )
+        self.on_met: Callable[[int], object] = lambda _holder: None
         self.on_held: Callable[[Leadership], object] = lambda _leadership: None
         self.on_decided: Callable[[Leadership], object] = lambda _leadership: None
         self.on_error: Callable[[int, Exception], bool] = lambda _group, _error: False
@@ -114,6 +116,8 @@ class ParticipantServer:
                     self.on_error(group, error)
                 await self._tasks.sleep(RETRY_S)
             else:
+                if group != ROOT:  # a snapshot under the lease on the root must have this group's commits
+                    leadership.on_commit = self._grants.advance
                 leadership.ready.set(participant)
                 self.on_held(leadership)
                 self.on_decided(leadership)
@@ -147,6 +151,9 @@ class ParticipantServer:
                 raise Moved from None
             except IntentsLost:
                 raise RetryableConflict(LOST) from None
+            except RetryableConflict as conflict:
+                self.on_met(conflict.holder)
+                raise
             except DatabaseClosed:
                 raise NotLeader from None
             except STORE_ERRORS as error:
@@ -239,9 +246,11 @@ class ParticipantServer:
             return LockAnswer(take(may_block), token, can_give_back=True)
 
         try:
-            return await self.attempt(leadership, step)
+            answer = await self.attempt(leadership, step)
         finally:
             self.on_held(leadership)
+        self.on_met(answer.outcome)
+        return answer
 
     async def _give_back(self, _node: int, request: GiveBack) -> bool:
         leadership, participant = await self.leading(request.group)
@@ -320,6 +329,7 @@ class ParticipantServer:
         participant = leadership.ready.value
         with suppress(NotLeader):  # it can take a grant of its own
             await self._grants.adopt(outcome.grant)
+            self._grants.advance(outcome.ts)
         while name in participant.prepared:
             ts = await self.attempt(leadership, partial(participant.resolve_intents, name, outcome.ts))
             if name in participant.prepared:

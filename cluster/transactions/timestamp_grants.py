@@ -1,5 +1,9 @@
 """Takes timestamp grants from the root's leader. One request at a time serves all calls that were waiting when it was
-sent."""
+sent.
+
+A grant may come with a *lease on the root*: for a moment, the root commits nothing that this node does not have. A
+statement that reads only the root and groups that this node leads then needs no grant.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +27,7 @@ class TimestampGrants:
         self.newest = TimestampGrant()  # the newest grant that is adopted
         self.now = 0  # the root is complete up to here: a snapshot may begin
         self.is_behind = False  # `now` lacks something that a caller here knows of
+        self._lease = 0, 0.0  # the root's term, and the end
         self._next: Future[TimestampGrant] | None = None  # for the calls that came after the last request was sent
         self._is_asking = self._needs_range = False
         self._arriving: list[
@@ -43,15 +48,32 @@ class TimestampGrants:
     async def _ask(self) -> None:
         while (future := self._next) is not None:
             needs_range, self._needs_range, self._next = self._needs_range, False, None
-            was_behind = self.is_behind
+            was_behind, asked = self.is_behind, self._host.now()
             try:
-                grant = await self._leaders.ask(ROOT, GRANT, needs_range)
+                answer = await self._leaders.ask(ROOT, GRANT, needs_range)
+                grant = TimestampGrant(answer.ts, answer.index, answer.term)
                 await self.adopt(grant)
+                if answer.lease_s > 0:
+                    self._lease = answer.term, asked + answer.lease_s
                 self.is_behind &= not was_behind
                 future.set(grant)
             except PhantomError as error:
                 future.fail(error)
         self._is_asking = False
+
+    def has_lease(self) -> bool:
+        """Return whether a snapshot that begins now has all acknowledged commits of the root, and of the groups that
+        this node leads. Any thread may call this.
+
+        An entry that is not known to be committed may have been acknowledged already, so the lease does not count
+        while there is one."""
+        root, (term, until) = self._root, self._lease
+        return (
+            self._host.now() < until
+            and term == root.raft.term
+            and not (self.is_behind or root.is_installing)
+            and root.raft.log.last <= root.visible
+        )
 
     async def adopt(self, grant: TimestampGrant) -> None:
         """Wait until this node's replica of the root has the grant's entry, and advance to the grant. Raises NotLeader

@@ -10,11 +10,12 @@ clocks show. While nothing is sharded there are neither ranges nor a bound, and 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
-from phantomdb.cluster.transactions.messages import GRANT, TimestampGrant
+from phantomdb.cluster.transactions.messages import GRANT, GrantAnswer, TimestampGrant
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
@@ -29,12 +30,14 @@ AHEAD = 500 << LOGICAL_BITS  # how far ahead a new bound is; less than an electi
 
 
 class TimestampOracle:
-    """Answers the requests for timestamp grants while this node leads the root."""
+    """Answers the requests for timestamp grants while this node leads the root. Once there are groups, each answer
+    also renews the follower's lease on the root, unless `has_older_nodes`: their versions would ignore leases."""
 
     def __init__(self, tasks: Tasks, requests: Requests, leaderships: Leaderships, grants: TimestampGrants) -> None:
         self._tasks, self._leaderships, self._grants = tasks, leaderships, grants
         self._found = 0  # the bound when this node was last elected
         self._term: _OracleTerm | None = None
+        self.has_older_nodes: Callable[[], bool] = bool
         requests.serve(GRANT, self._answer)
         leaderships.on_begin.append(self._begin)
 
@@ -58,13 +61,16 @@ class TimestampOracle:
         term = self._term
         return term is not None and not term.leadership.is_over
 
-    async def _answer(self, _node: int, needs_range: bool) -> TimestampGrant:
+    async def _answer(self, node: int, needs_range: bool) -> GrantAnswer:
         leadership, term = self._leaderships.of(ROOT), self._term
         assert term is not None
         await leadership.confirm()
-        if needs_range or term.bound:
-            return await term.next_grant()
-        return TimestampGrant(0, leadership.replica.visible, leadership.term)
+        if not (needs_range or term.bound):
+            return GrantAnswer(0, leadership.replica.visible, leadership.term)
+        # The lease comes first, so that the grant names every entry that may be committed without the follower.
+        lease_s = 0.0 if self.has_older_nodes() else leadership.lease_to(node)
+        grant = await term.next_grant()
+        return GrantAnswer(grant.ts, grant.index, grant.term, lease_s)
 
 
 class _OracleTerm:

@@ -10,6 +10,7 @@ from phantomdb.core.activity.messages import LockReport, Login, Report, SessionR
 from phantomdb.core.activity.texts import printable
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.core.storage.locks import Mode, Target
+from phantomdb.core.storage.locks.modes import is_definition
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -85,7 +86,10 @@ def _locks(engine: QueryEngine) -> list[LockReport]:
         return []
     catalog, found = engine.tables.catalogs.as_of(0), []
     targets: dict[Target, int] = {}
+    awaited = {entry.target for entry in entries if not entry.is_granted}
     for target, owner, mode, is_granted in entries:
+        if is_definition(target) and target not in awaited:  # PostgreSQL has no such lock
+            continue
         number = targets.setdefault(target, len(targets))
         lock = LockReport("", number, id(owner), owner.pid, is_granted, mode <= Mode.SHARE, mode=int(mode))
         _describe(lock, target, catalog)
@@ -98,6 +102,8 @@ def _describe(lock: LockReport, target: Target, catalog: Catalog) -> None:
     match target:
         case "transaction", _:
             lock.kind = "transactionid"
+        case _ if is_definition(target):
+            lock.kind = "object"
         case "relation", int(relation):
             lock.kind, lock.relation = "relation", relation
         case "advisory", (str(database), tuple(numbers)):

@@ -5,6 +5,7 @@ lock alike, and definitions of unrelated objects do not meet.
     one that a definition now uses     ACCESS SHARE, so that it stays
     a name that is taken or given up   alone
     the schema or database around it   shared; alone for one that is dropped
+    an object that changes             its definition, where tables are sharded
     types, functions and roles         shared by all definitions; alone for one that takes away what others may use
 """
 
@@ -27,6 +28,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.storage.locks import Mode, Target
+from phantomdb.core.storage.locks.modes import definition_of
 
 _ALL_USED: Target = ("catalog", b"types, functions and roles")
 # The fields of a relation whose change needs less than ACCESS EXCLUSIVE. None: it needs no lock.
@@ -39,13 +41,13 @@ _WEAKER = {
 _ADDING = {"indexes": Mode.SHARE, "triggers": Mode.SHARE_ROW_EXCLUSIVE, "foreign_keys": Mode.SHARE_ROW_EXCLUSIVE}
 
 
-def locks_for(before: Catalog, after: Catalog) -> list[tuple[Target, Mode]]:
+def locks_for(before: Catalog, after: Catalog, *, has_groups: bool = False) -> list[tuple[Target, Mode]]:
     """In the order in which to take them: relations first, since the wait for them is the longest."""
-    locks = {
-        lock: None
-        for number in sorted(after.objects.differences(before.objects))
-        for lock in _locks_of(before, before.get(number), after.get(number))
-    }
+    changed = sorted(after.objects.differences(before.objects))
+    locks = {lock: None for number in changed for lock in _locks_of(before, before.get(number), after.get(number))}
+    for number in changed if has_groups else ():
+        if before.get(number) is not None and (("relation", number), Mode.ACCESS_EXCLUSIVE) not in locks:
+            locks[("relation", definition_of(number)), Mode.SHARE] = None
     return sorted(locks, key=lambda lock: (lock[0][0] != "relation", -lock[1]))
 
 

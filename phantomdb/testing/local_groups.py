@@ -14,7 +14,7 @@ import os
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -47,9 +47,11 @@ WATCH_S = 0.005
 
 
 class LocalGroups:
-    """`count` groups, a power of two, for the root `store`. `requests` counts what a cluster would send, by kind."""
+    """`count` groups, a power of two, for the root `store`. `requests` counts what a cluster would send, by kind.
+    The groups in `led` count as those of this node, and the others as those of other nodes."""
 
-    def __init__(self, store: LocalStore, count: int = 2) -> None:
+    def __init__(self, store: LocalStore, count: int = 2, led: Container[int] = ()) -> None:
+        self._led = led
         size = HASH_SLOT_COUNT // count
         self.requests: Counter[str] = Counter()
         self._owners = bytes(hash_slot - hash_slot % size for hash_slot in range(HASH_SLOT_COUNT))
@@ -134,8 +136,11 @@ class LocalGroups:
     def now(self) -> int:
         return self._now
 
-    def led(self, _group: int) -> None:
-        """All groups count as those of other nodes."""
+    def led(self, group: int) -> Participant | None:
+        return self.participants[group] if group in self._led else None
+
+    def local(self, group: int, _holder: int) -> Participant | None:
+        return self.led(group)
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         self._count("trip")
@@ -216,7 +221,7 @@ class LocalGroups:
                 )
                 for group in others
             ]
-            root = (self._root, work.parts[ROOT]) if primary != ROOT and ROOT in work.parts else None
+            root = None if (root_part := work.root_part(primary)) is None else (self._root, root_part)
             commit_ts = self._ask(
                 "commit",
                 primary,

@@ -49,7 +49,7 @@ def shard_everything(patch: pytest.MonkeyPatch) -> None:
         start(instance, *arguments)
         store = instance.store
         if type(store) is LocalStore and store.replica is None:
-            vars(store)["groups"] = LocalGroups(store, GROUPS)
+            vars(store)["groups"] = LocalGroups(store, GROUPS, led={0})
             sharding.shard_tables(TableStore(store))
 
     def release_with_groups(store: LocalStore, log_is_empty: bool) -> None:

@@ -38,6 +38,12 @@ class OlderRemoteTable:
     def entered(self) -> list[Owner]:
         return [owner for owner in self._owners.copy() if owner.number]
 
+    def owner_of(self, number: int) -> Owner | None:
+        return next((owner for owner in self.entered() if owner.number == number), None)
+
+    def is_known(self, _owner: Owner) -> bool:
+        return True
+
     def listed(self) -> list[Entry]:
         return []
 

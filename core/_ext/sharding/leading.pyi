@@ -70,9 +70,18 @@ class LeadingEngine:
         follows). It reads the run of hash slots that covers the bits of `hash_slots`; 0: all."""
     def holder(self, key: bytes, other_than: int) -> int:
         """Returns what Engine.holder() does. Raises MustWait if a prepared transaction holds the key."""
-    def validate_and_lock(self, checks: Checks, to_lock: Checks, fresh: Holding | None) -> int:
+    def validate_and_lock(
+        self,
+        checks: Checks,
+        to_lock: Checks,
+        fresh: Holding | None,
+        root: Engine | None = None,
+        root_checks: Checks | None = None,
+    ) -> int:
         """Ends a statement at "read committed", as TransactionCore.validate_and_lock() does: validates `checks`, and
-        locks `to_lock`. `fresh`: takes the intents if the transaction has none here; None: it must have some."""
+        locks `to_lock`. `fresh`: takes the intents if the transaction has none here; None: it must have some.
+
+        `root_checks` are validated in the engine `root`. The parents among them are held in this engine."""
     def holds(self, key: bytes, number: int) -> bool:
         """Whether the transaction holds the key in any mode."""
     def lock(self, checks: Checks, fresh: Holding | None) -> int:

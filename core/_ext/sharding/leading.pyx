@@ -231,6 +231,14 @@ cdef int require_parents(Engine root, const ReadSet *reads, uint64_t stamp, bint
     return 0 if found == 1 else found or fail(CONFLICT, NULL, NULL, <uint64_t> NO_OFFSET)
 
 
+cdef int require_free(const Intents *first, Checks checks) noexcept nogil:
+    """CONFLICT if another transaction is in the way of the locks among the reads."""
+    cdef uint64_t holder = holder_of_locks(first, checks.validation.own, checks.locks, checks.validation.reads)
+    if holder:
+        return fail(CONFLICT, "another open transaction holds a row that this one changes; run it again", NULL, holder)
+    return 0
+
+
 cdef int hold_all(Intents *held, Checks to_lock) noexcept nogil:
     return (intents_add(NULL, held, to_lock.validation.reads, to_lock.data, to_lock.size)
             or copy_locks(held, to_lock.locks))
@@ -496,26 +504,37 @@ cdef class LeadingEngine:
         checked(MUST_WAIT if number == PREPARED else 0)
         return number
 
-    def validate_and_lock(self, Checks checks not None, Checks to_lock not None, Holding fresh):
-        """Ends a statement at "read committed", as TransactionCore.validate_and_lock() does: validates `checks`, and
-        locks `to_lock`. `fresh`: takes the intents if the transaction has none here; None: it must have some."""
+    def validate_and_lock(self, Checks checks not None, Checks to_lock not None, Holding fresh, Engine root=None,
+                          Checks root_checks=None):
+        """Ends a statement at "read committed"; see the stub."""
         cdef Engine engine = self.engine
+        cdef const ReadSet *parents = NULL
         cdef Intents *own = NULL
         cdef Intents *spare = NULL if fresh is None else fresh.intents
         cdef uint64_t holder = <uint64_t> NO_OFFSET
         cdef int status
+        if root is None and root_checks is not None:
+            raise TypeError("reads of the root need its engine")
+        if root_checks is not None and root_checks.validation.reads.flags & READ_EXISTS:
+            parents = root_checks.validation.reads
         lock(engine)
         status = engine.check_term(self.term) or (MUST_WAIT if checks.touched & self.closed else 0)
         if status == 0:
             own = checks.validation.own = find_intents(engine, checks.holder) or spare
             status = INTENTS_LOST if own == NULL else require_unchanged(
                 engine, engine.intents, &checks.validation, checks.data, checks.size, True, True)
+        if status == 0 and parents != NULL:
+            status = intents_check_reads(engine.intents, own, parents)
+        if status == 0 and root_checks is not None:
+            status = require_unchanged(root, NULL, &root_checks.validation, NULL, 0, True, True)
         if status == CONFLICT:
             holder = error_detail().offset
         if status == 0 or (status == CONFLICT and own.locks_reads and holder == <uint64_t> NO_OFFSET):
             # Stale reads are locked too, so that the retry cannot be stale.
             status = engine._add_intents_locked(own, to_lock.validation.reads, to_lock.data, to_lock.size) or status
             holder = error_detail().offset
+        if status == 0 and parents != NULL:
+            status = intents_add(NULL, own, parents, NULL, 0)
         mutex_unlock(&engine.commit_mutex)
         if status != CONFLICT:
             return checked(status)
@@ -647,6 +666,8 @@ cdef class LeadingEngine:
             checks.validation.own = own or step.held
             status = require_unchanged(engine, engine.intents, &checks.validation, checks.data, checks.size,
                                        checks.depends, step.may_block)
+            if status == 0 and checks.locks != NULL:
+                status = require_free(engine.intents, checks)
         if status == 0 and fence is not None:
             status = require_unchanged(engine, NULL, &fence.validation, NULL, 0, True, step.may_block)
         if status == 0 and root_checks is not None:  # after the stamp: the root's replica is complete up to its range

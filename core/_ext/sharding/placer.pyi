@@ -1,4 +1,4 @@
-"""Where one key lies, and the commit of a transaction that stays within one group."""
+"""Where one key lies, and the statements and commits of a transaction that stays within one group."""
 
 from typing import Protocol, Self, final
 
@@ -10,6 +10,33 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 class _Rules(Protocol):
     def of(self, number: int, snapshot: int) -> Rule | None: ...
     def hash_slots_of(self, start: bytes, stop: bytes, snapshot: int) -> int: ...
+
+@final
+class SmallStatement:
+    """What the leader of `group` needs to validate and lock a statement."""
+
+    @property
+    def group(self) -> int: ...
+    @property
+    def hash_slots(self) -> int:
+        """A bit for each that it has read or written."""
+    @property
+    def holder(self) -> int: ...
+    @property
+    def snapshot(self) -> int: ...
+    @property
+    def root_reads(self) -> bytes:
+        """A batch of keys: parents of foreign keys, definitions, and the fences of clients' sessions."""
+    @property
+    def fences(self) -> list[bytes]:
+        """The keys of those fences. The commit must fail if one has changed."""
+    @property
+    def definitions(self) -> list[int]:
+        """The objects among them whose definitions must not change before the commit."""
+    @property
+    def checks(self) -> Checks: ...
+    @property
+    def root_checks(self) -> Checks: ...
 
 @final
 class SmallCommit:
@@ -38,6 +65,15 @@ class Placer:
         """The hash prefix of an internal key in its group; 0: it lies in the root."""
     def written_hash_slot(self, core: TransactionCore) -> int:
         """As TransactionCore.written_hash_slot(), by the writes that are in memory."""
-    def small_commit(self, core: TransactionCore, owners: bytes) -> SmallCommit | None:
-        """None: the transaction is large, has intents, writes more than one group, or reads anything but that group and
-        the root. `owners`: the group of each hash slot."""
+    def small_statement(self, core: TransactionCore, owners: bytes) -> SmallStatement | None:
+        """The statement that a pessimistic transaction is ending. `owners`: the group of each hash slot.
+
+        None: the statement is large, or its keys do not all lie in one group, apart from its `root_reads`; or the
+        transaction locks its reads, or has intents in this engine."""
+    def small_commit(
+        self, core: TransactionCore, owners: bytes, since: int = 0, unlocked_reads: bytes = b""
+    ) -> SmallCommit | None:
+        """The whole transaction. A pessimistic one has `unlocked_reads` in the root, validated from `since` on.
+
+        None: it is large, writes more than one group, or reads anything but that group and the root; or it has intents
+        in this engine, a statement that is not validated, or only locks."""

@@ -1,21 +1,26 @@
-"""Where one key lies, and the commit of a transaction that stays within one group.
+"""Where one key lies, and the statements and commits of a transaction that stays within one group.
 
-Most statements are about one row. Dividing their reads and writes into a part for each group (placement.pyx) and
+Most statements are about a few rows. Dividing their reads and writes into a part for each group (placement.pyx) and
 encoding these for the network would cost more than the statement does.
 """
 cimport cython
+from libc.stddef cimport size_t
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.string cimport memcmp, memset
 
 from ..storage.batch cimport Operation, operation_get
-from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
+from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from ..storage.engine cimport Engine
+from ..storage.hashing cimport key_hash, prefix_of_hash
+from ..storage.keys cimport PREFIX_BYTES
 from ..storage.platform cimport load_u64
 from ..storage.sharding cimport (AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT,
                                  Sharding, id_of)
 from ..storage.status cimport raise_status
 from ..storage.sstable.format cimport Buffer, buffer_free
-from ..storage.transactions.transaction cimport TransactionCore
-from .batches cimport add_operation, add_reads, take_bytes
+from ..storage.transactions.read_set cimport READ_EXISTS
+from ..storage.transactions.transaction cimport TransactionCore, is_holding, is_pessimistic
+from .batches cimport add_operation, add_reads
 from .placement cimport Rule
 
 from .leading import Checks
@@ -25,6 +30,15 @@ cdef object _checks = Checks
 
 cdef enum:
     SMALL_BYTES = 32 << 10           # of the reads or writes that a node's loop validates without a thread
+    CATALOG_PREFIX = 0x63            # c: the keyspace of definitions
+    RECEIPTS_PREFIX = 0x72           # r: that of the fences of clients' sessions
+
+
+cdef struct Divided:                 # the reads and writes of a transaction, as batches
+    Buffer writes
+    Buffer reads                     # in groups
+    Buffer root_reads
+    uint64_t hash_slots              # a bit for each that they touch
 
 
 cdef inline int checked(int status) except -1:
@@ -41,6 +55,70 @@ cdef inline int first_hash_slot(uint64_t hash_slots) noexcept:
     while not hash_slots >> hash_slot & 1:
         hash_slot += 1
     return hash_slot
+
+
+cdef inline int group_of(uint64_t hash_slots, const uint8_t *owners) noexcept:
+    """The group that has all these hash slots; -1: there is none. A group's hash slots are a run."""
+    cdef int group = owners[first_hash_slot(hash_slots)]
+    cdef int last = HASH_SLOT_COUNT - 1
+    while not hash_slots >> last & 1:
+        last -= 1
+    return group if owners[last] == group else -1
+
+
+cdef inline bytes bytes_of(const Buffer *buffer):
+    return buffer.data[:buffer.size] if buffer.size else b""
+
+
+cdef void free_divided(Divided *divided) noexcept:
+    buffer_free(&divided.writes)
+    buffer_free(&divided.reads)
+    buffer_free(&divided.root_reads)
+
+
+cdef bint needs_no_intents(Buffer *root_reads, list definitions, list fences) except -1:
+    """Whether these reads of the root are only those of parents, definitions and the fences of sessions. A key that must
+    stay as it is was read as a range. It becomes a read of the key, and joins `definitions` by number, or `fences`."""
+    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef const char *p = root_reads.data
+    cdef const char *end = p + root_reads.size
+    cdef Operation read
+    try:
+        while p != end:
+            p = operation_get(p, end, &read)
+            if read.key[0] not in (<char> CATALOG_PREFIX, <char> RECEIPTS_PREFIX):
+                if read.kind != KIND_PUT or read.value[0] != READ_EXISTS:
+                    return False
+            elif read.kind == KIND_RANGE_DELETE:
+                if not is_one_key(&read):
+                    return False
+                if read.key[0] == <char> CATALOG_PREFIX:
+                    definitions.append(id_of(read.key + read.key_size - AREA_BYTES))
+                else:
+                    fences.append(read.key[:read.key_size])
+                read.kind, read.value_size = KIND_DELETE, 0
+                read.hash_prefix = prefix_of_hash(key_hash(read.key + PREFIX_BYTES, read.key_size - PREFIX_BYTES))
+            add(&out, &read)
+        root_reads[0], out = out, root_reads[0]
+        return True
+    finally:
+        buffer_free(&out)
+
+
+cdef inline bint is_one_key(const Operation *bounds) noexcept:
+    return (bounds.key_size > AREA_BYTES and bounds.value_size == bounds.key_size + 1
+            and bounds.value[bounds.key_size] == 0 and memcmp(bounds.key, bounds.value, bounds.key_size) == 0)
+
+
+@cython.final
+cdef class SmallStatement:
+    """What the leader of `group` needs to validate and lock a statement."""
+    cdef readonly int group
+    cdef readonly uint32_t hash_slots
+    cdef readonly uint64_t holder, snapshot
+    cdef readonly bytes root_reads
+    cdef readonly list definitions, fences
+    cdef readonly object checks, root_checks
 
 
 @cython.final
@@ -108,48 +186,86 @@ cdef class Placer:
             hash_slots |= self.place(&operation, core.snapshot_ts)
         return -1 if hash_slots & IN_ROOT or not hash_slots else first_hash_slot(hash_slots)
 
-    def small_commit(self, TransactionCore core not None, bytes owners not None):
-        """None: the transaction is large, has intents, writes more than one group, or reads anything but that group and
-        the root. `owners`: the group of each hash slot."""
-        cdef Buffer all_reads = Buffer(NULL, 0, 0), reads = Buffer(NULL, 0, 0), root_reads = Buffer(NULL, 0, 0)
-        cdef Buffer writes = Buffer(NULL, 0, 0)
-        cdef const char *p = core.writes.payload
-        cdef const char *end = p + core.writes.payload_size
-        cdef uint64_t hash_slots = 0, its_hash_slots, snapshot = core.snapshot_ts
+    cdef bint divide(self, TransactionCore core, size_t start, bint has_values, Divided *out) except -1:
+        """Places the transaction's reads, and its writes from byte `start` on. False: they are too large, or the root
+        has some of the writes or a part of a range."""
+        cdef Buffer reads = Buffer(NULL, 0, 0)
+        cdef const char *p = core.writes.payload + start
+        cdef const char *end = core.writes.payload + core.writes.payload_size
+        cdef uint64_t hash_slots
         cdef Operation operation
-        cdef SmallCommit commit
-        cdef int hash_slot
-        if (core.intents != NULL or core.writes.runs != NULL or not 0 < core.writes.payload_size <= SMALL_BYTES
-                or core.reads.arena_size > SMALL_BYTES or len(owners) != HASH_SLOT_COUNT):
-            return None
+        if core.writes.runs != NULL or end - p > SMALL_BYTES or core.reads.arena_size > SMALL_BYTES:
+            return False
+        while p != end:
+            p = operation_get(p, end, &operation)
+            out.hash_slots |= self.place(&operation, core.snapshot_ts)
+            if not has_values and operation.kind in (KIND_PUT, KIND_POINTER):
+                operation.kind, operation.value_size = KIND_PUT, 0
+            if out.hash_slots & IN_ROOT or operation.kind == KIND_POINTER:
+                return False
+            add(&out.writes, &operation)
         try:
+            checked(add_reads(&reads, core.reads, True))
+            p, end = reads.data, reads.data + reads.size
             while p != end:
                 p = operation_get(p, end, &operation)
-                hash_slots |= self.place(&operation, snapshot)
-                if hash_slots & IN_ROOT or operation.kind == KIND_POINTER:
-                    return None
-                add(&writes, &operation)
-            checked(add_reads(&all_reads, core.reads, True))
-            p, end = all_reads.data, all_reads.data + all_reads.size
-            while p != end:
-                p = operation_get(p, end, &operation)
-                its_hash_slots = self.place(&operation, snapshot)
-                add(&root_reads if its_hash_slots == IN_ROOT else &reads, &operation)
-                hash_slots |= 0 if its_hash_slots == IN_ROOT else its_hash_slots
-            if hash_slots & IN_ROOT:
+                hash_slots = self.place(&operation, core.snapshot_ts)
+                add(&out.root_reads if hash_slots == IN_ROOT else &out.reads, &operation)
+                out.hash_slots |= 0 if hash_slots == IN_ROOT else hash_slots
+        finally:
+            buffer_free(&reads)
+        return not out.hash_slots & IN_ROOT
+
+    def small_statement(self, TransactionCore core not None, bytes owners not None):
+        """The statement that is ending; see the stub."""
+        cdef SmallStatement statement = SmallStatement.__new__(SmallStatement)
+        cdef Divided divided
+        if not is_pessimistic(core) or is_holding(core) or core.intents.is_listed or len(owners) != HASH_SLOT_COUNT:
+            return None
+        memset(&divided, 0, sizeof(Divided))
+        statement.definitions, statement.fences = [], []
+        try:
+            if not (self.divide(core, core.validated_bytes, False, &divided) and divided.hash_slots
+                    and needs_no_intents(&divided.root_reads, statement.definitions, statement.fences)):
                 return None
-            commit = SmallCommit.__new__(SmallCommit)
-            commit.group, commit.hash_slots, commit.snapshot = owners[first_hash_slot(hash_slots)], hash_slots, snapshot
-            for hash_slot in range(HASH_SLOT_COUNT):
-                if hash_slots >> hash_slot & 1 and owners[hash_slot] != commit.group:
-                    return None
-            commit.writes = writes.data[:writes.size]
-            commit.checks = _checks(snapshot, take_bytes(&reads, 0), commit.writes, not core.tracks_reads, 0,
-                                    hash_slots)
-            commit.root_checks = _checks(snapshot, take_bytes(&root_reads, 0), b"", False)
+            statement.group = group_of(divided.hash_slots, owners)
+            if statement.group < 0:
+                return None
+            statement.hash_slots, statement.holder = divided.hash_slots, core.intents.number
+            statement.snapshot, statement.root_reads = core.snapshot_ts, bytes_of(&divided.root_reads)
+            statement.checks = _checks(core.snapshot_ts, bytes_of(&divided.reads), bytes_of(&divided.writes), True,
+                                       statement.holder, divided.hash_slots)
+            statement.root_checks = _checks(core.snapshot_ts, statement.root_reads, b"", False)
+            return statement
+        finally:
+            free_divided(&divided)
+
+    def small_commit(self, TransactionCore core not None, bytes owners not None, uint64_t since=0,
+                     bytes unlocked_reads not None=b""):
+        """The whole transaction; see the stub."""
+        cdef SmallCommit commit = SmallCommit.__new__(SmallCommit)
+        cdef uint64_t holder = 0
+        cdef Divided divided
+        if not core.writes.payload_size or len(owners) != HASH_SLOT_COUNT:
+            return None
+        if core.intents != NULL:
+            if (not is_pessimistic(core) or core.intents.is_listed or core.validated_bytes != core.writes.payload_size
+                    or core.reads.key_count or core.reads.range_count):
+                return None
+            holder = core.intents.number
+        memset(&divided, 0, sizeof(Divided))
+        try:
+            if not self.divide(core, 0, True, &divided):
+                return None
+            commit.group = group_of(divided.hash_slots, owners)
+            if commit.group < 0:
+                return None
+            commit.hash_slots, commit.snapshot = divided.hash_slots, core.snapshot_ts
+            commit.writes = bytes_of(&divided.writes)
+            commit.checks = _checks(core.snapshot_ts, bytes_of(&divided.reads), commit.writes, not core.tracks_reads,
+                                    holder, divided.hash_slots)
+            commit.root_checks = (_checks(since, unlocked_reads, b"", False) if holder
+                                  else _checks(core.snapshot_ts, bytes_of(&divided.root_reads), b"", False))
             return commit
         finally:
-            buffer_free(&all_reads)
-            buffer_free(&reads)
-            buffer_free(&root_reads)
-            buffer_free(&writes)
+            free_divided(&divided)

@@ -184,7 +184,8 @@ class DefiningSession(SessionState):
 
             if least is not None:
                 self.identity.require(least, "change definitions")
-            self._lock_definitions(rows, locks_for(self.engine.tables.catalogs.at(rows.transaction), unsaved))
+            stored = self.engine.tables.catalogs.at(rows.transaction)
+            self._lock_definitions(rows, locks_for(stored, unsaved, has_groups=self.engine.store.engine.has_rules))
             self.engine.tables.catalogs.change(rows.transaction, unsaved, self._private)
             if self.backend.statement is not None:
                 self.backend.statement.changes_definitions = True

@@ -218,7 +218,7 @@ class SessionState(SessionFields):
 
     @property
     def ends_at_once(self) -> bool:
-        """Whether a transaction is open whose end changes nothing else in the session, and needs no other node."""
+        """Whether a transaction is open whose end changes nothing else in the session."""
         state = self.transaction_state
         rows = state.rows
         return (
@@ -234,7 +234,6 @@ class SessionState(SessionFields):
                 or self.backend.is_terminated
                 or rows.transaction._changes_catalog
                 or rows.transaction.holder.for_commit
-                or rows.transaction.core.routed
             )
         )
 

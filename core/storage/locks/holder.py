@@ -423,6 +423,15 @@ class LockHolder(Owner, eq=False, kw_only=True):
 
     # ---------------------------------------------------------------- the end
 
+    @property
+    def ends_without_request(self) -> bool:
+        """Whether its end has to wait for no other node: for neither the release of a lock, nor the proof that its
+        locks have lasted."""
+        remote = self.core.routed
+        if remote is not None and not (remote.is_local and (self.core.write_count or not (self.rows or self.ranges))):
+            return False
+        return not self.table.is_known(self)
+
     def commit(self) -> int:
         """Calls TransactionCore.commit(). A transaction that has only locked rows in other engines has nothing to
         commit there, but must learn if it has lost those locks."""

@@ -6,6 +6,7 @@ A target is a kind and a key:
     "turn"          an internal key         the queue of those who wait for one row
     "row"           bytes                   a key of get_for_update(), or a row whose lock the engine cannot take
     "relation"      an id                   a table or view
+                    below 0                 the definition of an object: definition_of()
     "catalog"       bytes                   a name, or another part of the catalog that a definition relies on
     "advisory"      (database, numbers)     one number or two, which programs agree on
 """
@@ -63,6 +64,19 @@ CONFLICTS = {
 }
 
 
+def definition_of(number: int) -> int:
+    """Returns the relation whose locks guard the definition of an object, where tables are sharded.
+
+    A writer that has no intents in the root holds ROW EXCLUSIVE on it for each object whose rights it relies on. A
+    change of the object takes SHARE. Locks on the table itself would not do: GRANT takes none, and a role has none."""
+    return -1 - number
+
+
+def is_definition(target: Target) -> bool:
+    kind, key = target
+    return kind == "relation" and isinstance(key, int) and key < 0
+
+
 def described(target: Target) -> str:
     """The lock on `target`, for a message."""
     match target:
@@ -72,6 +86,8 @@ def described(target: Target) -> str:
             return f"the advisory lock {', '.join(map(str, numbers))}"
         case "catalog", _:
             return "a definition that another transaction changes"
+        case _ if is_definition(target):
+            return "a definition that another transaction relies on"
         case _, bytes(key):
             return f"the lock on key {key[:KEY_TEXT_BYTES]!r}{'...' if len(key) > KEY_TEXT_BYTES else ''}"
         case _:

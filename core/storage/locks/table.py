@@ -62,6 +62,8 @@ class Locks(Protocol):
 
     def enter(self, owner: Owner) -> None: ...
     def entered(self) -> list[Owner]: ...
+    def owner_of(self, number: int) -> Owner | None: ...
+    def is_known(self, owner: Owner, /) -> bool: ...
     def acquire(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> None: ...
     def try_acquire(self, owner: Owner, target: Target, mode: Mode) -> bool: ...
     def try_acquire_weak(self, owner: Owner, relation: int, mode: Mode) -> bool: ...
@@ -128,6 +130,14 @@ class LockTable:
     def entered(self) -> list[Owner]:
         """The open transactions that have a number."""
         return list(self._entered.copy().values())
+
+    def owner_of(self, number: int) -> Owner | None:
+        """The open transaction that has this number, if there is one."""
+        return self._entered.get(number)
+
+    def is_known(self, _owner: Owner) -> bool:
+        """Whether another node has to hear of the owner's end."""
+        return False
 
     def acquire(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> None:
         """Waits up to `timeout_s` for a lock; returns at once if `owner` holds it already.

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from phantomdb.core._ext.sharding.batches import (
     SortedWrites,
+    decode,
     encode,
     encode_range,
     reads_of,
@@ -23,6 +24,7 @@ from phantomdb.core.storage.sharding.messages import (
     HAS_INTENTS,
     IS_BLIND,
     LOCKS_READS,
+    ONLY_FOR_UPDATE,
     ONLY_LOCKS,
     VALIDATES_WRITES,
     Part,
@@ -31,6 +33,7 @@ from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, ROOT, WorkByG
 from phantomdb.core.storage.sharding.rules import AREA_BYTES, IN_ROOT, PLACED, TABLES, Rules, gate_key, id_of
 
 Shares = dict[int, tuple[bytes, int, int]]  # as divide() returns them
+DELETES_BYTES = 1 << 20  # of the root's writes, up to which the groups learn what it deletes there
 _NO_SHARE = b"", 0, 0
 
 
@@ -148,8 +151,21 @@ class Coordinated:
         if batch is not None:
             writes = self._division.writes(batch)
             if all(size <= self._piece_bytes for group, (_, _, size) in writes.items() if group != ROOT):
-                return self._work(reads, writes, self._held)
+                return self._work(self._with_deleted_parents(reads, writes), writes, self._held)
         return self.large_commit()
+
+    def _with_deleted_parents(self, reads: Shares, writes: Shares) -> Shares:
+        """Adds to the reads in each group a lock on each row that the transaction deletes in the root.
+
+        The writer of a child may hold its parent only in the child's group. An optimistic transaction that deletes the
+        parent has looked for children there, and so learns whom to wait for. Without these locks, as after very many
+        deletes, the commit of that writer fails instead."""
+        batch = writes.get(ROOT, _NO_SHARE)[0]
+        if (self.holder and not self._only_locks) or len(batch) > DELETES_BYTES or not reads.keys() - {ROOT}:
+            return reads
+        deleted = [key for key, value, stop in decode(batch) if value is stop is None and key[:1] == TABLES]
+        locks = encode([(key, ONLY_FOR_UPDATE) for key in deleted])
+        return {group: (its + locks * (group != ROOT), slots, size) for group, (its, slots, size) in reads.items()}
 
     def large_commit(self) -> WorkByGroup:
         """Returns the work for a commit in pieces. Its parts are complete only when all pieces have been taken."""

@@ -29,6 +29,7 @@ from phantomdb.core.storage.sharding.messages import (
 from phantomdb.core.storage.sharding.pages import Pages, groups_of, page_request
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, NOT_HERE, PREFIXES_PER_HASH_SLOT, ROOT, Router, again
 from phantomdb.core.storage.sharding.rules import AREA_BYTES, IN_ROOT, TABLES, Rules, id_of
+from phantomdb.core.support.stopping import thread
 
 T = TypeVar("T")
 Range = tuple[bytes, bytes, bool]  # start, stop, is it read backwards
@@ -140,6 +141,8 @@ class Fetching(threading.local):
 
     def prefetch(self, keys: Iterable[bytes], snapshot: int, ranges: Iterable[Range] = ()) -> None:
         """Fetches these rows, and the first rows of these ranges, in one trip. Those of the root are left out."""
+        if not thread.may_wait:  # it can read only the groups that this node leads
+            return
         self._use(snapshot)
         rows, pages, is_whole = self._rows, self._pages, self._is_whole
         keys = [key for key in dict.fromkeys(keys) if key not in rows and not (self._tables and is_whole(key))]

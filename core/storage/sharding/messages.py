@@ -21,6 +21,7 @@ HAS_INTENTS: Final = 4  # it has taken intents in this group before
 BY_RANGES: Final = 8  # its writes are in key order, and are locked from the first to the last
 IS_BLIND: Final = 16  # it is no transaction, and ignores intents where it may
 ONLY_LOCKS: Final = 32  # its intents here are locks that it has asked for: it is validated all the same
+ONLY_FOR_UPDATE: Final = bytes((0, 8))  # the value of a read that relies on nothing, but locks its key FOR UPDATE
 
 
 class Part(NamedTuple):

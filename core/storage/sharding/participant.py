@@ -45,11 +45,13 @@ from phantomdb.core.storage.sharding.router import (
     PREFIXES_PER_HASH_SLOT,
     ROOT,
     HashSlotsMoved,
+    LocalStatement,
     MustWait,
     Return,
     Step,
     WouldBlock,
 )
+from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
@@ -106,6 +108,7 @@ class Participant:
         self._leading = leading = LeadingEngine(store.engine, group)
         self._hash_prefix = -1 if group == ROOT else group * PREFIXES_PER_HASH_SLOT | 1
         self._holdings: dict[int, HeldIntents] = {}  # by the number of their transaction
+        self._late_ts = grant_ts  # the newest commit that this node's snapshots may have learned of late
         self._changes, self._term = Changes(store), store.term
         self._split = None if group == ROOT else splits.last_split(store, group)
         self.hash_slot_count = (
@@ -142,9 +145,19 @@ class Participant:
         self._require_hash_slots(hash_slots)
         answer = self._read(kind, hash_slots, snapshot, number, batch, may_block)
         if may_block:  # a split may have dropped the hash slots meanwhile
-            self._require_hash_slots(hash_slots)
-            self._term.require()
+            self._require_current(hash_slots, snapshot)
         return answer
+
+    def _require_current(self, hash_slots: int, snapshot: int) -> None:
+        """Called after a read that may have blocked.
+
+        A thread that must not wait may have a snapshot without a timestamp grant. That snapshot has all that this
+        leader had committed, but may lack what another primary or an earlier leader had acknowledged by then."""
+        if hash_slots & ~self.hash_slots:
+            raise HashSlotsMoved
+        if snapshot < self._late_ts and not thread.may_wait:
+            raise WouldBlock
+        self._term.require()
 
     def _read(self, kind: int, hash_slots: int, snapshot: int, number: int, batch: bytes, may_block: bool) -> bytes:
         leading = self._leading
@@ -178,11 +191,7 @@ class Participant:
     def row(self, key: bytes, hash_prefix: int, snapshot: int) -> bytes | None:
         """Reads one key as read() does, for a thread of this node. It may block."""
         value = self._leading.row(key, hash_prefix, snapshot)
-        if (
-            not self.hash_slots >> hash_prefix // PREFIXES_PER_HASH_SLOT & 1
-        ):  # only now: a split may drop the hash slot meanwhile
-            raise HashSlotsMoved
-        self._term.require()
+        self._require_current(1 << hash_prefix // PREFIXES_PER_HASH_SLOT, snapshot)
         return value
 
     def _read_many(self, requests: list[bytes], may_block: bool) -> bytes:
@@ -292,28 +301,32 @@ class Participant:
         is that of TransactionCore.validate_and_lock()."""
         part = self._part(data, may_block)
         checks = Checks(part.since, part.reads, part.writes, True, part.holder, part.hash_slots)
-        fresh = self._fresh(part)
+        fresh = None if part.flags & HAS_INTENTS else self._fresh(part.holder, part.flags & LOCKS_READS != 0)
         if (held := self._holdings.get(part.holder)) is not None:
             held.note(step)
         return self._leading.validate_and_lock(checks, _to_lock(part) if part.flags & BY_RANGES else checks, fresh)
 
+    def validate_and_lock_small(self, statement: LocalStatement, step: Step, is_first: bool, root: Engine) -> int:
+        """Does what validate_and_lock() does, for a statement of this node. Its reads of the root are validated in the
+        engine `root`. `is_first`: the transaction has no intents here yet."""
+        self._require_hash_slots(statement.hash_slots)
+        fresh = self._fresh(statement.holder, False) if is_first else None
+        if (held := self._holdings.get(statement.holder)) is not None:
+            held.note(step)
+        return self._leading.validate_and_lock(statement.checks, statement.checks, fresh, root, statement.root_checks)
+
     def lock(self, data: bytes, may_block: bool = False) -> int:
         """Takes the locks that are a part's reads, as intents. The result is that of LeadingEngine.lock()."""
         part = self._part(data, may_block)
-        return self._leading.lock(
-            Checks(part.since, part.reads, b"", False, part.holder, part.hash_slots), self._fresh(part)
-        )
+        fresh = None if part.flags & HAS_INTENTS else self._fresh(part.holder, part.flags & LOCKS_READS != 0)
+        return self._leading.lock(Checks(part.since, part.reads, b"", False, part.holder, part.hash_slots), fresh)
 
-    def _fresh(self, part: Part) -> Holding | None:
-        """Returns the Holding that takes the transaction's first intents here, or None if the transaction must have
-        some already."""
-        if part.flags & HAS_INTENTS:
-            return None
-        if (held := self._holdings.get(part.holder)) is None:
+    def _fresh(self, holder: int, locks_reads: bool) -> Holding:
+        """Returns the Holding that takes a transaction's first intents here."""
+        if (held := self._holdings.get(holder)) is None:
             if self.is_draining:
                 raise MustWait
-            held = HeldIntents(Holding(self.engine, part.holder, part.flags & LOCKS_READS != 0))
-            self._holdings[part.holder] = held
+            held = self._holdings[holder] = HeldIntents(Holding(self.engine, holder, locks_reads))
         return held.holding
 
     def give_back(self, given: Return) -> None:
@@ -364,8 +377,8 @@ class Participant:
                 entry += encode([(_prepared_key(transaction), _HEADER.pack(0, self.group) + gates)], self._hash_prefix)
                 fenced += gates
             fence = Checks(part.since, fenced, b"", False)
-        if root is not None and (reads := decode_part(root[1]).reads):
-            root_engine, root_checks = root[0], Checks(part.since, reads, b"", False)
+        if root is not None and (root_part := decode_part(root[1])).reads:
+            root_engine, root_checks = root[0], Checks(root_part.since, root_part.reads, b"", False)
         return self._leading.append(
             entry,
             max(above, part.since),
@@ -381,10 +394,17 @@ class Participant:
 
     def commit_small(self, commit: SmallCommit, root: Engine) -> int:
         """Commits a transaction of this node that is prepared nowhere. It does not block, and does not wake the loop of
-        consensus, which is the caller."""
+        consensus, which is the caller. Its intents last as after commit()."""
         self._require_hash_slots(commit.hash_slots)
         return self._leading.append(
-            commit.writes, commit.snapshot, False, commit.checks, root=root, root_checks=commit.root_checks, wakes=False
+            commit.writes,
+            commit.snapshot,
+            False,
+            commit.checks,
+            root=root,
+            root_checks=commit.root_checks,
+            ends_intents=False,
+            wakes=False,
         )
 
     def check_outcome(self, transaction: bytes, above: int, may_block: bool = False) -> tuple[int, int]:
@@ -484,7 +504,7 @@ class Participant:
             raise MustWait
         prepared.is_busy = True
         try:
-            key = _prepared_key(transaction)
+            key, self._late_ts = _prepared_key(transaction), max(self._late_ts, commit_ts)
             count = 1 if commit_ts else len(prepared.pieces)
             keys = [key + number.to_bytes(4, "big") for number in prepared.pieces[:count]]
             late = self._late_versions(keys[0], commit_ts, may_block) if commit_ts else b""

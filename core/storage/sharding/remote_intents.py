@@ -4,12 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.sharding.batches import encode_locks, encode_range, select
-from phantomdb.core.errors import RetryableConflict
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.errors import NotLeader, RetryableConflict
 from phantomdb.core.storage.sharding.messages import decode_part
-from phantomdb.core.storage.sharding.router import Return, Router, Step, WorkByGroup
+from phantomdb.core.storage.sharding.router import NOT_HERE, ROOT, Return, Router, Step, WorkByGroup
 from phantomdb.core.storage.sharding.rules import TABLES
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.sharding.placer import SmallStatement
+    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core.storage.term import Term
 
 LOST = (
     "the transaction's locks were lost, as a leader has changed or a node of the cluster was lost, and nothing of "
@@ -19,10 +26,12 @@ LOST = (
 
 class RemoteIntents:
     """The groups in which a transaction has intents. It is TransactionCore.routed from the first request for intents
-    on."""
+    on. `term` is that of the transaction's locks on tables."""
 
-    def __init__(self, router: Router, holder: int) -> None:
-        self._router, self._holder = router, holder
+    def __init__(self, router: Router, holder: int, term: Term) -> None:
+        self._router, self._holder, self._term = router, holder, term
+        self._unlocked: dict[bytes, int] = {}  # batches that it has read in the root, each with its first step
+        self._fences: dict[bytes, int] = {}  # the keys among them that no lock keeps, each with its snapshot
         self.asked: set[int] = set()  # the groups that may have intents
         self.held: set[int] = set()  # the groups that must have some
         self.step = 0  # how many statements it has validated through the router
@@ -44,6 +53,47 @@ class RemoteIntents:
         else:
             self.held.update(work.parts)
         return outcome
+
+    def validate_and_lock_small(self, statement: SmallStatement, root: Engine) -> int | None:
+        """Validates and locks a whole statement in this thread, without intents in the root. Returns None if that is
+        not possible, and nothing is locked then."""
+        group = statement.group
+        if (participant := self._router.local(group, self._holder)) is None:
+            return None
+        self.asked.add(group)
+        try:
+            outcome = participant.validate_and_lock_small(
+                statement, Step(self.step, self._saved), group not in self.held, root
+            )
+        except NOT_HERE:
+            return None
+        if outcome:
+            self.refusals += 1
+        else:
+            self.held.add(group)
+            self._unlocked.setdefault(statement.root_reads, self.step)
+            for key in statement.fences:
+                self._fences.setdefault(key, statement.snapshot)
+            self.note_validated()
+        return outcome
+
+    @property
+    def is_local(self) -> bool:
+        """Whether all its intents lie in one group that this node leads."""
+        return len(self.asked) == 1 and ROOT not in self.asked and self._router.led(*self.asked) is not None
+
+    def unlocked_reads(self, root: Engine) -> bytes:
+        """Returns the reads of the root that have no intents, as a batch. Raises NotLeader if the transaction may have
+        lost its locks on tables, or its client has gone on at another node.
+
+        Those locks keep the definitions, and intents in the group keep the parents. But the root frees the locks of a
+        node that it has lost. So a commit takes a timestamp before this call, and validates the reads from there on."""
+        if self._unlocked:
+            self._term.require()
+        for key, since in self._fences.items():
+            if KeySpace(root, key[0]).changed_since(since, key[1:], key[1:] + b"\0"):
+                raise NotLeader("this session has gone on at another node")
+        return b"".join(self._unlocked)
 
     def note_validated(self) -> None:
         """Notes that a whole statement has been validated and locked."""
@@ -82,6 +132,7 @@ class RemoteIntents:
         self.unchanged.difference_update(keys)
         if step is not None:
             self.is_partial, self.marks_here = False, None
+            self._unlocked = {reads: first for reads, first in self._unlocked.items() if first < step}
         self._router.give_back(given, sorted(self.asked))
 
     def release(self) -> None:

@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 from msgspec import Struct
 
 from phantomdb.core._ext.sharding.state import STATUSES
 from phantomdb.core._ext.storage.status import register_exception
 from phantomdb.core.errors import CorruptionError, DatabaseClosed, NotLeader, RetryableConflict, StorageError
+from phantomdb.core.storage.sharding.messages import Part, decode_part
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.sharding.leading import Checks
+    from phantomdb.core._ext.storage.engine import Engine
 
 T = TypeVar("T")
 ROOT: Final = -1  # beside the groups, each of which has the number of its first hash slot
@@ -28,13 +33,25 @@ class WorkByGroup(Struct, frozen=True):
 
     A large transaction has `pieces`. Each mapping goes to Participant.stage() of its groups, ROOT included, and is
     answered before the next is sent. Then `parts` are prepared and committed as usual, with ROOT as the primary. Every
-    group that got a piece must resolve its intents, ROOT too."""
+    group that got a piece must resolve its intents, ROOT too.
+
+    `unlocked` is a part with the reads of the root that no intent protects (RemoteIntents.unlocked_reads())."""
 
     snapshot: int
     parts: Mapping[int, bytes]  # by group, or ROOT
     written: tuple[int, ...]  # the groups whose parts have writes, ascending: one of them is the primary
     holder: int = 0  # its number, if it has intents
     pieces: Iterator[Mapping[int, bytes]] | None = None
+    unlocked: Part | None = None
+
+    def root_part(self, primary: int) -> bytes | None:
+        """Returns the reads of the root that the primary has to validate beside its own part."""
+        part = None if primary == ROOT else self.parts.get(ROOT)
+        if self.unlocked is None:
+            return part
+        if part is None:
+            return self.unlocked.encode()
+        return self.unlocked._replace(since=self.snapshot, reads=decode_part(part).reads + self.unlocked.reads).encode()
 
 
 class Step(Struct, frozen=True, array_like=True, gc=False):
@@ -54,10 +71,24 @@ class Return(Struct, frozen=True, array_like=True, gc=False):
     locks: bytes  # a batch: the locks on keys that end, and all ranges that stay locked
 
 
+class LocalStatement(Protocol):
+    """A statement whose rows lie in one group; see SmallStatement."""
+
+    @property
+    def hash_slots(self) -> int: ...
+    @property
+    def holder(self) -> int: ...
+    @property
+    def checks(self) -> Checks: ...
+    @property
+    def root_checks(self) -> Checks: ...
+
+
 class LedGroup(Protocol):
-    """What a reader needs of a Participant of its own node."""
+    """What a statement's thread needs of a Participant of its own node."""
 
     def row(self, key: bytes, hash_prefix: int, snapshot: int) -> bytes | None: ...
+    def validate_and_lock_small(self, statement: LocalStatement, step: Step, is_first: bool, root: Engine) -> int: ...
 
 
 class Router(Protocol):
@@ -81,6 +112,10 @@ class Router(Protocol):
     def led(self, group: int) -> LedGroup | None:
         """Returns the group's Participant if this node leads the group under its lease. The caller is about to read
         from it."""
+
+    def local(self, group: int, holder: int, /) -> LedGroup | None:
+        """Returns what led() does, for a transaction that is about to take intents there. From then on they count as
+        taken by validate_and_lock(). None also if the transaction has lost its intents there."""
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         """Sends each (group or ROOT, request) to its leader, all at once, and returns what Participant.read() answers

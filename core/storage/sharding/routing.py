@@ -11,14 +11,25 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Literal
 
-from phantomdb.core._ext.sharding.batches import begin_locking, encode, encode_locks, encode_range, loaded, marks_here
-from phantomdb.core._ext.sharding.placer import Placer, SmallCommit
+from msgspec.structs import replace
+
+from phantomdb.core._ext.sharding.batches import (
+    begin_locking,
+    encode,
+    encode_locks,
+    encode_range,
+    loaded,
+    marks_here,
+    state_of,
+)
+from phantomdb.core._ext.sharding.placer import Placer, SmallCommit, SmallStatement
 from phantomdb.core._ext.sharding.state import leads, note_conflict, set_routing
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import InvalidArgument, RetryableConflict
+from phantomdb.core.storage.locks.modes import Mode, definition_of
 from phantomdb.core.storage.sharding.commits import Coordinated, Division, blind_work
 from phantomdb.core.storage.sharding.fetching import Fetchers, Fetching
-from phantomdb.core.storage.sharding.messages import Read, encode_request
+from phantomdb.core.storage.sharding.messages import Part, Read, encode_request
 from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.remote_intents import RemoteIntents
 from phantomdb.core.storage.sharding.router import (
@@ -28,10 +39,12 @@ from phantomdb.core.storage.sharding.router import (
     OlderLeader,
     Router,
     WorkByGroup,
+    WouldBlock,
     again,
 )
 from phantomdb.core.storage.sharding.rules import Rules, find_rules
 from phantomdb.core.storage.transactions import Tries
+from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
@@ -55,7 +68,7 @@ class Routing:
         self.router, self.now = router, router.now
         self.rules = Rules(store.engine)
         self.piece_bytes = store.transaction_bytes // PIECES
-        self._engine = store.engine
+        self._engine, self._store = store.engine, weakref.proxy(store)
         self._placer = Placer(store.engine, self.rules)
         self.fetching = Fetching(router, self.rules, self._placer, {})
         store.engine.installer = weakref.WeakMethod(self._commit_large)
@@ -163,7 +176,7 @@ class Routing:
 
     def _remote_intents(self, core: TransactionCore, number: int) -> RemoteIntents:
         if core.routed is None:
-            core.routed = RemoteIntents(self.router, number)
+            core.routed = RemoteIntents(self.router, number, self._store.term)
         return core.routed
 
     # ---------------------------------------------------------------- writing
@@ -176,22 +189,55 @@ class Routing:
 
     def small_commit(self, core: TransactionCore) -> SmallCommit | None:
         """Returns the transaction for Participant.commit_small(), or None if it needs work_of()."""
-        return self._placer.small_commit(core, self.router.owners())
+        owners, remote = self.router.owners(), core.routed
+        if remote is None:
+            return None if state_of(core)[0] else self._placer.small_commit(core, owners)
+        small = self._placer.small_commit(core, owners, self.present(), remote.unlocked_reads(self._engine))
+        is_alone = small is not None and remote.asked == remote.held == {small.group}
+        return small if small and is_alone and self.router.local(small.group, state_of(core)[0]) else None
 
     def work_of(self, core: TransactionCore) -> WorkByGroup:
         """Returns what Router.commit() would get, for a caller that commits without waiting."""
-        return self._coordinated(core).commit()
+        return self._with_unlocked_reads(self._coordinated(core).commit(), core)
+
+    def _with_unlocked_reads(self, work: WorkByGroup, core: TransactionCore) -> WorkByGroup:
+        if core.routed is None:
+            return work
+        since, reads = self.present(), core.routed.unlocked_reads(self._engine)
+        return replace(work, unlocked=Part(since, 0, 0, 0, reads, b"")) if reads else work
 
     def validate_and_lock(self, core: TransactionCore) -> int | None:
         """Ends a statement as TransactionCore.validate_and_lock() does. Returns None if this engine can do that by
         itself."""
+        if (outcome := self._validate_and_lock_small(core)) is not None:
+            return outcome
         return again(partial(self._validate_and_lock, core))
+
+    def _validate_and_lock_small(self, core: TransactionCore) -> int | None:
+        """Ends a statement without a message, if its rows lie in one group that this node leads. Returns None if they
+        do not, or if the transaction has intents in the root: it may have changed where keys lie."""
+        if (core.routed is not None and ROOT in core.routed.asked) or self.router.has_older_nodes():
+            return None
+        statement = self._placer.small_statement(core, self.router.owners())
+        if statement is None or (statement.definitions and not self._lock_definitions(statement)):
+            return None
+        return self._remote_intents(core, statement.holder).validate_and_lock_small(statement, self._engine)
+
+    def _lock_definitions(self, statement: SmallStatement) -> bool:
+        """Keeps the definitions that a statement relies on by weak locks. Returns False if one is being changed."""
+        locks = self._store.term.locks
+        owner = locks.owner_of(statement.holder)
+        return owner is not None and all(
+            locks.try_acquire_weak(owner, definition_of(number), Mode.ROW_EXCLUSIVE) for number in statement.definitions
+        )
 
     def _validate_and_lock(self, core: TransactionCore) -> int | None:
         transaction = self._coordinated(core)
         for work in transaction.statement():
             if transaction.is_for_engine(work) and not transaction.has_spilled:
                 return None
+            if not thread.may_wait:
+                raise WouldBlock
             remote = self._remote_intents(core, transaction.holder)
             remote.marks_here = remote.marks_here or marks_here(core)
             remote.is_partial = remote.is_partial or transaction.has_spilled
@@ -214,7 +260,7 @@ class Routing:
     def _commit(self, work: WorkByGroup, core: TransactionCore) -> int | None:
         try:
             try:
-                return self.router.commit(work)
+                return self.router.commit(self._with_unlocked_reads(work, core))
             except HashSlotsMoved:
                 if work.holder:  # its prepares have ended its intents
                     raise

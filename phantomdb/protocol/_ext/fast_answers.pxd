@@ -23,13 +23,12 @@ cdef class FastAnswers:
     cdef public dict calls
     cdef public size_t count         # of the calls answered here, until its reader resets it
     cdef public object strict_ts     # of a cluster node: returns 0 when its data may be stale; None: not a node
-    cdef public object needs_only_tick
+    cdef public object has_leases
     cdef bint is_free(self) except -1
     cdef bint is_current(self) except -1
     cdef bint next(self, Frame *frame) except -1
     cdef int send(self, const char *data, size_t size) except -1
     cdef bint answer(self, const Frame *frame, bint is_current, Buffer *out) except -1
-    cdef bint run(self, object number, object name, object parameters, size_t size, bint is_current,
-                  Buffer *out) except -1
+    cdef bint run(self, object number, object name, object parameters, size_t size, Buffer *out) except -1
     cdef bint answer_by(self, object function, tuple arguments, Buffer *out) except -1
     cdef int write(self, object number, list rows, str tag, Buffer *out) except -1

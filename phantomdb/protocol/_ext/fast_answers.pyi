@@ -22,7 +22,7 @@ class FastAnswers:
     is_sealed           the connection is encrypted, so other code reads and writes the socket
     calls               other calls that return at once, by name, each with the least and the most of its arguments
     strict_ts           of a cluster node: returns 0 while its data may be stale
-    needs_only_tick     says whether an early statement may run all the same; None: none may
+    has_leases          takes `is_inside`, and says whether a follower may answer all the same
     generation_checked  the gate's `generation` when the client's access was last checked
     handle              the socket's descriptor; -1 when it is closed
 
@@ -41,7 +41,7 @@ class FastAnswers:
     handle: int
     calls: dict[str, tuple[_Call, int, int]]
     strict_ts: Callable[[], int] | None
-    needs_only_tick: Callable[[], bool] | None
+    has_leases: Callable[[bool], bool] | None
     def __init__(
         self,
         frames: Frames,
@@ -67,11 +67,10 @@ class FastAnswers:
         version: bytes,
         tag: str,
         other: _Call,
-        is_early: bool = False,
     ) -> None:
         """Registers a statement for parameters of these classes (None: any). `read` runs a query outside of
         transactions: it takes (None, parameters, version) and returns a list of rows, or anything else if it cannot.
-        `other`: the call for all other cases. `is_early`: it may run on stale data, since its commit finds that out."""
+        `other`: the call for all other cases."""
     def forget(self) -> None:
         """Forgets all statements."""
     def serve(self) -> int | None:

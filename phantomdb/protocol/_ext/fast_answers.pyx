@@ -39,7 +39,6 @@ cdef class _Statement:
     cdef object other
     cdef bytes version
     cdef str tag
-    cdef bint is_early
 
 
 cdef class FastAnswers:
@@ -49,10 +48,8 @@ cdef class FastAnswers:
         self.handle, self.mutex, self.unsent, self.waiting, self.put = handle, mutex, unsent, waiting, put
         self.keys, self.generation_checked, self.refusals = keys, keys.generation, refusals
 
-    def learn(self, int number, tuple classes, read, bytes version not None, str tag not None, other not None,
-              bint is_early=False):
+    def learn(self, int number, tuple classes, read, bytes version not None, str tag not None, other not None):
         cdef _Statement statement = _Statement.__new__(_Statement)
-        statement.is_early = is_early
         statement.read, statement.version, statement.tag, statement.other = read, version, tag, other
         if len(self.statements) == STATEMENTS_MAX:
             self.statements.clear()
@@ -71,7 +68,8 @@ cdef class FastAnswers:
                 and self.generation_checked == self.keys.generation)
 
     cdef bint is_current(self) except -1:
-        return self.strict_ts is None or self.strict_ts()
+        return (self.strict_ts is None or self.strict_ts()
+                or (self.has_leases is not None and self.has_leases(self.is_inside)))
 
     def serve(self):
         cdef char storage[STACK_BYTES]
@@ -149,7 +147,7 @@ cdef class FastAnswers:
         cdef const char *end = frame.body + frame.size
         cdef Py_ssize_t count
         cdef bint is_run, is_answered
-        if frame.is_command or frame.size > CALL_BYTES_MAX or not (is_current or self.needs_only_tick is not None):
+        if frame.is_command or frame.size > CALL_BYTES_MAX or not is_current:
             return False
         try:
             count = take_list(&p, end)
@@ -162,20 +160,19 @@ cdef class FastAnswers:
                 name, arguments = self.codec.take(&p, end, 1), self.codec.take(&p, end, 1)
             else:
                 name = self.codec.take(&p, end, 1)
-                known = self.calls.get(name) if is_current and type(name) is str else None
+                known = self.calls.get(name) if type(name) is str else None
                 if known is None or not known[1] <= count - 2 <= known[2]:
                     return False
                 call = known[0]
                 arguments = [self.codec.take(&p, end, 1) for _ in range(count - 2)]
         except Exception:                                    # the general path will meet it again and report it
             return False
-        is_answered = p == end and (self.run(number, name, arguments, frame.size, is_current, out) if is_run else
+        is_answered = p == end and (self.run(number, name, arguments, frame.size, out) if is_run else
                                     self.answer_by(call, (number, *arguments), out))
         self.count += is_answered
         return is_answered
 
-    cdef bint run(self, object number, object name, object parameters, size_t size, bint is_current,
-                  Buffer *out) except -1:
+    cdef bint run(self, object number, object name, object parameters, size_t size, Buffer *out) except -1:
         """As answer(), for the call "run" of `size` bytes."""
         cdef size_t before = out.size
         cdef _Statement statement
@@ -186,8 +183,6 @@ cdef class FastAnswers:
             statement = self.statements.get((name, *map(type, <list> parameters)))
             if statement is None:
                 return False
-        if not is_current and (not statement.is_early or self.is_inside or self.state or not self.needs_only_tick()):
-            return False
         if statement.read is None or self.is_inside:
             return size <= CHANGE_BYTES_MAX and self.answer_by(statement.other, (number, parameters), out)
         try:

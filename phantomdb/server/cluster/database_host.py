@@ -223,6 +223,7 @@ class DatabaseHost(ServedDatabase):
         max_staleness_s: float = 0,
         needs_leader: bool = False,
         in_transaction: bool = False,
+        defers_grant: bool = False,
     ) -> Term | None:
         """Called before any read or write for a client; see Member.require(). A server that stands alone returns None.
         Raises NotLeader."""
@@ -234,6 +235,7 @@ class DatabaseHost(ServedDatabase):
             max_staleness_s=max_staleness_s,
             needs_leader=needs_leader,
             in_transaction=in_transaction,
+            defers_grant=defers_grant,
         )
 
     def named(self, error: NotLeader) -> NotLeader:

@@ -24,7 +24,7 @@ from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.identity import Identity, packed
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.locks.granting import LockServer
-from phantomdb.cluster.locks.remote import LockClient
+from phantomdb.cluster.locks.remote import LockClient, RemoteTerm
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
@@ -195,11 +195,16 @@ class Member:
         max_staleness_s: float = 0,
         needs_leader: bool = False,
         in_transaction: bool = False,
+        defers_grant: bool = False,
     ) -> Term | None:
         """Return once all that was committed before the call is readable here. The result is the term in which the
         call's statements run. With `reads_anywhere`, data may be up to `max_staleness_s` old, and the result may be
         None: this node can only read. Unless the call is `in_transaction`, it waits while the root changes hands.
-        Raises NotLeader if another node has to take the call."""
+        With `defers_grant`, the call runs in this thread, and its timestamp grant may wait until it needs one. Raises
+        NotLeader if another node has to take the call."""
+        own = self.term
+        if defers_grant and self.has_leases(own, in_transaction=in_transaction) and self.transactions.defer_grant():
+            return own
         while True:
             if not in_transaction:
                 self.handover.admit()
@@ -210,6 +215,17 @@ class Member:
                 raise self.elsewhere("this node is stopping")
             if not self.is_paused:  # else the pause began meanwhile, and has not seen this call
                 return term
+
+    def has_leases(self, term: Term | None, *, in_transaction: bool) -> bool:
+        """Return whether a call of a session in this term may run at this follower without a timestamp grant, as far
+        as it reads only the root and the groups that this node leads."""
+        return (
+            isinstance(term, RemoteTerm)
+            and term.has_leases()
+            and self.is_sound
+            and self._served.failure is None
+            and (in_transaction or not self.is_paused)
+        )
 
     def _current_term(self, reads_anywhere: bool, max_staleness_s: float, needs_leader: bool) -> Term | None:
         began, raft = time.monotonic(), self.node.raft

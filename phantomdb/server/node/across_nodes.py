@@ -1,8 +1,9 @@
 """The fast path (fast_calls.py) where other nodes take part. No thread waits for them.
 
-calls at a follower --> one grant for all --> the loop's thread runs them --> a change goes to the coordinator
-                                                                        '--> what needs more goes to the pool
-a change of a sharded table --> runs on what the node has --> a grant --> its commit validates all that it has read
+calls at a follower --> its lease on the root, or else one grant for all --> the loop's thread runs them
+    a commit in one group that this node leads --> that group's next batch
+    any other change                           --> the coordinator
+    what needs to read on other nodes          --> the pool
 """
 
 from __future__ import annotations
@@ -14,11 +15,12 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.transactions.local_commits import Done, LocalCommits
-from phantomdb.core.errors import CommitUnknown, PhantomError
+from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.support.events import Waker
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.tasks import Future
+    from phantomdb.core._ext.sharding.placer import SmallCommit
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.sharding.router import WorkByGroup
     from phantomdb.server.cluster.member import Member
@@ -80,6 +82,17 @@ class AcrossNodes:
         if work.pieces is None:
             self._commits.append((work, needs_grant, partial(_end, core, done)))
         return work.pieces is None
+
+    def prepare_local(self, core: TransactionCore) -> SmallCommit | None:
+        """Returns the transaction for commit_local(), or None if it needs a coordinator."""
+        routing = core.engine.routing
+        small = None if routing is None else routing.small_commit(core)
+        return small if small and self._local_commits.leads(small.group) else None
+
+    def commit_local(self, commit: SmallCommit, done: Done, needs_grant: bool) -> None:
+        """Begins to commit as commit() does. The transaction stays open, and keeps its locks."""
+        if not self._local_commits.add(commit, done, needs_grant):
+            done(NotLeader())
 
     def close(self) -> None:
         with self._closing:

@@ -16,8 +16,6 @@ from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.documents.rows import STALE
 from phantomdb.core._ext.rows.row_reads import RangeQuery
-from phantomdb.core._ext.rows.writes import fence
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY
 from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
@@ -37,7 +35,6 @@ if TYPE_CHECKING:
     from phantomdb.server.node.session_calls import SessionCalls
 
 _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
-_CATALOG_VERSION = (bytes((CATALOG_PREFIX,)) + VERSION_KEY,)
 
 
 class FastPeer(Protocol):
@@ -85,9 +82,7 @@ class FastCalls:
         if isinstance(session.identity.role, str):  # the general path asks whether it may use keys and values
             answers.calls.pop("kv", None)
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
-        # Only at this level does a commit validate all that its statement has read.
-        may_be_early = session.settings.default_isolation == "serializable" and self._store.is_sharded
-        answers.needs_only_tick = self._placement.needs_only_tick if may_be_early else None
+        answers.has_leases = self._placement.has_leases if self._store.is_sharded else None
         answers.is_inside = inner is not None or session.in_transaction
         if not answers.is_inside:
             calls.client.set_in_transaction(False)
@@ -113,10 +108,8 @@ class FastCalls:
             self._answers.learn(number, classes, counted, fast.version_row, fast.tag, partial(self._inside, fast))
         elif type(fast) is FastChange:
             is_sharded = self._store.is_sharded and bool(fast.catalog.table(fast.table).spread_by)
-            # Sequences and functions read what no commit validates.
-            is_early = is_sharded and not (fast.takes_numbers or fast.needs_attempt)
             routed = number if is_sharded or self._store.term.is_remote else None
-            self._answers.learn(number, classes, None, b"", "", partial(self._change, fast, routed, is_early), is_early)
+            self._answers.learn(number, classes, None, b"", "", partial(self._change, fast, routed, is_sharded))
         elif text in _CONTROL:
             self._answers.learn(number, classes, None, b"", "", partial(self._control, text))
 
@@ -124,17 +117,20 @@ class FastCalls:
 
     def _inside(self, fast: FastStatement, _number: object, parameters: list[object]) -> Wire | None:
         """In a transaction."""
-        result = fast.counted(self._calls.inner or self._calls.session, parameters)
+        session = self._calls.inner or self._calls.session
+        if self._store.term.is_remote and session.transaction_state.takes_lasting_snapshot:
+            return None
+        result = fast.counted(session, parameters)
         if result is None:
             return None
         rows = result.fetchall() if result.has_rows else None
         return Rows(None, None, rows, result.tag, result.row_count, state=self._answers.state).wire()
 
     def _change(
-        self, change: FastChange, routed: int | None, is_early: bool, number: object, parameters: list[object]
+        self, change: FastChange, routed: int | None, is_sharded: bool, number: object, parameters: list[object]
     ) -> Wire | bool | None:
-        """`routed`: the statement's number, if other nodes may commit it. `is_early`: it may run before its timestamp
-        grant. True: the answer comes as soon as the disk has the change."""
+        """`routed`: the statement's number, if other nodes may commit it. `is_sharded`: its table is. True: the
+        answer comes as soon as the disk has the change."""
         answers = self._answers
         if answers.is_inside:
             return self._inside(change, number, parameters)
@@ -147,12 +143,7 @@ class FastCalls:
             return self._changes.begin(number, transaction, answer.wire())
         is_begun = False
         try:
-            is_begun = self._begin_routed(
-                [number, "run", routed, parameters],
-                transaction,
-                answer.wire(),
-                is_early and answers.needs_only_tick is not None,
-            )
+            is_begun = self._begin_routed([number, "run", routed, parameters], transaction, answer.wire(), is_sharded)
         finally:
             if not is_begun:
                 transaction.rollback()
@@ -162,8 +153,6 @@ class FastCalls:
         term = self._placement.bound_term
         if self._across_nodes is None or (term is not None and term.is_over):
             return False
-        if needs_grant:  # a change of any right or definition must stop it
-            fence(transaction, _CATALOG_VERSION)
         message = self._changes.prepare(call[0], transaction, answer, transaction.written_hash_slot())
         if message is None or not self._across_nodes.commit(
             transaction, partial(self._end_routed, call, message), needs_grant
@@ -241,6 +230,8 @@ class FastCalls:
         self, _number: object, isolation: str = "serializable", turn: int | None = None, holds: bool = False
     ) -> Wire | None:
         if type(isolation) is not str or turn is not None or holds or self._answers.is_inside:
+            return None
+        if self._store.term.is_remote:  # its snapshot lasts, and so needs a timestamp grant
             return None
         self._calls.client.set_in_transaction(True)  # as in _control()
         answer, inner = self._calls.call_begin(isolation), self._calls.inner

@@ -38,6 +38,7 @@ class HostedPeer(WirePeer):
         self._blocked: bytes | None = None  # the request that waits for a row
         self._end_commit: Callable[[Exception | None], None] | None = None
         self._held = b""  # the answer to that commit
+        self._committing = b""  # its request
 
     def _begin(self) -> Conversation:
         from phantomdb.server.node.hosting import NodeHost
@@ -54,7 +55,7 @@ class HostedPeer(WirePeer):
             if self._end_commit is None:
                 self._put(answer)
             else:
-                self._held = answer
+                self._held, self._committing = answer, data
             return True
         if (obstacle := self._host.take_obstacle()) is None:
             return False
@@ -92,6 +93,23 @@ class HostedPeer(WirePeer):
         """Called inside answer_at_once(), and so under the mutex."""
         self._end_commit, self._is_busy = end, True
         self._server.changes.begun.append((position, self._note_outcome))
+
+    def await_outcome(self, end: Callable[[Exception | None], None]) -> Callable[[Exception | None], None]:
+        """Does what await_commit() does, for a commit in a group. Returns the function that takes its error, in any
+        thread. After any error but CommitUnknown the request runs again in a thread, and `end` is not called."""
+        self._end_commit, self._is_busy = end, True
+        return self._note_outcome_in_group
+
+    def _note_outcome_in_group(self, error: Exception | None) -> None:
+        if error is None or isinstance(error, CommitUnknown):
+            self._note_outcome(error)
+        else:
+            self._server.soon(self._commit_again)
+
+    def _commit_again(self) -> None:
+        if self._end_commit is not None:  # else the client has left
+            self._end_commit, self._held, self._blocked = None, b"", self._committing
+            self.take_thread()
 
     def _note_outcome(self, error: Exception | None) -> None:
         """Has the loop answer a commit that has ended. Any thread may call this."""

@@ -41,6 +41,7 @@ class Line(Protocol):
     def wake(self) -> None: ...
     def stop_waiting(self) -> None: ...
     def await_commit(self, position: tuple[int, int], end: Callable[[Exception | None], None]) -> None: ...
+    def await_outcome(self, end: Callable[[Exception | None], None]) -> Callable[[Exception | None], None]: ...
 
 
 class NodeHost:
@@ -54,14 +55,14 @@ class NodeHost:
         self.ending: PhantomError | None = None
         self._keys, self._replica = server.admission.keys, server.database.store.replica
         self._generation = -1  # of the keys when the caller was last known
-        self._is_near = True  # False: a statement may have to ask another node
+        self._has_term = True  # False: the term of its last request is over
         self._session: Session | None = None
         self._running: Cancellation | None = None
         # A cancellation also counts before and between the runs of one request, as in a batch or after a brief wait.
         self._has_request = self._is_cancelled = False
         self._term: Term | None = None
         # It is in there while a request runs in its term. One that still waits to be let in can run in the next.
-        member = None if server.host is None else server.host.member
+        member = self._member = None if server.host is None else server.host.member
         self._working: set[object] = set() if member is None else member.handover.working
         self._forget_term: Callable[[], object] = lambda: None
 
@@ -106,16 +107,17 @@ class NodeHost:
         """Raises NotLeader if this node may not answer, or the session has lost something with its term."""
         if self._server.host is None:
             return
-        term = self._server.host.require(in_transaction=self._session is not None and self._session.in_transaction)
+        in_transaction = self._session is not None and self._session.in_transaction
+        term = self._server.host.require(in_transaction=in_transaction, defers_grant=in_transaction)
         if term is not self._term and term is not None:
             if self._term is not None and self._may_hold_locks():
                 raise NotLeader(_TERM_OVER)
             self._forget_term()
             self._term, self._forget_term = term, term.watch(self._note_end_of_term)
-        self._is_near = term is None or not self._server.database.store.is_sharded
+        self._has_term = term is None or not term.is_over
 
     def _note_end_of_term(self) -> None:
-        self._is_near = False
+        self._has_term = False
         if self in self._working or self._may_hold_locks():
             self.end(NotLeader(_TERM_OVER))
 
@@ -177,12 +179,23 @@ class NodeHost:
     # ---------------------------------------------------------------- in the loop's thread
 
     def may_answer_at_once(self) -> bool:
-        """Whether the caller's key is as it was at its last request, and this node has all commits."""
+        """Whether the caller's key is as it was at its last request, and this node has all commits that a statement
+        can read without asking another node."""
         return (
             self._generation == self._keys.generation
-            and self._is_near
+            and self._has_term
             and self.ending is None
-            and (self._replica is None or self._replica.strict_ts() > 0)
+            and (self._replica is None or self._replica.strict_ts() > 0 or self._has_leases())
+        )
+
+    def _has_leases(self) -> bool:
+        """Whether the next statement needs no timestamp grant at this follower. One whose snapshot lasts needs a grant,
+        since later statements may read any group."""
+        if self._session is None or self._member is None:
+            return False
+        state = self._session.transaction_state
+        return not state.takes_lasting_snapshot and self._member.has_leases(
+            self._term, in_transaction=state.rows is not None
         )
 
     def take_obstacle(self) -> Obstacle | None:
@@ -214,18 +227,31 @@ class NodeHost:
         session = self._session
         if session is None or (rows := session.transaction_state.rows) is None or not session.ends_at_once:
             return None
-        core = rows.transaction.core
-        return core if core.write_count <= AT_ONCE_WRITES_MAX and core.routed is None else None
+        core, holder = rows.transaction.core, rows.transaction.holder
+        if core.write_count > AT_ONCE_WRITES_MAX or not holder.ends_without_request:
+            return None
+        return core
 
     def commit(self, done: Callable[[], object]) -> bool:
         if (core := self._ending_core()) is None:
             return False
         if not core.write_count:
             self._end_transaction()
-        elif (position := log_commit(core)) is None:
-            return False
-        else:
+        elif (position := log_commit(core)) is not None:
             self._line.await_commit(position, partial(self._end_commit, core, done))
+        else:
+            assert self._session is not None  # at other levels its snapshot has had a grant
+            return self._commit_in_group(core, core, done, self._session.isolation == "read committed")
+        return True
+
+    def _commit_in_group(
+        self, core: TransactionCore, ending: TransactionCore | None, done: Callable[[], object], needs_grant: bool
+    ) -> bool:
+        """Begins a commit in a group that this node leads. Returns False if the transaction is not such a one."""
+        across = self._server.across_nodes
+        if across is None or (commit := across.prepare_local(core)) is None:
+            return False
+        across.commit_local(commit, self._line.await_outcome(partial(self._end_commit, ending, done)), needs_grant)
         return True
 
     def commit_after(self, change: Callable[[], T | None], done: Callable[[], object]) -> T | None:
@@ -237,6 +263,9 @@ class NodeHost:
         finally:
             session.commits = None
         if deferred.transaction is None:
+            return result
+        if self._member is not None and self._commit_in_group(deferred.transaction, None, done, True):
+            deferred.transaction.rollback()
             return result
         if (position := deferred.transaction.begin_commit()) is None:
             return None

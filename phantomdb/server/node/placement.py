@@ -65,6 +65,11 @@ class Placement:
             and (in_transaction or not host.member.is_paused)
         )
 
+    def has_leases(self, in_transaction: bool) -> bool:
+        """Whether a call may run at this follower without a timestamp grant; see Member.has_leases()."""
+        member = None if self._host is None else self._host.member
+        return member is not None and member.has_leases(self.bound_term, in_transaction=in_transaction)
+
     def require(self, *, in_transaction: bool = False) -> None:
         """Called before each call. Raises NotLeader."""
         host, unreachable = self._host, self._unreachable
@@ -81,6 +86,7 @@ class Placement:
             max_staleness_s=self._max_staleness_s,
             needs_leader=not is_bound and (unreachable is None or not member.keeps(unreachable)),
             in_transaction=in_transaction,
+            defers_grant=in_transaction and is_bound,
         )
         if is_bound or term is None:
             return

@@ -62,7 +62,8 @@ class Transaction:
     began: float
     is_past: bool = False  # it reads AS OF an earlier moment
     snapshot: int = 0  # of its last statement
-    first_snapshot: int = 0
+    first_snapshot: int = 0  # that had a timestamp grant, unless an earlier one had none
+    leased_reads: list[tuple[Key, int, float]] = field(default_factory=list)  # (.., snapshot, its statement's start)
     reads: list[tuple[Key, int, int | None]] = field(default_factory=list)  # (.., snapshot, the writer that it saw)
     guarded: list[tuple[Key, int]] = field(default_factory=list)  # nobody else may write it from then to the commit
     writes: set[Key] = field(default_factory=set)
@@ -121,6 +122,7 @@ class History:
             self._check_guards(transaction)
         self._check_locks()
         self._check_real_time()
+        self._check_leased_reads()
 
     def _check_order(self) -> None:
         if len({*self.committed.values()}) < len(self.committed):
@@ -164,7 +166,7 @@ class History:
                     raise Violation(f"locks: transactions {first} and {second} have both held {key}, and committed")
 
     def _check_real_time(self) -> None:
-        """What was acknowledged, or read, before a transaction began is in its snapshot."""
+        """What was acknowledged, or read, before a transaction began is in its snapshot, and before its commit."""
         ends = sorted(
             (one.ended, one.told_ts or self._newest_seen(one), one.number)
             for one in self._transactions
@@ -174,8 +176,21 @@ class History:
         for one in sorted(self._transactions, key=lambda one: one.began):
             while at < len(ends) and ends[at][0] < one.began:
                 newest, at = max(newest, ends[at][1:]), at + 1
-            if 0 < one.first_snapshot < newest[0] and not one.is_past:
+            if 0 < (one.first_snapshot or self.committed.get(one.number, 0)) < newest[0] and not one.is_past:
                 raise Violation(f"real time: {one.number} began after {newest[1]} had ended, and is ordered before it")
+
+    def _check_leased_reads(self) -> None:
+        """A snapshot without a timestamp grant may lack commits, but none that was acknowledged or read before its
+        statement began, and that wrote what the statement reads."""
+        known: dict[int, float] = {}  # by writer: since when
+        for one in sorted(self._transactions, key=lambda one: -one.ended):
+            if one.outcome == "committed":
+                known.update(dict.fromkeys([one.number, *(seen for _, _, seen in one.reads if seen)], one.ended))
+        for one in self._transactions:
+            for key, snapshot, began in one.leased_reads:
+                for ts, writer in self._versions[key.stored]:
+                    if ts > snapshot and known.get(writer, inf) < began:
+                        raise Violation(f"real time: {one.number} has read {key} without the earlier {writer}")
 
     def _newest_seen(self, one: Transaction) -> int:
         return max((self.committed[seen] for _, _, seen in one.reads if seen is not None), default=0)

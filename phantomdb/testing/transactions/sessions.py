@@ -6,29 +6,37 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
+from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
+from phantomdb.core._ext.sharding.leading import Checks
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.errors import CommitUnknown, PhantomError, RetryableConflict
+from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.messages import (
     HAS_INTENTS,
     LOCKS_READS,
+    ONLY_FOR_UPDATE,
     ONLY_LOCKS,
     VALIDATES_WRITES,
     Part,
     Read,
     decode_page,
+    decode_part,
     encode_request,
 )
 from phantomdb.core.storage.sharding.remote_intents import LOST
-from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT, Step, WorkByGroup
+from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, NOT_HERE, PREFIXES_PER_HASH_SLOT, Step, WorkByGroup
 from phantomdb.core.storage.transactions import Isolation
+from phantomdb.core.support.stopping import thread
 from phantomdb.testing.transactions.history import Key, Table, Transaction, prefix_of
 from phantomdb.testing.transactions.node import SimulatedNode
 
 KEYS = 3  # in the root, and in each group
 READ_VALUE, READ_EXISTS, FOR_UPDATE = 1, 2, 8  # in a batch of reads (docs/internals/formats-sharding.md)
+_AS_PARENT = bytes((READ_EXISTS, 0))
 
 
 def batch_of(keys: Iterable[Key], value: bytes | None = None) -> bytes:
@@ -40,6 +48,13 @@ def batch_of(keys: Iterable[Key], value: bytes | None = None) -> bytes:
 
 def _hash_slots(keys: Iterable[Key]) -> int:
     return sum({1 << key.group for key in keys if key.group != ROOT})
+
+
+class _LocalStatement(NamedTuple):
+    hash_slots: int
+    holder: int
+    checks: Checks
+    root_checks: Checks
 
 
 class Session:
@@ -55,6 +70,8 @@ class Session:
         self._ranges: set[tuple[Table, int]] = set()  # likewise
         self._deleted: set[Key] = set()
         self._held: set[int] = set()
+        self._unlocked: set[Key] = set()  # parents in the root that only a group holds
+        self._needs_grant = False  # before its commit
         self._snapshots = ExitStack()
 
     async def begin(self, age: int = 0) -> None:
@@ -62,11 +79,47 @@ class Session:
         agent, root, record = self._agent, self._root, self.record
         if not (root.raft.lease_until > self.node.now() and agent.oracle.is_running):
             await agent.grants.take()
+        self._take_snapshot(age)
+        record.first_snapshot = record.first_snapshot or (0 if self._needs_grant else record.snapshot)
+
+    def _take_snapshot(self, age: int = 0) -> None:
+        root, record = self._root, self.record
         self._term = root.raft.term
-        record.snapshot, record.is_past = max(agent.grants.now, root.store.engine.visible_timestamp) - age, age > 0
-        record.first_snapshot = record.first_snapshot or record.snapshot
+        record.snapshot = max(self._agent.grants.now, root.store.engine.visible_timestamp) - age
+        record.is_past = age > 0
         keys = KeySpace(root.store.engine, ord("k"))
         self._in_root = self._snapshots.enter_context(keys.snapshot_at(record.snapshot))
+
+    async def read_leased(self, keys: Sequence[Key], pause_s: float = 0) -> bool:
+        """Begin a statement under the node's lease on the root, and read as the server's loop does. That thread may be
+        held up for `pause_s` after it has its snapshot. False: the statement needs begin() and read()."""
+        record, began = self.record, self.node.world.now
+        if not self._agent.grants.has_lease():
+            return False
+        self._take_snapshot()
+        if pause_s:
+            await self._agent.tasks.sleep(pause_s, is_exact=True)
+        try:
+            values = [self._read_here(key) for key in keys]
+        except NOT_HERE:
+            return False
+        self._needs_grant = True
+        for key, value in zip(keys, values, strict=True):
+            self._note(key, value)
+            record.leased_reads.append((key, record.snapshot, began))
+        return True
+
+    def _read_here(self, key: Key) -> bytes | None:
+        if key.group == ROOT:
+            return self._in_root.get(key.stored[1:])
+        leadership = self._agent.leaderships.by_group.get(self.node.owner(key.group))
+        if leadership is None or not leadership.has_lease:
+            raise NotLeader
+        thread.may_wait = False
+        try:
+            return leadership.ready.value.row(key.stored, key.group * PREFIXES_PER_HASH_SLOT | 1, self.record.snapshot)
+        finally:
+            thread.may_wait = True
 
     def _divided(self, keys: Iterable[Key]) -> defaultdict[int, list[Key]]:
         shares = defaultdict(list)
@@ -169,6 +222,7 @@ class Session:
         read, written = self._divided(self._read if has_reads else ()), self._divided(writes)
         parents = self._divided(self._parents if has_reads else ())
         scanned = {ROOT, *self.node.groups()} if has_reads and self._ranges else set()
+        deleted_parents = {*written.get(ROOT, ())} & self._deleted if scanned and not self.is_pessimistic else set()
         writers = tuple(sorted(written))
         return WorkByGroup(
             snapshot,
@@ -181,8 +235,9 @@ class Session:
                     else _hash_slots(read[group] + parents[group] + written[group]),
                     self._flags(group),
                     batch_of(read[group])
-                    + batch_of(parents[group], bytes((READ_EXISTS, 0)))
-                    + (self._range_reads(group) if scanned else b""),
+                    + batch_of(parents[group], _AS_PARENT)
+                    + (self._range_reads(group) if scanned else b"")
+                    + batch_of(deleted_parents if group != ROOT else (), ONLY_FOR_UPDATE),
                     batch_of({*written[group]} - self._deleted, value) + batch_of({*written[group]} & self._deleted),
                 ).encode()
                 for group in sorted({*others, *read, *parents, *written, *scanned})
@@ -201,17 +256,46 @@ class Session:
         """End a statement at "read committed". False: it has to be repeated."""
         writes = set(writes)
         work = self._work(writes)
-        is_stable = await self._agent.coordinator.validate_and_lock(work, Step()) == 0
-        if is_stable:
+        outcome, groups = self._validate_and_lock_here(work, writes), work.parts.keys() - {ROOT}
+        if outcome is None:
+            outcome, groups = await self._agent.coordinator.validate_and_lock(work, Step()), {*work.parts}
+        if is_stable := outcome == 0:
             self._guard(writes)
             self.record.writes |= writes
-            self._held.update(work.parts)
+            self._held.update(groups)
         else:
             self._deleted &= self.record.writes
         self._read.clear()
         self._parents.clear()
         self._ranges.clear()
         return is_stable
+
+    def _validate_and_lock_here(self, work: WorkByGroup, writes: set[Key]) -> int | None:
+        """Do what Routing does for a statement in one group that this node leads. None: it is no such statement."""
+        groups, number = work.parts.keys() - {ROOT}, self.record.number
+        if len(groups) != 1 or self.locks_reads or self._ranges or ROOT in self._held:
+            return None
+        (group,) = groups
+        if any(key.group == ROOT for key in writes | self._read):
+            return None
+        if (participant := self._agent.local_intents.participant(group, number)) is None:
+            return None
+        part, parents = decode_part(work.parts[group]), {key for key in self._parents if key.group == ROOT}
+        statement = _LocalStatement(
+            part.hash_slots,
+            number,
+            Checks(part.since, part.reads, part.writes, True, number, part.hash_slots),
+            Checks(part.since, batch_of(parents, _AS_PARENT), b"", False),
+        )
+        try:
+            outcome = participant.validate_and_lock_small(
+                statement, Step(), group not in self._held, self._root.store.engine
+            )
+        except NOT_HERE:
+            return None
+        if outcome == 0:
+            self._unlocked |= parents
+        return outcome
 
     async def commit(self, writes: Iterable[Key] = (), *, in_pieces: bool = False) -> None:
         record, coordinator, writes = self.record, self._agent.coordinator, set(writes)
@@ -225,6 +309,10 @@ class Session:
                 pieces = [self._work(keys, has_reads=False).parts for keys in groups]
                 rest = self._work({key for key in record.writes if key.group == ROOT}, {ROOT, *work.parts})
                 work = WorkByGroup(work.snapshot, rest.parts, (ROOT,), work.holder)
+            if self._needs_grant:
+                await self._agent.grants.take()
+            if self._unlocked:
+                work = replace(work, unlocked=Part(work.snapshot, 0, 0, 0, batch_of(self._unlocked, _AS_PARENT), b""))
             attempt = coordinator.begin(work, self._term)
             try:
                 for piece in pieces:

@@ -313,6 +313,8 @@ class TransactionSimulation(Scene):
                 (self._look, "serializable"),
                 (self._look, "snapshot"),
                 (self._statements, "read committed"),
+                (self._at_home, "read committed"),
+                (self._at_home, "read committed"),
                 (self._lock, random.choice(ISOLATIONS)),
                 (self._lock, random.choice(ISOLATIONS)),
             ]
@@ -367,4 +369,19 @@ class TransactionSimulation(Scene):
             await session.read(self._some(1))
             await session.validate_and_lock(self._some(1))
             await self._think(session)
+        await session.commit()
+
+    async def _at_home(self, session: Session) -> None:
+        """Its statements use the root and the groups that its node leads, and so may need no timestamp grant."""
+        random, node = self.world.random, session.node
+        near = [key for key in self.keys if node.owner(key.group) in (ROOT, *node.agent.leaderships.by_group)]
+        session.locks_reads = False
+        for _ in range(random.randint(1, 6)):
+            keys = random.sample(near, random.randint(1, len(near)))
+            if not await session.read_leased(keys, random.choice([0, 0, 0.005, 0.05])):
+                await session.begin()
+                await session.read(keys)
+            if random.random() < 0.2:
+                await session.validate_and_lock(keys[:1])
+            await node.agent.tasks.sleep(random.choice([0.002, 0.02, 0.1]), is_exact=True)
         await session.commit()

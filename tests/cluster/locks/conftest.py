@@ -17,10 +17,12 @@ from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import SETUP
 
 # way: the tables that are sharded, and the nodes of a test's clients. Node 1 leads the root.
+AT_THEIR_ROWS = "node 2 leads all groups"
 WAYS = {
     "followers": ((), (2, 3, 1)),
     "spread": (("account", "entry", "note"), (2, 3, 1)),
     "leader first": ((), (1, 2, 3)),
+    AT_THEIR_ROWS: (("account", "entry", "note"), (2,)),
     "spread children": (("entry",), (1, 2, 3)),
 }
 QUICK = "followers", "spread"
@@ -43,6 +45,8 @@ def cluster(way: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Clus
         made.begin(3)
         if WAYS[way][0]:
             spread(made.any)
+        if way == AT_THEIR_ROWS:
+            made.lead_all_groups(2)
         eventually(lambda: not any(node.host.member.router.has_older_nodes() for node in made.nodes.values()))
         yield made
 

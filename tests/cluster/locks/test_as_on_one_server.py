@@ -20,4 +20,4 @@ def test_a_client_may_learn_at_a_statement_that_it_cannot_commit(one: NodeClient
     two("UPDATE account SET balance = 0")
     one("TABLE note")
     with pytest.raises(RetryableConflict):
-        one("INSERT INTO note VALUES (1)", *["COMMIT"] * (way in ("followers", "spread")))
+        one("INSERT INTO note VALUES (1)", *["COMMIT"] * (one.node != 1 or way == "spread"))

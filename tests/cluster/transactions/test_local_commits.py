@@ -1,4 +1,4 @@
-"""A change of one group runs at its leader before the node has a grant, and is committed in a batch after it."""
+"""A change of one group runs at its leader without a grant, and is committed in a batch after one."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 
 class Client:
-    """At a follower of the root. Its INSERT of `key` has taken the early path."""
+    """At a follower of the root. Its INSERT of `key` has been committed in a batch."""
 
     def __init__(self, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
         leader = status(cluster.any)["leader"]
@@ -55,19 +55,19 @@ class Client:
         self.db.sql(TABLES)
         self.session, self._numbers = os.urandom(16), count(1)
         self._raw = Raw(self.node, session=self.session, resumes=False, unreachable=[])
-        self.early: list[SmallCommit] = []
+        self.batched: list[SmallCommit] = []
         add = LocalCommits.add
 
         def note(commits: LocalCommits, commit: SmallCommit, done: Done, needs_grant: bool) -> bool:
             if is_added := add(commits, commit, done, needs_grant):
-                self.early += [commit] * needs_grant
+                self.batched += [commit] * needs_grant
             return is_added
 
         monkeypatch.setattr(LocalCommits, "add", note)
         self.call("sql", INSERT, [0, 1])
         keys = count(1)
-        eventually(lambda: self.call("run", 0, [next(keys), 1]) and self.early)
-        self.key, self.group = next(keys) - 1, self.early[0].group
+        eventually(lambda: self.call("run", 0, [next(keys), 1]) and self.batched)
+        self.key, self.group = next(keys) - 1, self.batched[0].group
         self.call("sql", DELETE, [self.key])
 
     def call(self, *call: Any) -> list[Any] | None:
@@ -147,14 +147,6 @@ def test_a_local_commit_is_refused_for_a_session_that_has_moved(client: Client) 
     assert Raw(client.leader, session=client.session, resumes=True, unreachable=[]).is_welcome
     assert client.insert() is None
     assert client.rows() == []
-
-
-def test_a_local_commit_waits_for_its_grant_where_reads_are_not_validated(client: Client) -> None:
-    client.call("isolation", "snapshot")
-    client.early.clear()
-    for _ in range(3):
-        assert client.insert() and client.call("sql", DELETE, [client.key])
-    assert not client.early
 
 
 def group_leader(cluster: Cluster) -> tuple[Nearby, int]:

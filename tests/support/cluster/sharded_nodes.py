@@ -12,8 +12,10 @@ from phantomdb.client.cluster import compared_groups
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.groups.map import GroupMap
+from phantomdb.cluster.members import node_of
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.core.storage.sharding.splits import committed_split
+from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, groups_are_whole, spread, status
 
 SMALL_LOG = {"log_kept_bytes": 0, "log_segment_bytes": 256 << 10}
@@ -88,6 +90,24 @@ class Cluster:
             return bool(groups.change(change(groups.refresh())))
 
         eventually(attempt)
+
+    def lead_all_groups(self, number: int) -> None:
+        """The node, which must hold all groups, leads them from now on."""
+
+        def with_leader(known: GroupMap) -> GroupMap:
+            for group in known.groups:
+                known = known.with_group(
+                    replace(group, leader=next(one for one in group.replicas if node_of(one) == number))
+                )
+            return known
+
+        ask(nodes_at(self.any.address), "balance", True, None)  # pauses the balancer
+        self.change_map(with_leader)
+        eventually(
+            lambda: all(
+                node_of(self.leader(group).raft.replica) == number for group in self.groups(number).refresh().by_number
+            )
+        )
 
     def leaders_are_as_mapped(self) -> bool:
         group_map = self.groups(min(self.nodes)).refresh()

@@ -33,6 +33,9 @@ class TransactionCore:
         """Raises when the transaction has ended."""
     def refresh(self) -> bool:
         """Moves the snapshot to now, if nothing has been read yet; whether it moved."""
+    @property
+    def may_refresh(self) -> bool:
+        """Whether nothing has been read yet, so that refresh() would move the snapshot."""
     def track_reads(self, enabled: bool) -> bool:
         """Sets whether the commit validates all further reads, or only those that ask for it. Returns the old
         setting."""

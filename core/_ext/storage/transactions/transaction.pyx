@@ -206,6 +206,11 @@ cdef class TransactionCore:
         self.require_open()
         return not self.has_read and self.move_snapshot()
 
+    @property
+    def may_refresh(self):
+        """Whether nothing has been read yet, so that refresh() would move the snapshot."""
+        return not self.has_read
+
     def track_reads(self, bint enabled):
         """Sets whether the commit validates all further reads, or only those that ask for it. Returns the old
         setting."""

@@ -1,0 +1,328 @@
+"""A transaction whose rows lie in one group runs at that group's leader as it does on one server."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, closing
+from typing import Any
+
+import psycopg
+import pytest
+
+from phantomdb.cluster.transactions.local_commits import LocalCommits
+from phantomdb.cluster.transactions.requests import Requests
+from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.storage.sharding.participant import Participant
+from phantomdb.protocol.questions import ask, nodes_at
+from tests.support.cluster.lock_clients import lead_root, lock_table
+from tests.support.cluster.servers import eventually, spread
+from tests.support.cluster.sharded_nodes import Cluster
+from tests.support.waiting import PATIENCE_S, lock_waiters
+
+HOME = 2  # a follower of the root
+TABLES = """DROP TABLE IF EXISTS line, stock, item; DROP ROLE IF EXISTS clerk; CREATE ROLE clerk;
+    CREATE TABLE item (i int PRIMARY KEY, price int); INSERT INTO item SELECT generate_series(0, 9), 10;
+    CREATE TABLE stock (w int, i int, amount int, PRIMARY KEY (w, i)) PARTITION BY HASH (w);
+    CREATE TABLE line (w int, n int, i int REFERENCES item, PRIMARY KEY (w, n)) PARTITION BY HASH (w);
+    INSERT INTO stock SELECT w, i, 100 FROM generate_series(0, 19) w, item;
+    GRANT ALL ON item, stock, line TO clerk"""
+PRICE = "SELECT price FROM item WHERE i = %s"
+AMOUNT = "SELECT amount FROM stock WHERE w = %s AND i = %s"
+TAKE = "UPDATE stock SET amount = amount - 1 WHERE w = %s AND i = %s"
+LINE = "INSERT INTO line VALUES (%s, %s, %s)"
+LEVELS = "read committed", "repeatable read", "serializable"
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with closing(Cluster(tmp_path_factory.mktemp("nodes"), durability="none")) as nodes:
+        spread(nodes.begin(3).any)
+        ask(nodes_at(nodes.any.address), "balance", True, None)
+        eventually(nodes.leaders_are_as_mapped)
+        eventually(lambda: not any(node.host.member.router.has_older_nodes() for node in nodes.nodes.values()))
+        yield nodes
+
+
+class Shop:
+    """The warehouse `w` lies in a group that HOME leads, and `far` in a group of another node."""
+
+    def __init__(self, cluster: Cluster, stack: ExitStack) -> None:
+        self._cluster, self._stack = cluster, stack
+        self._threads = ThreadPoolExecutor()
+        stack.callback(self._threads.shutdown, wait=False)
+        lead_root(cluster, 1)
+        self.other = self.connect(1)
+        self.other.execute(TABLES, prepare=False)
+        groups = cluster.groups(HOME).refresh().groups
+        names = [f"(group {group.number})" for group in groups if group.leader == HOME]
+        plans = [str(self.other.execute(f"EXPLAIN SELECT * FROM stock WHERE w = {w}").fetchall()) for w in range(20)]
+        is_near = [any(name in plan for name in names) for plan in plans]
+        self.w, self.far = is_near.index(True), is_near.index(False)
+        eventually(lambda: not cluster.nodes[HOME].host.member.term.locks.strong)
+
+    def connect(self, node: int = HOME, level: str = "read committed") -> psycopg.Connection:
+        address = self._cluster.nodes[node].address
+        link = psycopg.connect(f"postgresql://{address}/main", autocommit=True, prepare_threshold=0)
+        self._stack.callback(link.close)
+        link.execute(f"SET default_transaction_isolation = '{level}'; SET lock_timeout = '60s'", prepare=False)
+        return link
+
+    def order(self, link: psycopg.Connection, first: int, count: int = 3) -> None:
+        link.execute("BEGIN")
+        for i in range(count):
+            link.execute(PRICE, [i])
+            link.execute(AMOUNT, [self.w, i])
+            link.execute(TAKE, [self.w, i])
+            link.execute(LINE, [self.w, first + i, i])
+        link.execute("COMMIT")
+
+    def regular(self, level: str = "read committed", role: str = "") -> psycopg.Connection:
+        """A connection to HOME that knows its statements. It has left no trace in the tables."""
+        link = self.connect(HOME, level)
+        if role:
+            link.execute(f"SET ROLE {role}")
+        for first in (1000, 2000):
+            self.order(link, first)
+        self.other.execute("DELETE FROM line; UPDATE stock SET amount = 100", prepare=False)
+        return link
+
+    def waiting(self, link: psycopg.Connection, text: str, *values: int) -> Future[Any]:
+        """Starts a statement, and returns when it waits for a lock."""
+        before = len(lock_waiters(lock_table(self._cluster)))
+        future = self._threads.submit(link.execute, text, values or None)
+        eventually(lambda: future.done() or len(lock_waiters(lock_table(self._cluster))) > before)
+        assert not future.done(), future.result()
+        return future
+
+    def rows(self, text: str, *values: int) -> list[tuple[Any, ...]]:
+        return self.other.execute(text, values or None).fetchall()
+
+
+@pytest.fixture
+def shop(cluster: Cluster) -> Iterator[Shop]:
+    with ExitStack() as stack:
+        yield Shop(cluster, stack)
+
+
+@pytest.fixture
+def requests_of(monkeypatch: pytest.MonkeyPatch) -> Callable[[Callable[[], object]], Counter[str]]:
+    """Counts the steps of transactions that HOME sends to other nodes during some work."""
+    sent, send = Counter[str](), Requests.ask
+    steps = {"tick", "settle", "lock", "prepare", "commit", "release", "locks.enter", "locks.release"}
+
+    def counted(requests: Requests, node: int, method: Any, request: Any) -> Any:
+        sent[method.name] += requests.node == HOME != node and method.name in steps
+        return send(requests, node, method, request)
+
+    def during(work: Callable[[], object]) -> Counter[str]:
+        sent.clear()
+        began = time.monotonic()
+        work()
+        sent["tick"] -= round((time.monotonic() - began) / 0.05)  # these renew the lease
+        return +sent
+
+    monkeypatch.setattr(Requests, "ask", counted)
+    return during
+
+
+@pytest.mark.parametrize(("level", "role"), [*((level, "") for level in LEVELS), (LEVELS[0], "clerk")])
+def test_a_transaction_at_its_rows_asks_for_one_grant_and_nothing_else(
+    shop: Shop, requests_of: Callable[..., Counter[str]], level: str, role: str
+) -> None:
+    link = shop.regular(level, role)
+    sent = requests_of(lambda: [shop.order(link, 10 * n, 10) for n in range(5)])
+    assert sent.pop("tick", 0) <= 7 and not sent
+    assert shop.rows("SELECT DISTINCT amount FROM stock WHERE w = %s", shop.w) == [(95,)]
+    assert shop.rows("SELECT count(*) FROM line") == [(50,)]
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_a_transaction_of_connect_takes_no_grant_for_its_statements(
+    cluster: Cluster, shop: Shop, requests_of: Callable[..., Counter[str]], level: str
+) -> None:
+    def work() -> None:
+        db.sql(f"BEGIN ISOLATION LEVEL {level}")
+        for i in [*range(10)] * 5:
+            db.sql(TAKE.replace("%s", "?"), [shop.w, i])
+        db.sql("COMMIT")
+
+    with cluster.connect(HOME) as db:
+        work()
+        sent = requests_of(work)
+    assert sent.pop("tick", 0) <= 6 and not sent
+    assert shop.rows("SELECT DISTINCT amount FROM stock WHERE w = %s", shop.w) == [(90,)]
+
+
+def test_each_statement_sees_what_other_nodes_have_acknowledged(shop: Shop) -> None:
+    link = shop.regular()
+    link.execute("BEGIN")
+    for n in range(1, 20):
+        shop.other.execute("UPDATE item SET price = %s WHERE i = 0", [n])
+        assert link.execute(PRICE, [0]).fetchall() == [(n,)]
+        shop.other.execute(TAKE, [shop.w, 0])
+        assert link.execute(AMOUNT, [shop.w, 0]).fetchall() == [(100 - n,)]
+        shop.other.execute("UPDATE stock SET amount = %s WHERE w IN (%s, %s) AND i = 1", [n, shop.w, shop.far])
+        assert [link.execute(AMOUNT, [w, 1]).fetchall() for w in (shop.w, shop.far)] == [[(n,)]] * 2
+
+
+@pytest.mark.parametrize("level", LEVELS[1:])
+def test_a_snapshot_that_lasts_has_the_commits_of_all_groups(shop: Shop, level: str) -> None:
+    link, far = shop.regular(level), shop.connect(3)
+    for n in range(1, 10):
+        far.execute(TAKE, [shop.far, 0])
+        link.execute("BEGIN")
+        link.execute(AMOUNT, [shop.w, 0])
+        assert link.execute(AMOUNT, [shop.far, 0]).fetchall() == [(100 - n,)]
+        link.execute("COMMIT")
+
+
+@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
+def test_a_transaction_may_go_on_in_another_group_and_in_the_root(shop: Shop, level: str, end: str) -> None:
+    link = shop.regular(level)
+    link.execute("BEGIN")
+    link.execute(LINE, [shop.w, 1, 1])
+    link.execute(TAKE, [shop.far, 0])
+    link.execute("UPDATE item SET price = 11 WHERE i = 1")
+    link.execute(TAKE, [shop.w, 0])
+    link.execute(end)
+    changed = (
+        "SELECT (SELECT count(*) FROM line), count(*), (SELECT max(price) FROM item) FROM stock WHERE amount < 100"
+    )
+    assert shop.rows(changed) == [(1, 2, 11) if end == "COMMIT" else (0, 0, 10)]
+
+
+@pytest.mark.parametrize("node", [1, HOME, 3])
+def test_a_writer_at_any_node_waits_for_it(shop: Shop, node: int) -> None:
+    link = shop.regular()
+    link.execute("BEGIN")
+    link.execute(TAKE, [shop.w, 0])
+    waiter = shop.waiting(shop.connect(node), TAKE, shop.w, 0)
+    link.execute("COMMIT")
+    waiter.result(PATIENCE_S)
+    assert shop.rows(AMOUNT, shop.w, 0) == [(98,)]
+
+
+def test_a_deadlock_of_two_such_transactions_is_found(shop: Shop) -> None:
+    one, two = shop.regular(), shop.regular()
+    for i, link in enumerate((one, two)):
+        link.execute("BEGIN")
+        link.execute(TAKE, [shop.w, i])
+    waiter = shop.waiting(one, TAKE, shop.w, 1)
+    with pytest.raises(psycopg.errors.DeadlockDetected):
+        two.execute(TAKE, [shop.w, 0])
+    waiter.result(PATIENCE_S)
+
+
+@pytest.mark.parametrize(
+    ("role", "text"),
+    [
+        ("", "CREATE INDEX ON line (w, i)"),
+        ("", "CREATE INDEX CONCURRENTLY ON line (w, i)"),
+        ("", "SELECT FROM item WHERE i = 1 FOR UPDATE"),
+        ("clerk", "REVOKE INSERT ON line FROM clerk"),
+    ],
+)
+def test_what_it_relies_on_in_the_root_waits_for_its_commit(shop: Shop, role: str, text: str) -> None:
+    link = shop.regular(role=role)
+    link.execute("BEGIN")
+    link.execute(LINE, [shop.w, 1, 1])
+    waiter = shop.waiting(shop.other, text)
+    link.execute("COMMIT")
+    waiter.result(PATIENCE_S)
+    assert shop.rows("SELECT n FROM line WHERE w = %s AND i = 1", shop.w) == [(1,)]
+
+
+def test_a_comment_on_its_table_does_not_fail_it(shop: Shop) -> None:
+    link = shop.regular()
+    link.execute("BEGIN")
+    link.execute(LINE, [shop.w, 1, 1])
+    shop.other.execute("COMMENT ON TABLE line IS 'sold'; GRANT SELECT ON line TO PUBLIC", prepare=False)
+    link.execute("COMMIT")
+    assert shop.rows("SELECT n FROM line") == [(1,)]
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_its_parent_in_the_root_is_not_deleted(shop: Shop, level: str) -> None:
+    link = shop.regular()
+    link.execute("BEGIN")
+    link.execute(LINE, [shop.w, 1, 5])
+    waiter = shop.waiting(shop.connect(3, level), "DELETE FROM item WHERE i = 5")
+    link.execute("COMMIT")
+    assert isinstance(waiter.exception(PATIENCE_S), psycopg.errors.ForeignKeyViolation)
+
+
+def test_a_savepoint_frees_the_parents_and_rows_after_it(shop: Shop) -> None:
+    link = shop.regular()
+    link.execute("BEGIN")
+    link.execute(LINE, [shop.w, 1, 1])
+    link.execute("SAVEPOINT a")
+    link.execute(LINE, [shop.w, 2, 5])
+    link.execute(TAKE, [shop.w, 0])
+    link.execute("ROLLBACK TO a")
+    shop.other.execute("DELETE FROM item WHERE i = 5")
+    shop.other.execute(TAKE, [shop.w, 0])
+    link.execute(LINE, [shop.w, 3, 1])
+    link.execute("COMMIT")
+    assert shop.rows("SELECT n FROM line ORDER BY n") == [(1,), (3,)]
+
+
+@pytest.mark.parametrize("in_transaction", [True, False])
+def test_a_commit_that_its_batch_refuses_is_made_by_a_coordinator(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch, in_transaction: bool
+) -> None:
+    link, refused = shop.regular(), []
+
+    def refuse(*_: object) -> int:
+        refused.append(True)
+        raise RetryableConflict
+
+    monkeypatch.setattr(Participant, "commit_small", refuse)
+    count = 0
+    while not refused:
+        count += 1
+        if in_transaction:
+            shop.order(link, 10 * count, 1)
+        else:
+            link.execute(TAKE, [shop.w, 0])
+    assert shop.rows(AMOUNT, shop.w, 0) == [(100 - count,)]
+
+
+def test_a_commit_is_stamped_after_all_that_was_acknowledged_before_it(
+    cluster: Cluster, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    link, far, groups, add = shop.regular(), shop.connect(3), [], LocalCommits.add
+    monkeypatch.setattr(LocalCommits, "add", lambda *given: (groups.append(given[1].group), add(*given))[1])
+    for n in range(10):
+        far.execute(TAKE, [shop.far, 0])
+        earlier = max(
+            replica.log.last
+            for node in (1, 3)
+            for replica in cluster.groups(node).node.replicas.values()
+            if replica.is_leading and replica.group >= 0
+        )
+        groups.clear()
+        shop.order(link, n, 1)
+        assert all(cluster.leader(group).log.last > earlier for group in groups)
+
+
+def test_a_commit_fails_if_its_table_has_changed_since_its_locks_were_last_known(
+    cluster: Cluster, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The root frees the locks of a node that it has lost, whose commit may still be on its way."""
+    link, router = shop.connect(), cluster.nodes[HOME].host.member.router
+    link.execute("BEGIN")
+    link.execute(LINE, [shop.w, 1, 1])
+    commit = router.commit
+
+    def late(work: Any) -> int:
+        shop.other.execute("COMMENT ON TABLE line IS 'changed'")
+        return commit(work)
+
+    monkeypatch.setattr(router, "commit", late)
+    with pytest.raises(psycopg.errors.SerializationFailure):
+        link.execute("COMMIT")
+    assert shop.rows("TABLE line") == []
