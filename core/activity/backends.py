@@ -14,7 +14,7 @@ from weakref import WeakValueDictionary, ref
 from phantomdb.core._ext.rows.statement_statistics import BackendFields
 from phantomdb.core.activity.history import TEXT_MAX, History, Statement, Watched
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import SessionTerminated, StatementCancelled
+from phantomdb.core.errors.statements import FeatureNotSupported, SessionTerminated, StatementCancelled
 from phantomdb.core.support.budgets import explained
 from phantomdb.core.support.cancellation import Cancellation
 
@@ -43,6 +43,10 @@ class Backends:
         with self._mutex:
             self._by_number[backend.number] = backend
 
+    def remove(self, backend: Backend) -> None:
+        with self._mutex:
+            del self._by_number[backend.number]
+
     def get(self, number: int) -> Backend | None:
         return self._by_number.get(number)
 
@@ -60,6 +64,8 @@ class Backend(BackendFields):
     protocol, address = "embedded", ""
     trace_parent = ""  # the header of that name
     is_connected = False  # it is listed while it is idle, too
+    is_shadow = False  # its client is connected to another node, whose backend has the same number
+    is_away = False  # the session is at another node for now, and is listed there
     end: Callable[[PhantomError], object] | None = None
     wake: Callable[[], None] | None = None
     listener: Listener | None = None  # from the first LISTEN on
@@ -80,6 +86,20 @@ class Backend(BackendFields):
     def connect(self, protocol: str, address: str | None, end: Callable[[PhantomError], object] | None = None) -> None:
         """Marks the backend as that of a client's connection, until close()."""
         self.protocol, self.address, self.end, self.is_connected = protocol, address or "", end, True
+
+    def become_shadow(self, number: int, started_s: float) -> None:
+        """Makes the backend stand for that of another node."""
+        self.all.remove(self)
+        self.number, self.started_s, self.is_shadow, self.is_away = number, started_s, True, True
+        self.all.add(self)
+
+    def require_own_node(self) -> None:
+        """Called before a file of the server is used. Raises FeatureNotSupported in a shadow, which has others."""
+        if self.is_shadow:
+            raise FeatureNotSupported(
+                "files of the server in a transaction that has gone to the node of its rows; use the file in the "
+                "transaction's first statement, or SET phantomdb.routing = off before it"
+            )
 
     def subscribe(self, parent: Backend, language: str, text: str, end: Callable[[PhantomError], object]) -> None:
         """Marks the backend as that of a subscription which the client of `parent` has begun, until close()."""
@@ -172,6 +192,14 @@ class Backend(BackendFields):
         self.count += 1
         with suppress(Exception):  # a server would take it for a statement without effect
             self.history.note(statement, session, self)
+
+    @property
+    def last_text(self) -> str:
+        return (self.fast_text or ("" if self.last is None else self.last.text))[:TEXT_MAX]
+
+    def note_elsewhere(self, language: str, text: str) -> None:
+        """Shows a statement that has just ended at another node as the last one."""
+        self.last, self.fast_text = Statement(language, text, Cancellation(), None), None
 
     def note_inner_definition(self, text: str) -> None:
         """Records a definition that a routine runs, since the log must tell whether the statement has changed

@@ -54,7 +54,8 @@ def _session(backend: Backend) -> SessionReport | None:
     only be waiting for the garbage collector."""
     sessions, running, last = backend.sessions, backend.statement, backend.last
     is_inside = any(session.in_transaction and not session.transaction_state.has_ended for session in sessions)
-    if not sessions or not (backend.is_connected or running or is_inside or sessions[0].advisory_holder.holds_any):
+    is_present = backend.is_connected and not backend.is_away
+    if not sessions or not (is_present or running or is_inside or sessions[0].advisory_holder.holds_any):
         return None
     session = sessions[0]
     state = "active" if running else "idle in transaction" if is_inside else "idle"

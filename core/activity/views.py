@@ -217,7 +217,8 @@ class Viewer:
             return False
         if pid != session.backend.number and not self._may_signal(found.login):
             raise InsufficientPrivilege("permission denied: only an admin may end the statements of another role")
-        is_sent = reports.signal(session.engine, pid, ends=ends) or (
+        is_away = (own := session.backend.all.get(pid)) is not None and own.is_away
+        is_sent = (not is_away and reports.signal(session.engine, pid, ends=ends)) or (
             self._nodes is not None and self._nodes.signal(found.node, pid, ends=ends)
         )
         stopping.check()  # it may be its own

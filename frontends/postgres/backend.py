@@ -31,6 +31,7 @@ from phantomdb.core.errors.statements import (
     UndefinedCursor,
     UndefinedStatement,
 )
+from phantomdb.core.query.sessions.moving import can_move
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.fields import read_bind
 from phantomdb.frontends.postgres.fast_calls import FastCalls
@@ -50,7 +51,7 @@ from phantomdb.frontends.postgres.messages import (
     ProtocolViolation,
     message,
 )
-from phantomdb.frontends.postgres.portals import Portal, Prepared, TextFormats, adopted, require_types
+from phantomdb.frontends.postgres.portals import Moved, Portal, Prepared, TextFormats, adopted, require_types
 from phantomdb.frontends.postgres.reports import Reports
 from phantomdb.frontends.sql.statements import Statement, Statements
 
@@ -78,7 +79,7 @@ class Backend:
 
     def __init__(self, host: Host, output: Output, session: Session, chosen: dict[str, str]) -> None:
         self._host, self._output, self._session = host, output, session
-        self._sql = Statements(session)
+        self.sql = self._sql = Statements(session)
         self._sql.start_with(_DEFAULTS, chosen)
         self._reports = Reports(self._sql, output)
         self._portals: dict[str, Portal] = {}
@@ -203,9 +204,7 @@ class Backend:
         session = self._session
         self._reports.notices()
         self._reports.settings()
-        if self._scope != (scope := self._sql.scope):
-            self._scope = scope
-            self.fast.forget()
+        self._follow_scope()
         if not session.in_transaction:
             self._portals.clear()
             self._reports.notifications(waits=True)
@@ -213,6 +212,11 @@ class Backend:
             _READY[b"E" if session.transaction_state.is_failed else b"T" if session.in_transaction else b"I"]
         )
         self._is_idle, self._is_skipping = True, False
+
+    def _follow_scope(self) -> None:
+        if self._scope != (scope := self._sql.scope):
+            self._scope = scope
+            self.fast.forget()
 
     @property
     def has_notifications(self) -> bool:
@@ -234,6 +238,37 @@ class Backend:
     def close(self) -> None:
         self.idle.close()
         self._drop_copy()
+
+    # ---------------------------------------------------------------- for moving.py
+
+    @property
+    def is_idle(self) -> bool:
+        return self._is_idle
+
+    @property
+    def has_portals(self) -> bool:
+        return bool(self._portals)
+
+    @property
+    def can_move(self) -> bool:
+        """Whether the session can go on at another node before its next statement, which ends the unnamed portal."""
+        return (
+            can_move(self._session)
+            and not (self._is_skipping or self._incoming or self._sql.is_implicit or self._sql.has_seed)
+            and self._output.encoding == "utf-8"
+            and not any(self._portals)
+        )
+
+    def resume(self) -> None:
+        """Called when the session has come from another node, which has told the client of all changed settings."""
+        self._reports.settings()
+        self._output.data.clear()
+        self._session.notices.clear()
+        self._portals.clear()
+        self._follow_scope()
+        self._is_idle = True
+        self.idle.restart()
+        self.rest()
 
     # ---------------------------------------------------------------- simple queries
 
@@ -319,14 +354,14 @@ class Backend:
             shared = self.fast.parsed.pop(key, None)
             if shared is None or not shared.is_as_new(self._sql):
                 shared = self._new(general, oids)
-            return self._kept(key, shared).with_constants(self._sql, constants)
+            return self._kept(key, shared).with_constants(self._sql, text, constants)
         return None
 
     def _new(self, text: str, declared: Sequence[int]) -> Prepared:
         statements = self._sql.split(text, is_kept=True)
         if len(statements) > 1:
             raise SyntaxFailure("cannot insert multiple commands into a prepared statement")
-        return Prepared(self._sql, statements[0] if statements else Statement(""), declared)
+        return Prepared(self._sql, statements[0] if statements else Statement(""), declared, text)
 
     def _kept(self, key: bytes | None, prepared: Prepared) -> Prepared:
         parsed = self.fast.parsed
@@ -343,7 +378,11 @@ class Backend:
                 f'prepared statement "{name}" does not exist' if name else "unnamed prepared statement does not exist"
             )
         if not isinstance(prepared, Prepared):
-            prepared = self._sql.prepared[name] = adopted(self._sql, prepared)
+            prepared = adopted(self._sql, prepared)
+            if name:
+                self._sql.prepared[name] = prepared
+            else:
+                self.fast.unnamed = prepared
         return prepared
 
     def _bind(self, body: bytes) -> None:
@@ -359,6 +398,8 @@ class Backend:
         if portal_name and (self._portal(portal_name) or sql.cursor(portal_name)):
             raise DuplicateCursor(f'cursor "{portal_name}" already exists')
         self._portals.pop(portal_name, None)
+        if type(sql.prepared.get(name) if name else self.fast.unnamed) is Moved:  # this node may lack its tables yet
+            self._host.run("prepare", partial(self._statement, name))
         prepared = self._statement(name)
         description, reader = prepared.described(sql), prepared.reader(formats[0], len(raw), encoding)
         with self._converting(prepared.needs_context):

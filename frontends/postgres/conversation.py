@@ -3,27 +3,36 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
+from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.frontends.postgres.login import Login
 from phantomdb.frontends.postgres.messages import INT32, ProtocolViolation, error_response
+from phantomdb.frontends.postgres.moving import Counterpart, Departures
 from phantomdb.frontends.postgres.output import Output
+from phantomdb.frontends.sql.statements import NotLearned
 
 if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host
+    from phantomdb.core.frontends.moving import Offer
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.backend import Backend
 
 # PostgreSQL's own limits: of the messages that carry a statement or values, and of all others.
 LARGE_BYTES_MAX, SMALL_BYTES_MAX = (1 << 30) - 1, 10_000
 _LARGE, _SMALL = b"QPBdF", b"CDEHSXcfp"
 _OF_STEPS = b"PB"  # the messages with which a step of a batch may begin
+_OF_REQUESTS = b"PBQ"  # and those before which a session may move
 _EXECUTE, _SYNC, _TERMINATE = b"ESX"
 
 
 class PostgresConversation:
-    """A Conversation of core/frontends/interfaces.py."""
+    """A Conversation of core/frontends/interfaces.py, and a MovingConversation of moving.py there."""
 
     def __init__(self, host: Host) -> None:
         self._host, self._output = host, Output(host)
@@ -31,11 +40,17 @@ class PostgresConversation:
         self._backend: Backend | None = None
         self._received = bytearray()
         self.is_open = True
+        self.offer: Offer | None = None
+        self.has_declined = False
+        self._departures: Departures | None = None
+        self._unhandled = b""  # of a session that has been handed over
+        self._arriving: Counterpart | None = None  # it has been taken over, but needs the host to go on
 
     @property
     def has_more(self) -> bool:
         backend = self._backend
-        return self.is_open and backend is not None and (backend.has_notifications or backend.idle.is_up)
+        is_due = backend is not None and (backend.has_notifications or backend.idle.is_up)
+        return self.is_open and (is_due or self._arriving is not None)
 
     @property
     def pending_bytes(self) -> int:
@@ -43,15 +58,18 @@ class PostgresConversation:
 
     def receive(self, data: bytes) -> bytes:
         try:
+            if self._arriving is not None:
+                self._finish_arrival(partial(self._host.run, "move", kind="control"))
             if self._backend is not None:
                 if data:
                     self._backend.idle.since_s = math.inf
                 self._backend.idle.check()
-            if self._received or self._backend is None or not self._backend.handle_cached(data):
+            backend = None if self._received else self._backend
+            if backend is None or not (self._departs(data) or backend.handle_cached(data)):
                 self._received += data
             while self.is_open and self._next():
                 self._output.send_if_large()
-            if self._backend is not None:
+            if self._backend is not None and not self._unhandled:
                 self._backend.rest()
         except PhantomError as error:
             self._output.error(error, "FATAL")
@@ -61,6 +79,8 @@ class PostgresConversation:
     def _next(self) -> bool:
         """Handles the first message, if it is complete. An error ends the connection."""
         received, backend = self._received, self._backend
+        if received and received[0] in _OF_REQUESTS and self._departs(received):
+            received.clear()
         if backend is not None and (size := len(received)) and received[0] in _OF_STEPS:
             backend.handle_steps(received)
             if len(received) < size:
@@ -98,6 +118,8 @@ class PostgresConversation:
     def answer_at_once(self, data: bytes) -> bytes | None:
         if self._received or (backend := self._backend) is None:
             return None
+        if self._arriving is not None and not self._arrives_at_once(self._arriving):
+            return None
         answer = backend.fast.answer(data)
         backend.idle.since_s = math.inf if answer is None else monotonic()
         return answer
@@ -106,3 +128,57 @@ class PostgresConversation:
         self._login.close()
         if self._backend is not None:
             self._backend.close()
+
+    # ---------------------------------------------------------------- moving
+
+    def _is_offered(self, data: bytes | bytearray, *, may_wait: bool) -> bool:
+        if self.offer is None or self._backend is None:
+            return False
+        if self._departures is None:
+            self._departures = Departures(self._host, self._backend)
+        return self._departures.offer(data, self.offer, may_wait=may_wait)
+
+    def _departs(self, data: bytes | bytearray) -> bool:
+        if is_taken := bool(data) and self._is_offered(data, may_wait=True):
+            self._unhandled = bytes(data)
+        return is_taken
+
+    def offer_at_once(self, data: bytes) -> bool | None:
+        if self._received or self._arriving is not None:
+            return None
+        try:
+            return self._is_offered(data, may_wait=False)
+        except (NotLearned, *AT_ONCE_ERRORS):
+            return None
+
+    def take_unhandled(self) -> bytes:
+        data, self._unhandled = self._unhandled, b""
+        return data
+
+    def counterpart(self) -> Counterpart:
+        assert self._backend is not None
+        return Counterpart(self._backend, self._arrive, lambda: bool(self._received))
+
+    def begin_as_shadow(self, session: Session) -> None:
+        self._backend = self._login.as_shadow(session)
+        self._backend.resume()
+        self._backend.idle.since_s = math.inf
+
+    def _arrive(self, counterpart: Counterpart) -> None:
+        assert self._backend is not None
+        self._arriving = counterpart if counterpart.transaction or counterpart.has_other_settings else None
+        if self._arriving is None:
+            self._backend.resume()
+
+    def _arrives_at_once(self, arriving: Counterpart) -> bool:
+        with suppress(PhantomError, *AT_ONCE_ERRORS):  # receive() tries again
+            if not arriving.has_other_settings:
+                self._finish_arrival(self._host.begin)
+        return self._arriving is None
+
+    def _finish_arrival(self, run: Callable[[Callable[[], None]], None]) -> None:
+        assert self._arriving is not None and self._backend is not None
+        self.has_declined = True  # if it raises
+        run(self._arriving.finish)
+        self._arriving, self.has_declined = None, False
+        self._backend.resume()

@@ -16,7 +16,7 @@ from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.result import Result
 from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Portal, Prepared
-from phantomdb.frontends.sql.statements import Shortcut, Statement, Statements
+from phantomdb.frontends.sql.statements import PreparedStatement, Shortcut, Statement, Statements
 
 if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host
@@ -45,7 +45,7 @@ class FastCalls(FastQueries):
     """Also has the unnamed statement, and those that it has been before (`parsed`, by the body of Parse).
     `answered` is called when an answer that has waited for its commit is sent."""
 
-    unnamed: Prepared | None
+    unnamed: PreparedStatement | None
     parsed: dict[bytes, Prepared]
 
     def __init__(

@@ -22,6 +22,7 @@ from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, Protoco
 
 if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host, Scram
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.output import Output
 
 MAJOR_VERSION, CANCEL_REQUEST = 3, 80877102
@@ -129,6 +130,11 @@ class Login:
         self._output.put(message(b"K", self._number + secret))
         backend.ready()
         return backend
+
+    def as_shadow(self, session: Session) -> Backend:
+        """Returns the backend of a session whose client has logged in at another node."""
+        self.has_begun = session.reports_conflicts_early = True
+        return Backend(self._host, self._output, session, {})
 
     def close(self) -> None:
         _cancellable.pop(self._number, None)

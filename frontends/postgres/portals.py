@@ -10,12 +10,15 @@ from __future__ import annotations
 import copy
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import cached_property
 from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 from phantomdb.core.catalog.system.types import TYPES
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.types.containers import shown_oid
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import TEXT, Kind, Type
 from phantomdb.frontends.postgres.formats import (
     BINARY_FORMAT,
     TEXT_FORMAT,
@@ -36,12 +39,21 @@ FORMATS_MAX = 16  # kept for a statement
 PLANS_MAX = 256  # whose formats a session keeps for simple queries
 
 
+class Definition(Struct, frozen=True, array_like=True):
+    """A statement of Parse as the client knows it. `shown`: the names and the ids of the types of its columns."""
+
+    text: str
+    oids: tuple[int, ...]
+    shown: tuple[tuple[str, ...], tuple[int, ...]] | None
+    created_s: float
+
+
 class Prepared(PreparedStatement):
     """`declared`: the ids of its parameters' types, 0 for any that the statement shall tell. A `statement` without text
-    is the empty query. Raises the errors of binding it."""
+    is the empty query. `text` is that of its Parse, if it has had one. Raises the errors of binding it."""
 
-    def __init__(self, sql: Statements, statement: Statement, declared: Sequence[int]) -> None:
-        self.is_empty = not statement.text
+    def __init__(self, sql: Statements, statement: Statement, declared: Sequence[int], text: str | None = None) -> None:
+        self.is_empty, self._text = not statement.text, text
         types = [sql.type_of(oid) for oid in declared]
         statement, found = (statement, ()) if self.is_empty else sql.prepare(statement, types)
         super().__init__(statement, found)
@@ -61,8 +73,14 @@ class Prepared(PreparedStatement):
         self.known: dict[bytes, Known] = {}  # by the formats of Bind (fast_calls.py)
         self.constants: list[object] = []  # the values of the last parameters, which the client has not got
 
-    def with_constants(self, sql: Statements, constants: Sequence[object]) -> Prepared:
-        """Returns the statement of a client who has written the last parameters as constants. Raises the errors of
+    @cached_property
+    def definition(self) -> Definition | None:
+        """What prepares it again at another node; None if PREPARE has made it."""
+        shown = _shown(self._description.columns)
+        return None if self._text is None else Definition(self._text, tuple(self.oids), shown, self.created_s)
+
+    def with_constants(self, sql: Statements, text: str, constants: Sequence[object]) -> Prepared:
+        """Returns the statement of a client in whose `text` the last parameters are constants. Raises the errors of
         converting them."""
         count, written = len(self.types) - len(constants), copy.copy(self)
         if self._constant_reader is None:
@@ -71,8 +89,15 @@ class Prepared(PreparedStatement):
             )
         with sql.context():
             written.constants = self._constant_reader.read([str(value).encode() for value in constants])
-        written.oids, written.known = self.oids[:count], {}
+        written.oids, written.known, written._text = self.oids[:count], {}, text
         return written
+
+    def stand_for(self, definition: Definition) -> None:
+        """Makes it the statement that another node has prepared. Raises ResultTypeChanged if the client has been told
+        other columns there."""
+        if self._description.bound is not None and _shown(self._description.columns) != definition.shown:
+            raise ResultTypeChanged
+        self.created_s, self.definition = definition.created_s, definition
 
     def described(self, sql: Statements) -> Description:
         """Returns the statement as it would run now. Raises ResultTypeChanged if the client has been told other
@@ -142,13 +167,36 @@ class Prepared(PreparedStatement):
         return row_format
 
 
+class Moved(PreparedStatement):
+    """A statement that the client has prepared at another node, and has not used at this one yet."""
+
+    def __init__(self, sql: Statements, definition: Definition) -> None:
+        self._sql, self.definition, self.created_s = sql, definition, definition.created_s
+
+    @cached_property
+    def statement(self) -> Statement:  # type: ignore[override]
+        return next(iter(self._sql.split(self.definition.text)), None) or Statement("")
+
+    @cached_property
+    def types(self) -> tuple[Type, ...]:  # type: ignore[override]
+        return tuple(self._sql.type_of(oid) or TEXT for oid in self.definition.oids)
+
+
+def definition_of(prepared: PreparedStatement | None) -> Definition | None:
+    return prepared.definition if isinstance(prepared, Prepared | Moved) else None
+
+
 def adopted(sql: Statements, prepared: PreparedStatement) -> Prepared:
-    """Returns a statement that PREPARE has made as one of the protocol."""
+    """Returns a statement that PREPARE or another node has made as one of the protocol."""
+    if isinstance(prepared, Moved):
+        own = Prepared(sql, prepared.statement, prepared.definition.oids)
+        own.stand_for(prepared.definition)
+        return own
     return Prepared(sql, prepared.statement, [shown_oid(type_) for type_ in prepared.types])
 
 
-def _shown(columns: Columns | None) -> tuple[tuple[str, ...], list[int]] | None:
-    return columns and (columns[0], [shown_oid(type_) for type_ in columns[1]])
+def _shown(columns: Columns | None) -> tuple[tuple[str, ...], tuple[int, ...]] | None:
+    return columns and (columns[0], tuple(map(shown_oid, columns[1])))
 
 
 def require_types(row_format: RowFormat, types: Sequence[Type]) -> None:

@@ -44,6 +44,7 @@ from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.plan_cache import PlanCache
+from phantomdb.frontends.sql.routes import Destination, NotLearned, TextRoutes
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.settings.checks import milliseconds
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
@@ -57,7 +58,18 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.frontend import SqlSession
     from phantomdb.frontends.sql.syntax.lifting import Constant
 
-__all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements"]
+__all__ = [
+    "Columns",
+    "CopyStream",
+    "Cursor",
+    "Description",
+    "Destination",
+    "NotLearned",
+    "PreparedStatement",
+    "Shortcut",
+    "Statement",
+    "Statements",
+]
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -114,6 +126,7 @@ class Statements:
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
         self.is_implicit = False
         self._scope: tuple[object, object] = None, None
+        self.routes = TextRoutes(self._sql)
 
     # ---------------------------------------------------------------- settings
 
@@ -149,6 +162,16 @@ class Statements:
         own = () if role is None else role.settings
         of_role = {one.name: one.value for where in (0, database.id) for one in own if one.database == where}
         return dict(database.settings) | of_role
+
+    @property
+    def defaults(self) -> dict[str, str]:
+        """The values that RESET returns to."""
+        defaults: dict[str, str] = self._sql.configuration.defaults
+        return defaults
+
+    @defaults.setter
+    def defaults(self, defaults: dict[str, str]) -> None:
+        self._sql.configuration.defaults = defaults
 
     def setting(self, name: str) -> str:
         return settings.value_of(self.session, name.lower())
@@ -273,6 +296,26 @@ class Statements:
     def _require_usable(self, statement: Statement) -> None:
         if self.session.transaction_state.is_failed and _control(statement) not in ("end", "rollback to"):
             self.session.transaction_state.refuse()
+
+    # ---------------------------------------------------------------- routes
+
+    @property
+    def is_sharded(self) -> bool:
+        return self.session.engine.store.is_sharded
+
+    @property
+    def has_seed(self) -> bool:
+        """Whether setseed() has been called, so that random() depends on all earlier calls in this session."""
+        return self._sql.configuration.chance is not None
+
+    def learn_route(self, text: str, declared: Sequence[int]) -> None:
+        """Lets routes.find() know a text. `declared`: the ids of its parameters' types, as far as they are known."""
+
+        def parameters_of(statement: Statement) -> Sequence[object]:
+            types = descriptions.parameters_of(self._sql, statement, [self.type_of(oid) for oid in declared])
+            return descriptions.typed(Description(statement, types, None), [None] * len(types))
+
+        self.routes.learn(text, parameters_of)
 
     # ---------------------------------------------------------------- running
 

@@ -13,12 +13,12 @@ from msgspec import Struct
 
 from phantomdb.core._ext.rows.session_fields import SettingsFields
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.support.old_members import old_members
 
 if TYPE_CHECKING:
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.storage.locks import Owner
-    from phantomdb.core.storage.transactions import Isolation
     from phantomdb.core.values.styles import Styles
 
 ExecutorName = Literal["row", "vector"]

@@ -54,6 +54,7 @@ def read_file(binder: BaseExpressionBinder, name: str, arguments: Sequence[pg.No
     session = running.session
     if given is None:
         session.identity.require(Role.ADMIN, "use files of the server")
+        session.backend.require_own_node()
     if is_frame(given):
         frame = frame_of(given)
     elif given is not None and path.startswith(FRAME_PATH):

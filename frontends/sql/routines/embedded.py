@@ -22,6 +22,8 @@ from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.signatures import signature_of
 from phantomdb.core.errors.statements import (
     CardinalityViolation,
     FeatureNotSupported,
@@ -37,6 +39,7 @@ from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, VOLATILE, WRITES, facts, traits_of
 from phantomdb.core.plans.rewrite import substitute, walk
 from phantomdb.core.query.fast.attempts import NeedsSession, needs_session
+from phantomdb.core.query.planning.routes import FunctionBodies
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.values import BIGINT, BOOL, TEXT, Composite, Type, record
@@ -234,6 +237,8 @@ class EmbeddedStatement:
             self._bind(frame, queries, planned)
         planned.arguments = Arguments(variables.inputs)
         planned.types += variables.types.items()
+        if frame.function is not None and hasattr(planned, "bound") and frame.session.engine.store.is_sharded:
+            _note_for_routes(frame, frame.function, self.statement.text, planned.bound.statement, variables.inputs)
         self._plans = [planned, *[other for other in self._plans if not planned.replaces(other)][: KEPT_PLANS - 1]]
         return planned
 
@@ -250,6 +255,19 @@ class EmbeddedStatement:
             planned.row = record(tree.names, [column.type for column in tree.columns])
         elif not isinstance(tree, plan.Merge) and tree.returning is not None:
             planned.row = record(tree.returning.names, [item.column.type for item in tree.returning.items])
+
+
+def _note_for_routes(
+    frame: Frame, function: Function, text: str, statement: plan.Statement, inputs: Sequence[_Input]
+) -> None:
+    """Lets calls of the function go to the node of this statement's rows."""
+    passed = {
+        slot: parameter.passed
+        for slot, parameter in enumerate(signature_of(function, frame.rows.catalog).parameters, 1)
+        if parameter.passed is not None and not function.is_trigger
+    }
+    arguments = {index: passed[slot] for index, (slot, field) in enumerate(inputs) if field == WHOLE and slot in passed}
+    frame.session.engine.shared(FunctionBodies).note(function, text, (statement, arguments))
 
 
 def _is_short(node: plan.Node, catalog: Catalog) -> bool:

@@ -241,6 +241,9 @@ SETTINGS: dict[str, Setting] = {
         "which executor runs queries; row refuses those that it cannot run",
         _executor,
     ),
+    "phantomdb.routing": switch(
+        "phantomdb.routing", "on", "whether transactions go to the node of their rows, in a sharded cluster"
+    ),
     "password_encryption": only("password_encryption", "scram-sha-256", "how the passwords of roles are stored"),
     "role": Setting("none", anything, "the role whose rights apply; none: that of the user", _role),
     "row_security": Setting(

@@ -98,6 +98,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
         file = open_file(file, "is_from" in node) or file
     if isinstance(file, str):
         sql.session.identity.require(Role.ADMIN, "use files of the server")
+        sql.session.backend.require_own_node()
     file_format, (table, columns) = _stated(sql, node), _target(sql, node)
     if table is not None and "is_from" in node:
         with (

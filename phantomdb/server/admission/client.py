@@ -122,6 +122,10 @@ class Client:
             self._begin(caller, *request)
         return caller
 
+    def stand_in(self, caller: Caller, address: str | None) -> None:
+        """Takes the place of a login, for a client that another node has admitted and counts among its connections."""
+        self.caller, self.origin = caller, self.origin._replace(address=address)
+
     def _enter(self, caller: Caller) -> None:
         with self._mutex:
             if self.is_closed:

@@ -287,6 +287,17 @@ class Member:
         """Whether there are groups. Until then a statement costs least at the leader."""
         return self._served.database.store.is_sharded
 
+    def other_leader(self, hash_slot: int) -> int:
+        """The node that leads the group of a hash slot; 0 if that is this one, or none that is connected."""
+        owners = self.groups.map.owners
+        node = self.groups.leader(owners[hash_slot]) if owners else 0
+        return node if node != self.replica and node in self.node.connected and node in self.identity.locations else 0
+
+    @property
+    def takes_sessions(self) -> bool:
+        """Whether the clients of other nodes may begin transactions here."""
+        return self._served.failure is None and self.is_sound and not self.is_paused
+
     def keeps(self, unreachable: Collection[str]) -> bool:
         """Whether a client that cannot reach these addresses stays at this node, even if it does not lead."""
         leader = self.identity.locations.get(self.node.raft.leader)

@@ -52,7 +52,6 @@ from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
-    from phantomdb.core.query.planning.routes import Route
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.admission.client import Client
@@ -424,7 +423,7 @@ class Calls(SessionCalls):
     def call_collection_route(self, name: str) -> Answer:
         return self._routed(routes.of_collection(self.session, name))
 
-    def _routed(self, route: Route | None) -> Answer:
+    def _routed(self, route: routes.Route | None) -> Answer:
         member = None if self._server.host is None else self._server.host.member
         return Done([None, []] if member is None or not member.is_sharded else [route, routes.leaders(member)])
 

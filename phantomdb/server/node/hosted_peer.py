@@ -19,6 +19,7 @@ from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 if TYPE_CHECKING:
     import socket
 
+    from phantomdb.core.frontends import interfaces
     from phantomdb.core.frontends.interfaces import HostedFrontend
     from phantomdb.core.storage.locks.holder import Obstacle
     from phantomdb.server.admission.client import Origin
@@ -29,7 +30,8 @@ if TYPE_CHECKING:
 class HostedPeer(WirePeer):
     """Methods are for the loop's thread unless they say otherwise."""
 
-    _host: NodeHost  # these two are set with the conversation
+    _host: NodeHost  # these three are set with the conversation
+    _own: interfaces.Conversation
     _own_answer: Callable[[bytes], bytes | None]
 
     def __init__(self, server: ServerState, connection: socket.socket, origin: Origin, plugin: HostedFrontend) -> None:
@@ -45,7 +47,8 @@ class HostedPeer(WirePeer):
         from phantomdb.server.node.plugins import HostedConversation
 
         self._host = NodeHost(self._server, self.client, self, is_encrypted=hasattr(self.connection, "cipher"))
-        conversation = HostedConversation(self._host, self._hosted)
+        self._own = self._hosted.converse(self._host)
+        conversation = HostedConversation(self._host, self._own)
         self._own_answer = conversation.answer_at_once
         return conversation
 

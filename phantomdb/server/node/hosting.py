@@ -97,11 +97,20 @@ class NodeHost:
                     if catalog.role(key.role.name) != key.role:
                         raise Unauthorized(f'role "{key.role.name}" has changed during the login; connect again')
                     session.identity.rights.require("connect", database)
-                self._session = session
-                session.backend.connect(self._client.protocol, self._client.origin.address, self.end)
-                session.backend.wake = self._line.wake
-                return session
+                return self.begin_session(session)
         raise UndefinedDatabase(f'database "{databases[0]}" does not exist; every server has "main"')
+
+    def begin_session(self, session: Session) -> Session:
+        """Makes it the session of this connection, and returns it."""
+        self._session = session
+        session.backend.connect(self._client.protocol, self._client.origin.address, self.end)
+        session.backend.wake = self._line.wake
+        return session
+
+    @property
+    def session(self) -> Session:
+        assert self._session is not None
+        return self._session
 
     def _require_node(self) -> None:
         """Raises NotLeader if this node may not answer, or the session has lost something with its term."""
@@ -299,6 +308,11 @@ class NodeHost:
 
     def wake(self) -> None:
         self._line.wake()
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether the request has been cancelled, or the connection is to end."""
+        return (self._has_request and self._is_cancelled) or self.ending is not None
 
     def interrupt(self) -> None:
         if self._has_request:

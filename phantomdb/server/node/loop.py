@@ -36,6 +36,7 @@ from phantomdb.server.node.peer import Peer
 from phantomdb.server.node.polling import EagerPoll
 from phantomdb.server.node.sending import RECEIVED_BYTES
 from phantomdb.server.node.server_state import ServerState
+from phantomdb.server.node.shadows.frames import MAGIC
 
 if TYPE_CHECKING:
     import ssl
@@ -44,6 +45,7 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import WireFrontend
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.keys import KeyRing
+    from phantomdb.server.node.shadows.links import Link
 
 STRANGERS_MAX = 1000  # connections before hello; beyond that the oldest is closed
 GUESTS_MAX = 5000  # connections that stay without a login; the same
@@ -82,7 +84,7 @@ class NodeServer(ServerState):
         super().__init__(database, admission or Admission(keys=keys), secret, host, has_fast_path=bool(listeners))
         self._tls, self._plugins, self._owns_admission = tls, dict(plugins or {}), admission is None
         self.is_alive = True  # False: the loop has ended without being told to
-        self._peers: dict[int, Peer | WirePeer | _Newcomer] = {}
+        self._peers: dict[int, Peer | WirePeer | Link | _Newcomer] = {}
         self._thread: threading.Thread | None = None
         self._is_closing = False
         # Consensus needs the interpreter all the time, and on a single processor the client could not run meanwhile.
@@ -271,13 +273,17 @@ class NodeServer(ServerState):
             self.tolerate(connection)
         self.empty_since = None
 
+    def add_peer(self, link: Link) -> None:
+        self._peers[link.connection.fileno()] = link
+        self._poller.register(link.connection.fileno(), READABLE)
+
     def _listen(self, wants: bool) -> None:
         """Start or stop accepting connections; meanwhile clients wait in the backlog."""
         self._rests_until_s = 0.0 if wants else time.monotonic() + REST_S
         for number in self._listeners:
             self._poller.modify(number, READABLE if wants else 0)
 
-    def _serve(self, peer: Peer | WirePeer | _Newcomer, event: int) -> None:
+    def _serve(self, peer: Peer | WirePeer | Link | _Newcomer, event: int) -> None:
         number = peer.connection.fileno()
         try:
             if event & WRITABLE and not isinstance(peer, _Newcomer):
@@ -303,7 +309,12 @@ class NodeServer(ServerState):
         hosted = newcomer.hosted
         if hosted is None and not is_greeting(data):
             hosted = next((one for one in map(frontend, HOSTED) if one.recognizes(data)), None)
-        if hosted is not None and len(data) < FIRST_BYTES:
+        if hosted is None and self.links is not None and data.startswith(MAGIC):
+            from phantomdb.server.node.shadows.shadow import ShadowPeer
+
+            shadow = self._peers[number] = ShadowPeer(self.links, newcomer.connection, newcomer.origin)
+            shadow.take_frames(data[len(MAGIC) :])
+        elif hosted is not None and len(data) < FIRST_BYTES:
             self._peers[number] = newcomer._replace(first=data)
         elif (
             hosted is not None
@@ -335,6 +346,10 @@ class NodeServer(ServerState):
     def _peer_for(self, newcomer: _Newcomer, hosted: HostedFrontend | None, data: bytes) -> Peer | WirePeer:
         """The peer for the protocol that these first bytes belong to."""
         connection, origin, is_encrypted = newcomer.connection, newcomer.origin, newcomer.is_encrypted
+        if hosted is not None and self.links is not None:
+            from phantomdb.server.node.shadows.home import RoutedPeer
+
+            return RoutedPeer(self.links, connection, origin, hosted)
         if hosted is not None:
             return HostedPeer(self, connection, origin, hosted)
         if is_greeting(data) and not is_encrypted:
@@ -348,7 +363,7 @@ class NodeServer(ServerState):
             raise PhantomError(_FAR)
         return WirePeer(self, connection, origin)
 
-    def _drop(self, peer: Peer | WirePeer | _Newcomer) -> None:
+    def _drop(self, peer: Peer | WirePeer | Link | _Newcomer) -> None:
         number = peer.connection.fileno()
         if self._peers.pop(number, None) is None:
             return

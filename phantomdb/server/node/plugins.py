@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core.errors import PhantomError
-    from phantomdb.core.frontends.interfaces import Connection, HostedFrontend, WireFrontend
+    from phantomdb.core.frontends.interfaces import Connection, Conversation, WireFrontend
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.client import Client
@@ -97,8 +97,8 @@ class PluginConversation:
 class HostedConversation:
     """A Conversation of mongo/peer.py for a plug-in that knows its messages, and runs its requests through a Host."""
 
-    def __init__(self, host: NodeHost, plugin: HostedFrontend) -> None:
-        self._host, self._own = host, plugin.converse(host)
+    def __init__(self, host: NodeHost, own: Conversation) -> None:
+        self._host, self._own = host, own
         self.refusal, self.interrupt = self._own.refusal, host.interrupt
         self.answer_at_once = self._own.answer_at_once  # hosted_peer.py asks the host first
         self.is_open = True

@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.core.query.fast.statements import FastChange, FastRead
-from phantomdb.core.query.planning.routes import Route, is_routed, route_of
+from phantomdb.core.query.planning.routes import is_routed
+
+Route = list[tuple[int, int]]
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -21,7 +23,15 @@ def of_statement(sql: SqlSession, text: str, parameters: list[object]) -> Route 
     fast = sql.cached(text, parameters)
     if not (type(fast) is FastRead or (type(fast) is FastChange and not fast.takes_numbers)):
         return None
-    return route_of(sql.bind(split(text)[0], parameters).statement, sql.session.catalog)
+    from phantomdb.core.plans import plan
+    from phantomdb.frontends.sql.routes import route_in
+
+    bound = sql.bind(split(text)[0], parameters)
+    changed = sql.session.catalog.get(getattr(bound.statement, "table", 0))
+    if getattr(changed, "triggers", None) or (route := route_in(sql, bound.statement)) is None:
+        return None
+    places = [(given.index, int(type_.kind)) for type_, given in route if isinstance(given, plan.Parameter)]
+    return places if len(places) == len(route) else None
 
 
 def of_collection(session: Session, name: str) -> Route | None:
@@ -29,7 +39,13 @@ def of_collection(session: Session, name: str) -> Route | None:
     from phantomdb.frontends.document.storage.names import find, find_view
 
     table = None if find_view(session, session.catalog, name) else find(session, session.catalog, name)
-    if table is None or not table.is_flexible or not is_routed(table) or table.spread_by != table.primary_key:
+    if (
+        table is None
+        or not table.is_flexible
+        or not is_routed(table)
+        or table.triggers
+        or table.spread_by != table.primary_key
+    ):
         return None
     return [(0, int(table.column_by_id(table.spread_by[0]).type.kind))]
 

@@ -91,28 +91,32 @@ class WirePeer(Sender):
 
     def read(self) -> bool:
         """Reads from the socket, and answers heartbeats at once."""
-        data = self._recv(RECEIVED_BYTES)
+        if data := self._recv(RECEIVED_BYTES):
+            self.take(data)
+            return True
         with self._mutex:
-            if not data:
-                # A plug-in's client may close its output and then read, as netcat does. If it is gone altogether, the
-                # loop calls again in spite of the pause. A session of a hosted one ends at once, and its statement too.
-                awaits_answer = (
-                    self._plugin is not None
-                    and not (self._is_hosted and self._is_admitted)
-                    and (not self.is_paused)
-                    and (self.is_answering or self.has_unsent)
-                )
-                if awaits_answer:
-                    self._set_paused(True)
-                return awaits_answer
+            # A plug-in's client may close its output and then read, as netcat does. If it is gone altogether, the loop
+            # calls again in spite of the pause. A session of a hosted one ends at once, and its statement too.
+            awaits_answer = (
+                self._plugin is not None
+                and not (self._is_hosted and self._is_admitted)
+                and (not self.is_paused)
+                and (self.is_answering or self.has_unsent)
+            )
+            if awaits_answer:
+                self._set_paused(True)
+            return awaits_answer
+
+    def take(self, data: bytes) -> None:
+        """Answers bytes of the client at once, or has a thread do so."""
+        with self._mutex:
             conversation = None if self._is_busy or self._unsent or self._is_ending else self._conversation
             try:
                 if conversation is not None and self._answer_at_once(conversation, data):
-                    return True
+                    return
             except WouldBlock:  # the request needs another node, and so a thread
                 pass
         self.receive(data)
-        return True
 
     def _answer_at_once(self, conversation: Conversation, data: bytes) -> bool:
         """Answers in the loop's thread, or returns False if the bytes need a thread of the pool. The caller holds the

@@ -1,0 +1,52 @@
+"""What a server asks of a conversation whose session can go on at another node (server/node/shadows/).
+
+    home:     hand_over() ---- image, the client's bytes ---->  shadow:   take_over(), answers ...
+              take_over() <--- image, the last answer --------            hand_back()
+
+One of the two has the session at any time. An image has only what has changed since the last one between these two.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+
+# Called with a hash slot before a request begins, and with whether that request may run again if its answer is lost.
+# True: the session has been handed over, and the request's bytes are for its new node.
+Offer = Callable[[int, bool], bool]
+
+
+class Counterpart(Protocol):
+    """What a conversation knows of its session at one other node."""
+
+    def hand_over(self) -> bytes | None:
+        """Returns the image of the session, and ends its transaction here; None if it has to stay."""
+
+    def hand_back(self) -> bytes | None:
+        """hand_over() for a shadow, after an answer: only between two transactions."""
+
+    def take_over(self, image: bytes | None) -> None:
+        """Has the conversation go on as the image says; with None, as the last one said. Raises CorruptionError."""
+
+
+@runtime_checkable
+class MovingConversation(Protocol):
+    """The additions to a Conversation. `has_declined`: it could not take the session over, and has done nothing."""
+
+    offer: Offer | None
+    has_declined: bool
+
+    def offer_at_once(self, data: bytes) -> bool | None:
+        """Calls `offer` if these bytes name a hash slot, and returns its answer. It is called as answer_at_once() is,
+        before that. None: they need receive()."""
+
+    def take_unhandled(self) -> bytes:
+        """Returns and forgets the bytes that receive() has left after an offer was taken."""
+
+    def counterpart(self) -> Counterpart: ...
+
+    def begin_as_shadow(self, session: Session) -> None:
+        """Takes the place of a login."""

@@ -1,0 +1,228 @@
+"""The hash slot that a text and its parameters name (core/query/planning/routes.py), found without binding it again.
+
+    text --lift()--> shape, constants       shape --> TextRoute --parameters, constants--> hash slot
+
+Routes are learned by binding a text once. They are only hints, so they are kept for a time rather than for a version of
+the catalog, and all sessions of a database share them.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, NamedTuple
+
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import type_of_value
+from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, ROUTINE, traits_of
+from phantomdb.core.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values import Type
+from phantomdb.core.values.casts import caster
+from phantomdb.frontends.sql.binding import clauses
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.scope import Scope
+from phantomdb.frontends.sql.parameters import Parameters, parameter_types, passed_types
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.base_session import BaseSqlSession
+
+FRESH_S = 10.0  # of a route; the table may have been altered, or have become another
+FIRST_S = 0.05  # of the finding that a call of a function has none; it doubles each time
+SHAPES_MAX = 2000
+TEXT_CHARACTERS_MAX = 1 << 14  # a longer text has so many rows or conditions that one trip more hardly counts
+STATEMENTS_MAX = 4  # of a text, among which a route is looked for
+_NOT_A_VALUE = (QueryError, ArithmeticError, LookupError, TypeError, ValueError)  # the statement's own run reports it
+
+Key = int | str  # the index or name of a parameter
+
+
+class NotLearned(Exception):
+    """The text has to be bound before its route is known: call learn()."""
+
+
+class Destination(NamedTuple):
+    """Where a text belongs. `is_single`: it is one statement. `only_reads`: it has no effect, so it may run twice."""
+
+    hash_slot: int
+    is_single: bool
+    only_reads: bool
+
+
+class _Source:
+    """Where the value of one hashed column is: the parameter `key`, or else among the text's constants. A plan does not
+    say which constant has become which literal, so `places` has all that have been equal to it so far."""
+
+    __slots__ = ("_casters", "_type", "key", "places")
+
+    def __init__(self, type_: Type, key: Key | None, places: Sequence[int]) -> None:
+        self._type, self.key, self.places = type_, key, places
+        self._casters: dict[type, Callable[[object], object]] = {}
+
+    def converted(self, value: object) -> object:
+        """Returns the value as the column would have it."""
+        if (convert := self._casters.get(type(value))) is None:
+            convert = self._casters[type(value)] = caster(type_of_value(value), self._type, True)
+        return convert(value)
+
+    def is_equal(self, constant: object, value: object) -> bool:
+        with suppress(*_NOT_A_VALUE):
+            return self.converted(constant) == self.converted(value)
+        return False
+
+
+class _TextRoute:
+    """What is known of the texts of one shape. Without `sources` they have no route."""
+
+    __slots__ = ("hash_slot", "is_single", "lasts_s", "only_reads", "sources", "until_s")
+
+    def __init__(self, lasts_s: float, route: Route = (), sources: Sequence[_Source] = ()) -> None:
+        self.lasts_s, self.until_s, self.sources = lasts_s, time.monotonic() + lasts_s, sources
+        self.hash_slot = hash_slot_function([int(column.type.kind) for column in route]) if route else None
+        self.is_single = self.only_reads = False
+
+
+class _Shapes(Bounded[Hashable, _TextRoute]):
+    def __init__(self) -> None:
+        super().__init__(SHAPES_MAX)
+
+
+class Bound(NamedTuple):
+    """A statement as far as its route is concerned. `keys`: the user's parameter for each of the plan."""
+
+    statement: plan.Statement
+    keys: Sequence[Key]
+
+
+class TextRoutes:
+    """The routes of texts, as one session sees them."""
+
+    def __init__(self, sql: BaseSqlSession) -> None:
+        self._sql, self._session = sql, sql.session
+        self._shapes = sql.session.engine.shared(_Shapes)
+
+    def find(self, text: str, parameter: Callable[[Key], object]) -> Destination | None:
+        """Returns where a text belongs, or None if it names no one hash slot. `parameter` gives the value of one. It
+        neither waits nor takes long. Raises NotLearned."""
+        if (lifted := self._lifted(text)) is None:
+            return None
+        known, constants = self._shapes.get(lifted[0]), lifted[1]
+        if known is None or time.monotonic() > known.until_s:
+            raise NotLearned
+        if known.hash_slot is None:
+            return None
+        try:
+            values = []
+            for source in known.sources:
+                value = constants[source.places[0]] if source.key is None else parameter(source.key)
+                if len(source.places) > 1 and not all(source.is_equal(constants[at], value) for at in source.places):
+                    raise NotLearned
+                values.append(source.converted(value))
+            return Destination(known.hash_slot(values), known.is_single, known.only_reads)
+        except _NOT_A_VALUE:
+            return None
+
+    def _lifted(self, text: str) -> tuple[Hashable, Sequence[object]] | None:
+        """Returns the key of the text's shape, and its constants: of an INSERT of several rows, the first row."""
+        try:
+            lifted = sql_text.lift(text) if len(text) <= TEXT_CHARACTERS_MAX else None
+        except UnicodeEncodeError:
+            return None
+        if lifted is None:
+            return None
+        shape, constants, rows = lifted
+        return (shape, self._session.name, self._session.scope.search_path), rows[0] if rows else constants
+
+    def learn(self, text: str, parameters_of: Callable[[Statement], Parameters]) -> None:
+        """Binds the text, so that find() knows it. `parameters_of` gives parameters of the right types. A text that
+        cannot be bound has no route."""
+        if (lifted := self._lifted(text)) is None:
+            return
+        (key, constants), notices = lifted, self._session.notices
+        before, notice_count = self._shapes.get(key), len(notices)
+        try:
+            known = self._learned(split(text), parameters_of, constants, before)
+        except (QueryError, RecursionError):  # the table may be about to be created
+            known = _TextRoute(_longer(before))
+        finally:
+            del notices[notice_count:]
+        self._shapes.put(key, known)
+
+    def _learned(
+        self,
+        statements: Sequence[Statement],
+        parameters_of: Callable[[Statement], Parameters],
+        constants: Sequence[object],
+        before: _TextRoute | None,
+    ) -> _TextRoute:
+        lasts_s = math.inf
+        for statement in statements[:STATEMENTS_MAX]:
+            if (bound := bound_for_route(self._sql, statement, parameters_of)) is None:
+                continue
+            traits, route = traits_of(bound.statement), route_in(self._sql, bound.statement) or ()
+            sources = [
+                _source(column, bound.keys, constants, earlier)
+                for column, earlier in zip(route, _earlier_sources(before), strict=False)
+            ]
+            if route and all(source.key is not None or source.places for source in sources):
+                known = _TextRoute(FRESH_S, route, sources)
+                known.is_single = len(statements) == 1
+                is_query = isinstance(bound.statement, plan.Query)
+                known.only_reads = known.is_single and is_query and not traits & (EFFECTS | LOCKS | MODIFIES)
+                return known
+            lasts_s = min(lasts_s, _longer(before) if traits & ROUTINE else FRESH_S)
+        return _TextRoute(lasts_s)
+
+
+def bound_for_route(
+    sql: BaseSqlSession, statement: Statement, parameters_of: Callable[[Statement], Parameters]
+) -> Bound | None:
+    """Returns the plan of a query, a change or a CALL. Returns None for other statements, and for those that read files
+    or the past. Raises the errors of binding."""
+    if statement.kind == "CallStmt":
+        return Bound(_call_as_query(sql, statement, parameters_of(statement)), statement.parameters)
+    if not (statement.kind == "SelectStmt" or statement.kind in CHANGES) or statement.is_select_into or statement.as_of:
+        return None
+    bound = sql.bind(statement, parameters_of(statement))
+    return None if bound.frames else Bound(bound.statement, bound.keys)
+
+
+def route_in(sql: BaseSqlSession, statement: plan.Statement) -> Route | None:
+    return route_of(statement, sql.session.catalog, sql.session.engine.shared(FunctionBodies))
+
+
+def _call_as_query(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> plan.Query:
+    from phantomdb.frontends.sql.routines.calls import arguments_of, bind_procedure
+
+    queries = sql.binder(statement, parameter_types(statement.parameters, *passed_types(parameters)))
+    with sql.binding(queries.names):
+        binder = ExpressionBinder(queries, Scope(), clauses.SELECT)
+        invocation, _ = bind_procedure(binder, statement.node["CallStmt"]["funccall"])
+    call = plan.Call(invocation.signature.result, "call routine", arguments_of(invocation))
+    column = queries.builder.column(call.type)
+    return plan.Query(plan.Values((column,), ((call,),)), ("",), (column,))
+
+
+def _source(column: HashedColumn, keys: Sequence[Key], constants: Sequence[object], earlier: _Source | None) -> _Source:
+    if isinstance(column.given, plan.Parameter):
+        return _Source(column.type, keys[column.given.index], ())
+    source = _Source(column.type, None, ())
+    places = [place for place, constant in enumerate(constants) if source.is_equal(constant, column.given.value)]
+    source.places = [place for place in places if earlier is not None and place in earlier.places] or places
+    return source
+
+
+def _earlier_sources(before: _TextRoute | None) -> Iterator[_Source | None]:
+    yield from () if before is None else before.sources
+    while True:
+        yield None
+
+
+def _longer(before: _TextRoute | None) -> float:
+    """Returns how long to believe that a shape has no route, if its next run may change that."""
+    return 0.0 if before is None else min(max(2 * before.lasts_s, FIRST_S), FRESH_S)

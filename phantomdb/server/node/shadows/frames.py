@@ -1,0 +1,83 @@
+"""What a home node and a shadow send each other: MAGIC, CURVE's handshake if the cluster has keys, and then frames.
+
+    home                                            shadow
+    HELLO  who the client is                   -->
+                                               <--  HELLO
+    MOVE   an image, the client's bytes        -->
+                                               <--  DATA   a part of an answer; or DECLINED: nothing has run
+    DATA, CANCEL, TERMINATE                    -->
+                                               <--  BACK   how many bytes it has handled, an image, the last answer
+                                               <--  END    the last words of the session
+
+A frame is ZeroMQ's (protocol/frames.py), and its first byte is its kind.
+"""
+
+from __future__ import annotations
+
+import struct
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from phantomdb.core.errors import CorruptionError
+from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol.frames import message
+from phantomdb.server.node.sending import STRANGER_BYTES_MAX
+
+if TYPE_CHECKING:
+    from phantomdb.protocol.curve import Channel
+
+# An older node takes this for a message of MongoDB's protocol with an impossible length, and hangs up.
+MAGIC = b"\xfe\xff\xff\xffshd1"
+HELLO, MOVE, DATA, CANCEL, TERMINATE, DECLINED, BACK, END = (bytes((kind,)) for kind in b"hmdctnbe")
+FRAME_BYTES_MAX = 1 << 32
+_HEAD = struct.Struct(">QI")  # of MOVE and BACK: a count of bytes, and the size of the image
+
+
+class Hello(Struct):
+    """A client that has logged in at the node `node`. `key_id` is empty if it has done so without a key."""
+
+    password: str  # of the cluster
+    node: int
+    protocol: str
+    database: str
+    name: str
+    role: str
+    key_id: str
+    has_password: bool
+    address: str | None
+    pid: int
+    started_s: float
+
+
+def with_image(kind: bytes, count: int, image: bytes, data: bytes) -> bytes:
+    return b"".join((kind, _HEAD.pack(count, len(image)), image, data))
+
+
+def image_in(body: bytes) -> tuple[int, bytes, bytes]:
+    """Returns the arguments of with_image(). Raises CorruptionError."""
+    start = 1 + _HEAD.size
+    if len(body) < start:
+        raise CorruptionError("a frame between nodes is too short")
+    count, size = _HEAD.unpack_from(body, 1)
+    return count, body[start : start + size], body[start + size :]
+
+
+class Framing:
+    """One end of a link. `channel` is set once an encrypted one has had its handshake. Frames must be sent in the order
+    in which they were made."""
+
+    def __init__(self) -> None:
+        self.received = Frames(STRANGER_BYTES_MAX)
+        self.channel: Channel | None = None
+
+    def framed(self, body: bytes) -> bytes:
+        return message(body) if self.channel is None else self.channel.sealed(body)
+
+    def opened(self, frame: bytes) -> bytes:
+        """Returns the body of a received frame. Raises CorruptionError."""
+        return frame if self.channel is None else self.channel.opened(frame)[1]
+
+    def trust(self) -> None:
+        """Called when the other end is known to be a node: its frames may be large from now on."""
+        self.received.limit = FRAME_BYTES_MAX

@@ -1,0 +1,256 @@
+"""A client's connection at a node of a cluster, whose session may be at another node for the time of a transaction.
+
+    here --MOVE--> offered --the first answer--> away --BACK, for all bytes that were sent--> here
+                      '--DECLINED, or the link is lost under a harmless request--> here, where the request runs
+
+While the session is offered, further bytes of the client wait. A link that is lost at any other time ends the client's
+connection with commit_unknown, since the shadow may have committed.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from typing import TYPE_CHECKING, NamedTuple
+
+from phantomdb.core.errors import CommitUnknown, CorruptionError
+from phantomdb.core.errors.statements import SessionTerminated
+from phantomdb.core.frontends.moving import MovingConversation
+from phantomdb.core.storage.sharding.router import WouldBlock
+from phantomdb.core.support.stopping import thread
+from phantomdb.server.node.hosted_peer import HostedPeer
+from phantomdb.server.node.mongo.peer import STREAMED_BYTES, WAITING_BYTES, Conversation
+from phantomdb.server.node.sending import RECEIVED_BYTES
+from phantomdb.server.node.shadows import frames
+from phantomdb.server.node.shadows.frames import DATA
+
+if TYPE_CHECKING:
+    import socket
+
+    from phantomdb.core.frontends.interfaces import HostedFrontend
+    from phantomdb.server.admission.client import Origin
+    from phantomdb.server.node.shadows.links import Link, Links
+
+_LOST = "the node that ran this session's transaction was lost; connect again, and look whether it has committed"
+
+
+class _Departure(NamedTuple):
+    """A session that has been handed over. `is_repeatable`: its request may run again if the answer is lost."""
+
+    link: Link
+    image: bytes
+    is_repeatable: bool
+
+
+class RoutedPeer(HostedPeer):
+    """It counts as busy while its session is not here. Methods are for the loop's thread unless they say otherwise."""
+
+    def __init__(self, links: Links, connection: socket.socket, origin: Origin, plugin: HostedFrontend) -> None:
+        super().__init__(links.server, connection, origin, plugin)
+        self._all_links = links
+        self._moving: MovingConversation | None = None
+        self._links: dict[int, Link] = {}  # by node
+        self._departure: _Departure | None = None  # from the offer to the first answer
+        self._request = b""  # with which the session was offered
+        self._link: Link | None = None  # to where the session is
+
+    def _begin(self) -> Conversation:
+        conversation = super()._begin()
+        if isinstance(self._own, MovingConversation):
+            self._moving, self._own.offer = self._own, self._offer
+        return conversation
+
+    # ---------------------------------------------------------------- leaving
+
+    def _offer(self, hash_slot: int, is_repeatable: bool) -> bool:
+        """The conversation calls this in whichever thread it runs. Raises WouldBlock in the loop's."""
+        if not (node := self._all_links.node_for(hash_slot)):
+            return False
+        link = self._links.get(node)
+        if link is None or link.is_closed or self._host.session.settings.after_rollback is not None:
+            if not thread.may_wait:  # to undo a SET, the catalog may have to be read
+                raise WouldBlock
+            if (link is None or link.is_closed) and (link := self._open(node)) is None:
+                return False
+        if self._host.is_interrupted or (image := link.counterpart.hand_over()) is None:
+            return False
+        self._departure = _Departure(link, image, is_repeatable)
+        return True
+
+    def _open(self, node: int) -> Link | None:
+        caller, session, member = self.client.caller, self._host.session, self._all_links.member
+        assert caller is not None and self._moving is not None
+        hello = frames.Hello(
+            member.identity.passwords[0],
+            member.replica,
+            self.client.protocol,
+            session.name,
+            caller.name,
+            str(caller.role),
+            "" if caller.key is None else caller.key.id,
+            caller.has_password,
+            self.client.origin.address,
+            session.backend.number,
+            session.backend.started_s,
+        )
+        if (link := self._all_links.open(node, hello, self, self._moving.counterpart())) is not None:
+            self._links[node] = link
+        return link
+
+    def _answer_at_once(self, conversation: Conversation, data: bytes) -> bool:
+        is_taken = self._moving is not None and self._moving.offer_at_once(data)
+        if is_taken:
+            self._is_busy = True
+            self._host.after_call()
+            self._depart(data)
+        return is_taken is not None and (is_taken or super()._answer_at_once(conversation, data))
+
+    def _next(self, conversation: Conversation, answer: bytes, limit: int | None) -> bytes | None:
+        if self._departure is None:
+            return super()._next(conversation, answer, limit)
+        self._host.note_request(True)
+        if answer:
+            self.send_bytes(answer)
+        self._server.soon(self._depart_from_thread)
+        return None
+
+    def _depart_from_thread(self) -> None:
+        assert self._departure is not None and self._moving is not None
+        link, request = self._departure.link, self._moving.take_unhandled()
+        if self._is_gone or link.is_closed or self._host.is_interrupted:
+            link.close()  # it has missed an image
+            self._request = request
+            self._run_here(link)
+        else:
+            self._depart(request)
+
+    def _depart(self, request: bytes) -> None:
+        assert self._departure is not None
+        link = self._link = self._departure.link
+        self._request, link.sent_bytes, link.used_s = request, len(request), math.inf
+        self._host.session.backend.is_away = True
+        self._host.note_request(True)  # so that a cancellation comes to stop_waiting()
+        link.send_frame(frames.with_image(frames.MOVE, 0, self._departure.image, request))
+
+    # ---------------------------------------------------------------- while the session is away
+
+    def read(self) -> bool:
+        if (link := self._link) is None:
+            return super().read()
+        if not (data := self._recv(RECEIVED_BYTES)):
+            return False
+        if self._departure is None and not (self._received or link.has_unsent):
+            link.sent_bytes += len(data)
+            link.send_frame(DATA + data)
+        else:
+            self.receive(data)
+        return True
+
+    def pass_on(self) -> None:
+        """Sends the client's bytes that have had to wait, if the shadow is ready for them."""
+        link = self._link
+        if link is None or self._departure is not None or link.has_unsent or not self._received:
+            return
+        with self._mutex:
+            data = bytes(self._received)
+            self._received.clear()
+            self._resume()
+        link.sent_bytes += len(data)
+        link.send_frame(DATA + data)
+
+    def flush(self) -> None:
+        super().flush()
+        if self._link is not None and len(self._unsent) <= STREAMED_BYTES:
+            self._link.pause(False)
+
+    def take_thread(self) -> None:
+        """NodeHost.interrupt() leads here."""
+        if (link := self._link) is None:
+            super().take_thread()
+        elif self._host.ending is not None:
+            link.send_frame(frames.TERMINATE)
+        elif link.sent_bytes <= WAITING_BYTES:
+            link.send_frame(frames.CANCEL)
+        else:  # the shadow may have stopped reading until its statement has ended
+            backend = self._host.session.backend
+            assert backend.all.nodes is not None
+            self._server.submit(lambda nodes=backend.all.nodes: nodes.signal(link.node, backend.number, ends=False))
+
+    def take_frame(self, link: Link, body: bytes) -> None:
+        """Raises CorruptionError."""
+        kind = body[:1]
+        if kind == frames.TERMINATE:  # someone has found the session there before it came back
+            self._host.end(SessionTerminated())
+        elif link is not self._link:
+            link.close()
+        elif kind == DATA:
+            self._answer(link, body[1:])
+        elif kind == frames.BACK:
+            handled_bytes, image, answer = frames.image_in(body)
+            link.counterpart.take_over(image)
+            if handled_bytes == link.sent_bytes:
+                self._host.note_request(False)
+                self._come_back(link, answer)
+            else:
+                self._answer(link, answer)
+        elif kind == frames.DECLINED and self._departure is not None:
+            link.close()
+            self._all_links.avoid(link.node)
+            self._run_here(link)
+        elif kind == frames.END:
+            self._end_with(body[1:])
+        else:
+            raise CorruptionError("a shadow has sent a frame that makes no sense here")
+
+    def _answer(self, link: Link, data: bytes) -> None:
+        self.send_bytes(data)
+        if self._departure is not None:
+            self._departure, self._request = None, b""
+            self.pass_on()
+        if len(self._unsent) > STREAMED_BYTES:
+            link.pause(True)
+
+    # ---------------------------------------------------------------- coming back
+
+    def _come_back(self, link: Link, answer: bytes) -> None:
+        self._link, self._departure, self._request, link.used_s = None, None, b"", time.monotonic()
+        self._host.session.backend.is_away = False
+        if link.is_paused:
+            link.pause(False)
+        if self._is_gone:
+            self._server.submit(self._work)  # which closes the session
+        else:
+            self._end_request(answer)
+
+    def _run_here(self, link: Link) -> None:
+        """Takes the session back as it was offered."""
+        link.counterpart.take_over(None)
+        with self._mutex:
+            self._received[:0] = self._request
+        self._come_back(link, b"")
+
+    def lose(self, link: Link) -> None:
+        """Called when a link has ended."""
+        if link is not self._link:
+            return
+        self._all_links.avoid(link.node)
+        if self._departure is not None and self._departure.is_repeatable:
+            self._run_here(link)
+        else:
+            assert self._conversation is not None
+            self._end_with(self._conversation.refusal(CommitUnknown(_LOST)))
+
+    def _end_with(self, answer: bytes) -> None:
+        self._link = None
+        self._server.submit(self._finish, answer)
+
+    def leave(self) -> None:
+        link, self._link = self._link, None
+        super().leave()
+        if link is not None:
+            self._server.submit(self._close)
+
+    def _close(self) -> None:
+        for link in self._links.values():
+            link.close()
+        super()._close()

@@ -1,0 +1,196 @@
+"""Which node leads a hash slot, and the links of this node's sessions to their shadows there."""
+
+from __future__ import annotations
+
+import logging
+import socket
+import time
+from collections.abc import Collection
+from functools import partial
+from typing import TYPE_CHECKING, Protocol
+
+import msgspec
+
+from phantomdb.core.errors import CorruptionError, PhantomError
+from phantomdb.protocol import curve
+from phantomdb.protocol.servers import host_of
+from phantomdb.protocol.sockets import ask_whether_alive
+from phantomdb.server.node.sending import RECEIVED_BYTES, Sender
+from phantomdb.server.node.shadows.frames import HELLO, MAGIC, Framing, Hello
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontends.moving import Counterpart
+    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.node.server_state import ServerState
+
+CONNECT_S = 2.0  # for each step of opening a link
+LEADER_S = 0.1  # for which the leader of a hash slot is believed to stay
+DECLINED_S, UNREACHABLE_S = 0.5, 10.0  # for which no session goes to a node after that
+LOOK_S = 1.0  # between two looks at all links
+SILENT_S = 3.0  # after which the links of a node end, if consensus has no connection to it either
+IDLE_S = 60.0  # after which a link that no session has used is closed
+log = logging.getLogger("phantomdb.server")
+
+
+class End(Protocol):
+    """Either end of a link. `node` is at the other one."""
+
+    node: int
+
+    def hang_up(self) -> None: ...
+    def close_if_unused(self, since_s: float) -> None: ...
+
+
+class Home(Protocol):
+    """The connection of a link's client: home.py."""
+
+    def take_frame(self, link: Link, body: bytes) -> None: ...
+    def pass_on(self) -> None: ...
+    def lose(self, link: Link) -> None: ...
+
+
+class Link(Sender):
+    """The connection of one session to its shadow. Methods are for the loop's thread."""
+
+    def __init__(
+        self, links: Links, connection: socket.socket, framing: Framing, node: int, home: Home, counterpart: Counterpart
+    ) -> None:
+        super().__init__(links.server, connection)
+        self._links, self._framing, self.node, self._home, self.counterpart = links, framing, node, home, counterpart
+        self.sent_bytes = 0  # of the client, since the last move
+        self.used_s = time.monotonic()  # inf while the session is there
+        self.is_closed = False
+
+    def send_frame(self, body: bytes) -> None:
+        with self._mutex:
+            self._put(self._framing.framed(body))
+
+    def receive(self, data: bytes) -> None:
+        framing = self._framing
+        framing.received.feed(data)
+        for _, frame in framing.received.bodies():
+            self._home.take_frame(self, framing.opened(frame))
+
+    def flush(self) -> None:
+        super().flush()
+        self._home.pass_on()
+
+    def pause(self, is_paused: bool) -> None:
+        """Holds the shadow back while the client has much to read."""
+        if is_paused != self.is_paused and not self._is_gone:
+            self._set_paused(is_paused)
+
+    def count_fast_calls(self) -> None:
+        """The shadow counts its own."""
+
+    def close_if_unused(self, since_s: float) -> None:
+        if self.used_s < since_s:
+            self.close()
+
+    def close(self) -> None:
+        self.is_closed = True
+        self.hang_up()
+
+    def leave(self) -> None:
+        self.is_closed = self._is_gone = True
+        self.connection.close()
+        self._links.forget(self)
+        self._home.lose(self)
+
+
+class Links:
+    """What the connections of one server share. Any thread may call the methods, unless they say otherwise."""
+
+    def __init__(self, server: ServerState, member: Member) -> None:
+        self.server, self.member = server, member
+        self._leaders: dict[int, tuple[int, float]] = {}  # by hash slot: the node, and until when
+        self._avoided_until: dict[int, float] = {}  # by node
+        self._ends: set[End] = set()  # these three are the loop's
+        self._silent_since: dict[int, float] = {}
+        self._is_looking = False
+
+    @property
+    def is_encrypted(self) -> bool:
+        """Whether links are. They are not if all nodes are on one machine."""
+        return self.member.identity.keys is not None
+
+    @property
+    def connected(self) -> Collection[int]:
+        return self.member.node.connected
+
+    def node_for(self, hash_slot: int) -> int:
+        """Returns the other node to which a statement about this hash slot should go, or 0."""
+        now_s = time.monotonic()
+        node, until_s = self._leaders.get(hash_slot, (0, 0.0))
+        if now_s > until_s:
+            node = self.member.other_leader(hash_slot)
+            self._leaders[hash_slot] = node, now_s + LEADER_S
+        return node if node and now_s > self._avoided_until.get(node, 0.0) else 0
+
+    def avoid(self, node: int, seconds: float = DECLINED_S) -> None:
+        self._avoided_until[node] = time.monotonic() + seconds
+
+    def open(self, node: int, hello: Hello, home: Home, counterpart: Counterpart) -> Link | None:
+        """Returns a link to a new shadow, or None if the node gives none. It waits, so it is not for the loop."""
+        connection, framing = None, Framing()
+        try:
+            connection = socket.create_connection(host_of(self.member.identity.locations[node].client), CONNECT_S)
+            ask_whether_alive(connection)
+            self._greet(connection, framing, hello)
+            connection.setblocking(False)
+        except (OSError, PhantomError) as error:  # it is down, or of an older release
+            if connection is not None:
+                connection.close()
+            self.avoid(node, UNREACHABLE_S)
+            log.info("cluster", extra={"facts": {"node": node, "is": f"not taking sessions: {error}"}})
+            return None
+        link = Link(self, connection, framing, node, home, counterpart)
+        self.server.soon(partial(self.server.add_peer, link))
+        self.server.soon(partial(self.watch, link))
+        return link
+
+    def _greet(self, connection: socket.socket, framing: Framing, hello: Hello) -> None:
+        def answer(data: bytes) -> bytes:
+            connection.sendall(data)
+            while True:
+                for _, frame in framing.received.bodies():
+                    return frame
+                if not (received := connection.recv(RECEIVED_BYTES)):
+                    raise ConnectionResetError("it has closed the connection")
+                framing.received.feed(received)
+
+        first = MAGIC
+        if self.is_encrypted:  # all nodes have the same key
+            if self.server.secret is None:
+                raise CorruptionError("this server has no key for encrypted connections")
+            client = curve.Client(curve.public_key(self.server.secret))
+            framing.channel, first = client.channel(answer(client.initiate(answer(MAGIC + client.hello())))), b""
+        if framing.opened(answer(first + framing.framed(HELLO + msgspec.msgpack.encode(hello)))) != HELLO:
+            raise CorruptionError("it has refused")
+        framing.trust()
+
+    # ---------------------------------------------------------------- in the loop's thread
+
+    def watch(self, end: End) -> None:
+        """Until forget(), has a link closed when its other node hangs or is cut off. TCP would take minutes."""
+        self._ends.add(end)
+        self._look_later()
+
+    def forget(self, end: End) -> None:
+        self._ends.discard(end)
+
+    def _look_later(self) -> None:
+        if self._ends and not self._is_looking:
+            self._is_looking = True
+            self.server.admission.watchdog.after(LOOK_S, partial(self.server.soon, self._look))
+
+    def _look(self) -> None:
+        now_s, connected, before = time.monotonic(), self.connected, self._silent_since
+        self._silent_since = {end.node: before.get(end.node, now_s) for end in self._ends if end.node not in connected}
+        for end in self._ends:
+            if now_s - self._silent_since.get(end.node, now_s) >= SILENT_S:
+                end.hang_up()
+            else:
+                end.close_if_unused(now_s - IDLE_S)
+        self._is_looking = False
+        self._look_later()

@@ -1,0 +1,480 @@
+"""A client of PostgreSQL's protocol has its transactions run at the leader of their rows, and notices nothing of it."""
+
+from __future__ import annotations
+
+import asyncio
+import select
+import socket
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import psycopg
+import pytest
+from psycopg import errors
+
+from phantomdb.cluster.transactions.coordinator import Coordinator
+from phantomdb.protocol.frames import message
+from phantomdb.protocol.servers import host_of
+from phantomdb.server.cluster.member import Member
+from phantomdb.server.node import loop
+from phantomdb.server.node.shadows import frames, links
+from phantomdb.server.node.shadows.shadow import ShadowPeer
+from tests.support.cluster.servers import Nearby, eventually
+from tests.support.cluster.tenants import HERE, TABLES, number_of, sharded_nodes, tenants_at
+
+Connection = psycopg.Connection[Any]
+WHERE = f"SELECT {HERE} FROM (SELECT count(*) FROM task WHERE org = %s) AS rows"
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Nearby]]:
+    with sharded_nodes(tmp_path_factory.mktemp("nodes")) as started:
+        with connect(started[0]) as link:
+            link.execute(TABLES)
+        yield started
+
+
+def connect(node: Nearby, **options: Any) -> Connection:
+    return psycopg.connect(f"postgresql://{node.address}/main", autocommit=True, **options)
+
+
+@pytest.fixture
+def link(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> Iterator[Connection]:
+    """A client of the first node. No node is avoided beyond its test."""
+    avoided: list[links.Links] = []
+    avoid = links.Links.avoid
+    monkeypatch.setattr(links.Links, "avoid", lambda self, *rest: (avoided.append(self), avoid(self, *rest))[1])
+    with connect(nodes[0]) as connection:
+        connection.execute("DELETE FROM task")
+        yield connection
+    for one in avoided:
+        one._avoided_until.clear()
+
+
+@pytest.fixture
+def orgs(nodes: list[Nearby]) -> list[int]:
+    """A tenant of each node."""
+    return [next(tenants_at(node)) for node in nodes]
+
+
+@pytest.fixture
+def sent(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
+    """The kinds of the frames that have gone to shadows."""
+    kinds: list[bytes] = []
+    send = links.Link.send_frame
+    monkeypatch.setattr(links.Link, "send_frame", lambda self, body: (kinds.append(body[:1]), send(self, body))[1])
+    return kinds
+
+
+@pytest.fixture
+def reads(monkeypatch: pytest.MonkeyPatch) -> list[object]:
+    """The reads that a node has had to ask of one other group. The planner asks all of them, for its estimates."""
+    asked: list[object] = []
+    read = Coordinator.read
+
+    def noted(self: Coordinator, requests: Any) -> Any:
+        asked.extend(requests if len(requests) == 1 else ())
+        return read(self, requests)
+
+    monkeypatch.setattr(Coordinator, "read", noted)
+    return asked
+
+
+def value(link: Connection, text: str, *parameters: object, **options: Any) -> Any:
+    row = link.execute(text, parameters or None, **options).fetchone()
+    assert row is not None
+    return row[0]
+
+
+def begin_at(link: Connection, org: int) -> None:
+    link.execute("BEGIN")
+    link.execute("SELECT FROM task WHERE org = %s", [org])
+
+
+# -------------------------------------------------------------------- what moves
+
+
+@pytest.mark.parametrize("prepare", [False, True])
+@pytest.mark.parametrize("mark", ["%t", "%b"])
+def test_a_statement_runs_at_the_leader_of_its_parameter(
+    nodes: list[Nearby], link: Connection, orgs: list[int], prepare: bool, mark: str
+) -> None:
+    for org, node in 3 * list(zip(orgs, nodes, strict=True)):
+        assert value(link, WHERE.replace("%s", mark), org, prepare=prepare) == number_of(node)
+
+
+def test_a_statement_runs_at_the_leader_of_its_constant(nodes: list[Nearby], link: Connection, orgs: list[int]) -> None:
+    for other in orgs:  # at first both constants are equal, so either may be the tenant
+        for org, node in zip(orgs, nodes, strict=True):
+            text = f"SELECT {HERE} FROM (SELECT count(*) FROM task WHERE id = {other} AND org = {org}) AS rows"
+            assert value(link, text) == number_of(node)
+
+
+def test_a_transaction_takes_one_trip_a_statement_and_no_read_of_another_node(
+    link: Connection, orgs: list[int], sent: list[bytes], reads: list[object]
+) -> None:
+    for number, org in enumerate(2 * orgs[1:]):
+        sent.clear(), reads.clear()
+        with link.transaction():
+            link.execute("INSERT INTO task (org, id) VALUES (%s, %s)", [org, number])
+            link.execute("INSERT INTO remark SELECT org, id, 1 FROM task WHERE org = %s AND id = %s", [org, number])
+            assert value(link, "SELECT name FROM plan WHERE id = 1") == "free"
+            link.execute("DELETE FROM task WHERE org = %s", [org])
+            assert value(link, "SELECT count(*) FROM remark WHERE org = %s", org) == 0
+        assert (sent, reads) == ([frames.MOVE, *5 * [frames.DATA]], [])
+
+
+def test_a_pipeline_needs_no_read_of_another_node(link: Connection, orgs: list[int], reads: list[object]) -> None:
+    rows = [(orgs[1], number) for number in range(120)]
+    with link.transaction():
+        link.cursor().executemany("INSERT INTO task (org, id) VALUES (%s, %s)", rows[:60])
+    link.cursor().executemany("INSERT INTO task (org, id) VALUES (%s, %s)", rows[60:])
+    assert (value(link, "SELECT count(*) FROM task WHERE org = %s", orgs[1]), reads) == (120, [])
+
+
+def test_pipelined_transactions_of_many_tenants_keep_their_order(link: Connection, orgs: list[int]) -> None:
+    insert = "INSERT INTO task (org, id) VALUES (%s, %s) RETURNING id"
+    with link.pipeline() as pipeline:
+        cursors = []
+        for number in range(30):
+            cursors.append(link.execute(insert, [orgs[number % 3], number]))
+            if number % 4 == 0:
+                pipeline.sync()
+    assert [cursor.fetchone() for cursor in cursors] == [(number,) for number in range(30)]
+
+
+@pytest.mark.parametrize("call", ["SELECT add_task(7, %s)", "SELECT outer_add(%s)", "CALL do_add(%s, NULL)"])
+def test_a_call_goes_to_the_rows_of_its_function(
+    nodes: list[Nearby], link: Connection, orgs: list[int], call: str
+) -> None:
+    link.execute(f"""
+        CREATE OR REPLACE FUNCTION add_task(size integer, tenant integer) RETURNS integer LANGUAGE plpgsql AS $$
+        BEGIN DELETE FROM task WHERE org = tenant AND id = size; RETURN {HERE}; END $$;
+        CREATE OR REPLACE FUNCTION outer_add(integer) RETURNS integer LANGUAGE sql AS 'SELECT add_task(1, $1)';
+        CREATE OR REPLACE PROCEDURE do_add(tenant integer, OUT ran_at integer) LANGUAGE plpgsql AS $$
+        BEGIN PERFORM FROM task WHERE org = tenant; ran_at := {HERE}; END $$""")
+    eventually(lambda: [value(link, call, org) for org in orgs] == list(map(number_of, nodes)))
+
+
+def test_a_transaction_may_go_on_with_the_rows_of_other_nodes(link: Connection, orgs: list[int]) -> None:
+    for end, count in (("ROLLBACK", 0), ("COMMIT", 3)):
+        link.execute("BEGIN")
+        for org in reversed(orgs):
+            link.execute("INSERT INTO task (org, id) VALUES (%s, 1)", [org])
+        link.execute(end)
+        assert value(link, "SELECT count(*) FROM task") == count
+
+
+def test_asyncpg_follows_its_rows(nodes: list[Nearby], orgs: list[int]) -> None:
+    asyncpg = pytest.importorskip("asyncpg")
+
+    async def work() -> list[int]:
+        connection = await asyncpg.connect(f"postgresql://any@{nodes[0].address}/main")
+        try:
+            return [await connection.fetchval(WHERE.replace("%s", "$1"), org) for org in 2 * orgs]
+        finally:
+            await connection.close()
+
+    assert asyncio.run(work()) == 2 * list(map(number_of, nodes))
+
+
+# -------------------------------------------------------------------- what goes along
+
+
+def test_settings_and_the_modes_of_a_transaction_go_along(nodes: list[Nearby], orgs: list[int]) -> None:
+    with connect(nodes[0], options="-c app.first=kept") as link:
+        link.execute("SET TimeZone = 'Asia/Tokyo'; SET app.first = 'changed'")
+        link.execute("BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY")
+        link.execute("SET LOCAL DateStyle = 'German'; SET app.kept = 'yes'")
+        before = value(link, "SELECT txid_current()")
+        assert value(link, WHERE, orgs[1]) == number_of(nodes[1])
+        assert value(link, "SELECT txid_current()") == before
+        shown = [value(link, f"SHOW {name}") for name in ("TimeZone", "DateStyle", "transaction_read_only", "app.kept")]
+        assert shown == ["Asia/Tokyo", "German, DMY", "on", "yes"]
+        link.execute("SET application_name = 'there'; RESET app.first; COMMIT")
+        for org in orgs:
+            begin_at(link, org)
+            shown = [value(link, f"SHOW {name}") for name in ("DateStyle", "application_name", "app.first", "app.kept")]
+            assert shown == ["ISO, MDY", "there", "kept", "yes"]
+            link.execute("SET app.kept = 'undone'; ROLLBACK")
+        assert link.info.parameter_status("DateStyle") == "ISO, MDY"
+
+
+def test_a_role_has_its_rights_and_policies_at_every_node(link: Connection, orgs: list[int]) -> None:
+    link.execute("""CREATE ROLE clerk; CREATE SCHEMA clerk AUTHORIZATION clerk; CREATE TABLE clerk.own (n integer);
+        CREATE TABLE secret (org integer PRIMARY KEY) PARTITION BY HASH (org);
+        GRANT SELECT ON secret, clerk.own TO clerk;
+        ALTER TABLE secret ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY own ON secret USING (org = current_setting('app.org')::integer)""")
+    link.cursor().executemany("INSERT INTO secret VALUES (%s)", [[org] for org in orgs])
+    link.execute(f"SET ROLE clerk; SET app.org = {orgs[1]}")
+    count = "SELECT count(*) + (SELECT count(*) FROM own) FROM secret WHERE org = %s"
+    assert [value(link, count, org) for org in orgs] == [0, 1, 0]
+    with pytest.raises(errors.InsufficientPrivilege):
+        link.execute("DELETE FROM secret WHERE org = %s", [orgs[1]])
+
+
+def test_a_password_login_keeps_its_role(nodes: list[Nearby], link: Connection, orgs: list[int]) -> None:
+    link.execute("CREATE ROLE ada LOGIN PASSWORD 'open'; GRANT SELECT ON task TO ada")
+    with connect(nodes[0], user="ada", password="open") as own:
+        begin_at(own, orgs[1])
+        assert value(own, f"SELECT current_user || {HERE}") == f"ada{number_of(nodes[1])}"
+        with pytest.raises(errors.InsufficientPrivilege):
+            own.execute("RESET SESSION AUTHORIZATION; SET ROLE admin")
+
+
+def test_the_last_values_of_sequences_go_along(link: Connection, orgs: list[int]) -> None:
+    for number, org in enumerate(4 * orgs):
+        taken = value(link, "INSERT INTO task (org, id) VALUES (%s, %s) RETURNING n", org, number)
+        assert value(link, "SELECT lastval()") == taken
+        assert value(link, "SELECT currval('task_n_seq') + 0 * count(*) FROM task WHERE org = %s", orgs[2]) == taken
+
+
+def test_prepared_statements_go_along_and_end_everywhere(link: Connection, orgs: list[int]) -> None:
+    line = link.pgconn
+    begin_at(link, orgs[1])
+    line.prepare(b"named", b"SELECT $1::integer + 1")
+    link.execute("COMMIT")
+    for org in orgs:
+        begin_at(link, org)
+        assert line.exec_prepared(b"named", [b"1"]).get_value(0, 0) == b"2"
+        assert value(link, "SELECT count(*) FROM pg_prepared_statements WHERE name = 'named'") == 1
+        link.execute("DEALLOCATE named; COMMIT" if org == orgs[-1] else "COMMIT")
+    for org in orgs:
+        begin_at(link, org)
+        assert b"does not exist" in line.exec_prepared(b"named", [b"1"]).error_message
+        link.execute("ROLLBACK")
+    line.prepare(b"", b"SELECT count(*) + 5 FROM task WHERE org = $1")
+    assert {line.exec_prepared(b"", [b"%d" % org]).get_value(0, 0) for org in 2 * orgs} == {b"5"}
+
+
+def test_a_statement_whose_columns_have_changed_fails_at_any_node(link: Connection, orgs: list[int]) -> None:
+    link.execute("CREATE TABLE shape (org integer PRIMARY KEY) PARTITION BY HASH (org)")
+    link.pgconn.prepare(b"all", b"SELECT * FROM shape WHERE org = $1")
+    link.execute("ALTER TABLE shape ADD more text")
+    for org in orgs:
+        assert b"must not change result type" in link.pgconn.exec_prepared(b"all", [b"%d" % org]).error_message
+
+
+@pytest.mark.parametrize(
+    ("make", "use"),
+    [
+        ("CREATE TEMP TABLE mine AS SELECT 1 AS n", "SELECT n FROM mine"),
+        ("SELECT pg_advisory_lock(39)", "SELECT pg_advisory_unlock(39)::integer"),
+        ("DECLARE held CURSOR WITH HOLD FOR SELECT 1", "FETCH held"),
+        ("PREPARE one AS SELECT 1", "EXECUTE one"),
+        ("LISTEN news", "SELECT count(*) FROM pg_listening_channels()"),
+        ("SELECT setseed(0.5)", "SELECT 1"),
+        ("SET phantomdb.routing = off", "SELECT 1"),
+    ],
+)
+@pytest.mark.parametrize("at", [0, 1])
+def test_a_session_stays_with_what_cannot_go_along(
+    nodes: list[Nearby], link: Connection, orgs: list[int], make: str, use: str, at: int
+) -> None:
+    begin_at(link, orgs[at])
+    link.execute(f"{make}; COMMIT")
+    assert {value(link, WHERE, org) for org in orgs} == {number_of(nodes[0 if "routing" in make else at])}
+    assert value(link, use) == 1
+
+
+def test_notifications_reach_a_session_at_another_node(nodes: list[Nearby], link: Connection, orgs: list[int]) -> None:
+    begin_at(link, orgs[1])
+    link.execute("LISTEN news; COMMIT")
+    with connect(nodes[2]) as other:
+        other.execute("NOTIFY news, 'hello'")
+    assert [one.payload for one in link.notifies(timeout=60, stop_after=1)] == ["hello"]
+    link.execute("UNLISTEN *")
+    assert value(link, WHERE, orgs[2]) == number_of(nodes[2])
+
+
+@pytest.mark.parametrize(
+    "first",
+    [
+        "BEGIN; INSERT INTO plan VALUES (2, 'paid')",
+        "BEGIN; SELECT * FROM plan",
+        "BEGIN; SELECT pg_advisory_xact_lock(1)",
+        "BEGIN; SAVEPOINT one",
+        "BEGIN; NOTIFY news",
+        "BEGIN; LOCK TABLE plan",
+        "BEGIN; SET CONSTRAINTS ALL DEFERRED",
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM plan WHERE id = 1",
+        "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT * FROM plan WHERE id = 1",
+    ],
+)
+def test_a_transaction_that_has_done_something_stays(
+    nodes: list[Nearby], link: Connection, orgs: list[int], first: str
+) -> None:
+    for _ in range(3):  # by the fast paths, too
+        for text in first.split(";"):
+            link.execute(text)
+        assert value(link, WHERE, orgs[1]) == number_of(nodes[0])
+        link.execute("ROLLBACK")
+
+
+def test_copy_and_long_answers_pass_through(link: Connection, orgs: list[int], tmp_path: Path) -> None:
+    begin_at(link, orgs[1])
+    with link.cursor().copy("COPY task (org, id, note) FROM STDIN") as copy:
+        for number in range(40):
+            copy.write_row((orgs[1], number, "x" * 100_000))
+    rows = link.execute("SELECT repeat(note, 2) FROM task WHERE org = %s", [orgs[1]]).fetchall()
+    assert rows == 40 * [("x" * 200_000,)]
+    with pytest.raises(errors.FeatureNotSupported, match=r"phantomdb\.routing"):
+        link.execute(f"COPY plan TO '{tmp_path / 'plan.csv'}'")
+    link.execute("ROLLBACK")
+
+
+# -------------------------------------------------------------------- as others see it
+
+
+def test_a_session_is_listed_once_under_its_own_number(nodes: list[Nearby], link: Connection, orgs: list[int]) -> None:
+    pid, listed = link.info.backend_pid, "SELECT node, state, query FROM pg_stat_activity WHERE pid = %s"
+    with connect(nodes[2]) as other:
+        begin_at(link, orgs[1])
+        assert value(link, "SELECT pg_backend_pid()") == pid
+        there = number_of(nodes[1]), "idle in transaction", "SELECT pg_backend_pid()"
+        assert other.execute(listed, [pid]).fetchall() == [there]
+        link.execute("COMMIT")
+        assert other.execute(listed, [pid]).fetchall() == [(number_of(nodes[0]), "idle", "COMMIT")]
+
+
+def stopped(link: Connection, org: int, other: Connection, stop: Callable[[], object]) -> BaseException | None:
+    """The error of a long statement at the node of `org`, which `stop` ends."""
+    is_running = "SELECT count(*) FROM pg_stat_activity WHERE pid = %s AND state = 'active' AND query LIKE '%%sleep%%'"
+    pid = link.info.backend_pid
+    with ThreadPoolExecutor(1) as threads:
+        running = threads.submit(link.execute, "SELECT pg_sleep(60), count(*) FROM task WHERE org = %s", [org])
+        eventually(lambda: value(other, is_running, pid))
+        stop()
+        return running.exception()
+
+
+@pytest.mark.parametrize("by", [0, 1, 2])
+def test_a_statement_at_another_node_is_cancelled_and_terminated(
+    nodes: list[Nearby], link: Connection, orgs: list[int], by: int
+) -> None:
+    pid = link.info.backend_pid
+    value(link, WHERE, orgs[2])  # it has a vacant shadow there
+    with connect(nodes[by]) as other:
+        for cancel in (link.cancel_safe, lambda: value(other, "SELECT pg_cancel_backend(%s)", pid)):
+            assert isinstance(stopped(link, orgs[1], other, cancel), errors.QueryCanceled)
+            assert value(link, WHERE, orgs[1]) == number_of(nodes[1])
+        error = stopped(link, orgs[1], other, lambda: value(other, "SELECT pg_terminate_backend(%s)", pid))
+        assert isinstance(error, errors.AdminShutdown) and link.closed
+
+
+def test_time_limits_hold_at_another_node(link: Connection, orgs: list[int]) -> None:
+    link.execute("SET statement_timeout = 300")
+    with pytest.raises(errors.QueryCanceled):
+        link.execute("SELECT pg_sleep(60), count(*) FROM task WHERE org = %s", [orgs[1]])
+    link.execute("RESET statement_timeout")
+    begin_at(link, orgs[1])
+    link.execute("SET idle_in_transaction_session_timeout = 50")
+    assert select.select([link], [], [], 60)[0]
+    with pytest.raises(errors.IdleInTransactionSessionTimeout):
+        link.execute("SELECT 1")
+
+
+def test_the_transaction_of_a_client_that_is_gone_ends(nodes: list[Nearby], link: Connection, orgs: list[int]) -> None:
+    other = connect(nodes[0])
+    other.execute("BEGIN")
+    other.execute("INSERT INTO task (org, id) VALUES (%s, 1)", [orgs[1]])
+    other.close()
+    link.execute("INSERT INTO task (org, id) VALUES (%s, 1)", [orgs[1]])
+
+
+# -------------------------------------------------------------------- faults
+
+
+def lose_answers(monkeypatch: pytest.MonkeyPatch) -> None:
+    """From now on a shadow does its work, and its link breaks before the answer."""
+    monkeypatch.setattr(ShadowPeer, "_put", lambda self, _data: self.hang_up())
+
+
+def test_a_harmless_request_whose_link_breaks_runs_at_home(
+    nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lose_answers(monkeypatch)
+    assert value(link, WHERE, orgs[1]) == number_of(nodes[0])
+    link.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+    link.execute("INSERT INTO task (org, id) VALUES (%s, 1)", [orgs[2]])
+    assert value(link, "SHOW transaction_isolation") == "repeatable read"
+    link.execute("COMMIT")
+    assert value(link, "SELECT count(*) FROM task") == 1
+
+
+@pytest.mark.parametrize("is_alone", [True, False])
+def test_a_commit_whose_link_breaks_is_reported_as_unknown(
+    nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch, is_alone: bool
+) -> None:
+    insert = f"INSERT INTO task (org, id) VALUES ({orgs[1]}, 1)"
+    if not is_alone:
+        link.execute(f"BEGIN; {insert}")
+    lose_answers(monkeypatch)
+    with pytest.raises(errors.TransactionResolutionUnknown):
+        link.execute(insert if is_alone else "COMMIT")
+    with connect(nodes[1]) as other:
+        eventually(lambda: value(other, "SELECT count(*) FROM task") == 1)
+
+
+def test_the_links_to_a_node_that_hangs_are_closed(
+    nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    begin_at(link, orgs[1])
+    monkeypatch.setattr(links, "SILENT_S", 0.0)
+    monkeypatch.setattr(links.Links, "connected", ())
+    with pytest.raises(errors.TransactionResolutionUnknown):
+        link.execute("SELECT pg_sleep(60)")
+
+
+@pytest.mark.parametrize("why", ["is older", "is stopping"])
+def test_a_statement_runs_at_home_if_the_other_node_takes_no_session(
+    nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch, why: str
+) -> None:
+    if why == "is older":
+        monkeypatch.setattr(loop, "MAGIC", b"nothing")
+    else:
+        monkeypatch.setattr(Member, "takes_sessions", False)
+    insert = f"INSERT INTO task (org, id) VALUES (%s, 1) RETURNING {HERE}"
+    assert value(link, insert, orgs[1]) == number_of(nodes[0])
+    with link.transaction(force_rollback=True):
+        assert value(link, insert, orgs[2]) == number_of(nodes[0])
+    assert value(link, "SELECT count(*) FROM task") == 1
+
+
+def test_an_unused_link_is_closed_and_opened_again(
+    nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    link.execute("SET app.kept = 'yes'")
+    ended, leave = threading.Event(), ShadowPeer.leave
+    kept = f"SELECT current_setting('app.kept') || {HERE} FROM (SELECT count(*) FROM task WHERE org = %s) AS rows"
+    value(link, kept, orgs[1])
+    monkeypatch.setattr(ShadowPeer, "leave", lambda self: (leave(self), ended.set()))
+    monkeypatch.setattr(links, "IDLE_S", 0.0)
+    assert ended.wait(60)
+    monkeypatch.setattr(links, "IDLE_S", 60.0)
+    assert value(link, kept, orgs[1]) == f"yes{number_of(nodes[1])}"
+
+
+def test_links_are_encrypted_if_the_cluster_has_keys(
+    nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    seen, receive = bytearray(), links.Link.receive
+    monkeypatch.setattr(links.Link, "receive", lambda self, data: (seen.extend(data), receive(self, data))[1])
+    with monkeypatch.context() as patches:
+        patches.setattr(links.Links, "is_encrypted", True)
+        text = f"SELECT 'in clear' || {HERE} FROM (SELECT count(*) FROM task WHERE org = %s) AS rows"
+        assert value(link, text, orgs[1]) == f"in clear{number_of(nodes[1])}"
+    assert seen and b"in clear" not in seen
+
+
+def test_a_link_needs_the_password_of_the_cluster(nodes: list[Nearby]) -> None:
+    hello = frames.Hello("wrong", 1, "postgres", "main", "local", "admin", "", False, None, 1, 0.0)
+    for first in (frames.HELLO + msgspec.msgpack.encode(hello), frames.HELLO + b"\xc1", frames.DATA + b"Q"):
+        with socket.create_connection(host_of(nodes[0].address), 60) as connection:
+            connection.sendall(frames.MAGIC + message(first))
+            assert connection.recv(100) == b""

@@ -1,0 +1,50 @@
+"""Three nodes in this process with tables that are sharded by a tenant, for the tests of routing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from itertools import count
+from pathlib import Path
+
+from phantomdb.core.query.planning.routes import hash_slot_function
+from phantomdb.core.values import Kind
+from phantomdb.protocol.questions import ask, nodes_at
+from tests.support.cluster.servers import Nearby, are_equal, eventually, spread, status
+
+TABLES = """
+CREATE TABLE plan (id integer PRIMARY KEY, name text);
+CREATE TABLE task (org integer, id integer, n bigserial, note text, PRIMARY KEY (org, id)) PARTITION BY HASH (org);
+CREATE TABLE remark (org integer, task integer, id integer, PRIMARY KEY (org, task, id),
+                     FOREIGN KEY (org, task) REFERENCES task ON DELETE CASCADE) PARTITION BY HASH (org);
+INSERT INTO plan VALUES (1, 'free')"""
+# The node on which the statement runs, as a column.
+HERE = "(SELECT node FROM pg_stat_activity WHERE pid = pg_backend_pid())"
+
+
+@contextmanager
+def sharded_nodes(folder: Path) -> Iterator[list[Nearby]]:
+    """Each of the nodes leads a group, and goes on doing so."""
+    with ExitStack() as stack:
+        nodes: list[Nearby] = []
+        for number in (1, 2, 3):
+            nodes.append(Nearby(folder / str(number), nodes[0].address if nodes else None))
+            stack.callback(nodes[-1].close)
+        eventually(lambda: are_equal(nodes[0], 3))
+        spread(nodes[0])
+        eventually(lambda: len({group["leader"] for group in status(nodes[0])["spread"]["groups"]} - {None}) == 3)
+        ask(nodes_at(nodes[0].address), "balance", True, None)
+        yield nodes
+
+
+def number_of(node: Nearby) -> int:
+    assert node.host.member is not None
+    return node.host.member.replica
+
+
+def tenants_at(node: Nearby) -> Iterator[int]:
+    """The tenants whose group this node leads."""
+    member, hash_slot = node.host.member, hash_slot_function([int(Kind.INT)])
+    assert member is not None
+    groups = member.groups
+    return (org for org in count(1) if groups.leader(groups.map.owners[hash_slot([org])]) == member.replica)
