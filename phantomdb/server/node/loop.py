@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import WireFrontend
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.keys import KeyRing
-    from phantomdb.server.node.shadows.links import Link
+    from phantomdb.server.node.shadows.links import Link, Links
 
 STRANGERS_MAX = 1000  # connections before hello; beyond that the oldest is closed
 GUESTS_MAX = 5000  # connections that stay without a login; the same
@@ -85,6 +85,11 @@ class NodeServer(ServerState):
         self._tls, self._plugins, self._owns_admission = tls, dict(plugins or {}), admission is None
         self.is_alive = True  # False: the loop has ended without being told to
         self._peers: dict[int, Peer | WirePeer | Link | _Newcomer] = {}
+        self._links: Links | None = None
+        if host is not None and host.member is not None:
+            from phantomdb.server.node.shadows import links
+
+            self._links = links.Links(self, host.member, self._add_link)
         self._thread: threading.Thread | None = None
         self._is_closing = False
         # Consensus needs the interpreter all the time, and on a single processor the client could not run meanwhile.
@@ -273,7 +278,7 @@ class NodeServer(ServerState):
             self.tolerate(connection)
         self.empty_since = None
 
-    def add_peer(self, link: Link) -> None:
+    def _add_link(self, link: Link) -> None:
         self._peers[link.connection.fileno()] = link
         self._poller.register(link.connection.fileno(), READABLE)
 
@@ -309,10 +314,10 @@ class NodeServer(ServerState):
         hosted = newcomer.hosted
         if hosted is None and not is_greeting(data):
             hosted = next((one for one in map(frontend, HOSTED) if one.recognizes(data)), None)
-        if hosted is None and self.links is not None and data.startswith(MAGIC):
+        if hosted is None and self._links is not None and data.startswith(MAGIC):
             from phantomdb.server.node.shadows.shadow import ShadowPeer
 
-            shadow = self._peers[number] = ShadowPeer(self.links, newcomer.connection, newcomer.origin)
+            shadow = self._peers[number] = ShadowPeer(self._links, newcomer.connection, newcomer.origin)
             shadow.take_frames(data[len(MAGIC) :])
         elif hosted is not None and len(data) < FIRST_BYTES:
             self._peers[number] = newcomer._replace(first=data)
@@ -346,10 +351,10 @@ class NodeServer(ServerState):
     def _peer_for(self, newcomer: _Newcomer, hosted: HostedFrontend | None, data: bytes) -> Peer | WirePeer:
         """The peer for the protocol that these first bytes belong to."""
         connection, origin, is_encrypted = newcomer.connection, newcomer.origin, newcomer.is_encrypted
-        if hosted is not None and self.links is not None:
+        if hosted is not None and self._links is not None:
             from phantomdb.server.node.shadows.home import RoutedPeer
 
-            return RoutedPeer(self.links, connection, origin, hosted)
+            return RoutedPeer(self._links, connection, origin, hosted)
         if hosted is not None:
             return HostedPeer(self, connection, origin, hosted)
         if is_greeting(data) and not is_encrypted:

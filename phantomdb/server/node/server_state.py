@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.node.across_nodes import AcrossNodes
-    from phantomdb.server.node.shadows.links import Link, Links
 
 STRANGER_S = 10.0  # the time to say hello
 
@@ -53,11 +52,6 @@ class ServerState:
             from phantomdb.server.node import across_nodes  # it loads the cluster's modules
 
             self.across_nodes = across_nodes.AcrossNodes(member)
-        self.links: Links | None = None
-        if member is not None and has_fast_path:
-            from phantomdb.server.node.shadows import links
-
-            self.links = links.Links(self, member)
         self.brief_waits = BriefWaits(self.soon)
         self.holders = Holders()
         self._poller = new_poller()
@@ -95,10 +89,6 @@ class ServerState:
         listener.setblocking(False)
         self._listeners[listener.fileno()] = listener
         self._poller.register(listener.fileno(), READABLE)
-
-    def add_peer(self, link: Link) -> None:
-        """Has the loop serve a connection that this node has opened. Only the loop's thread may call this."""
-        raise NotImplementedError
 
     def admit(self, connection: socket.socket) -> None:
         """Called once the client has logged in."""

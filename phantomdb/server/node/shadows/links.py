@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import socket
 import time
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
@@ -99,10 +99,11 @@ class Link(Sender):
 
 
 class Links:
-    """What the connections of one server share. Any thread may call the methods, unless they say otherwise."""
+    """What the connections of one server share. Any thread may call the methods, unless they say otherwise.
+    `serve` has the loop read and write a new link."""
 
-    def __init__(self, server: ServerState, member: Member) -> None:
-        self.server, self.member = server, member
+    def __init__(self, server: ServerState, member: Member, serve: Callable[[Link], None]) -> None:
+        self.server, self.member, self._serve = server, member, serve
         self._leaders: dict[int, tuple[int, float]] = {}  # by hash slot: the node, and until when
         self._avoided_until: dict[int, float] = {}  # by node
         self._ends: set[End] = set()  # these three are the loop's
@@ -145,7 +146,7 @@ class Links:
             log.info("cluster", extra={"facts": {"node": node, "is": f"not taking sessions: {error}"}})
             return None
         link = Link(self, connection, framing, node, home, counterpart)
-        self.server.soon(partial(self.server.add_peer, link))
+        self.server.soon(partial(self._serve, link))
         self.server.soon(partial(self.watch, link))
         return link
 
