@@ -211,8 +211,8 @@ class RemoteTable:
                     record.lent.add(lock)
                     if owner in self._records and _holds(owner, lock):
                         found.append((who, mode))
-                        if mode is Mode.ROW_EXCLUSIVE:  # a definition may wait for the end of a table's writers
-                            self.announce(owner.number)
+            if _holds(owner, (("relation", relation), Mode.ROW_EXCLUSIVE)):  # a definition may await a writer's end
+                self.announce(owner.number)
         return found
 
     def listed(self) -> list[Entry]:

@@ -55,7 +55,7 @@ def cluster(way: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Clus
 def db(cluster: Cluster, way: str) -> Iterator[RemoteDatabase]:
     lead_root(cluster, 1)
     with cluster.connect(3) as made:
-        made.sql("DROP SCHEMA IF EXISTS public, side CASCADE; DROP ROLE IF EXISTS guest; CREATE SCHEMA public")
+        made.sql("DROP SCHEMA IF EXISTS public, side CASCADE; DROP ROLE IF EXISTS guest, staff; CREATE SCHEMA public")
         made.sql(SETUP + "".join(f"ALTER TABLE {table} PARTITION BY HASH (id);" for table in WAYS[way][0]))
         yield made
 

@@ -236,6 +236,23 @@ def test_what_it_relies_on_in_the_root_waits_for_its_commit(shop: Shop, role: st
     assert shop.rows("SELECT n FROM line WHERE w = %s AND i = 1", shop.w) == [(1,)]
 
 
+def test_an_index_is_built_concurrently_behind_a_writer_that_has_asked_for_its_lock(
+    cluster: Cluster, shop: Shop
+) -> None:
+    """A follower asks for weak locks for a moment after each definition."""
+    link, table = shop.regular(), cluster.nodes[HOME].host.member.term.locks
+    catalog = cluster.nodes[1].host.database.queries.tables.catalogs.as_of(0)
+    counts = {item.id: 1 for item in catalog.objects.values() if item.name == "line"}
+    table.count_strong(counts, 1)
+    link.execute("BEGIN")
+    link.execute(LINE, [shop.w, 1, 1])
+    table.count_strong(counts, -1)
+    waiter = shop.waiting(shop.other, "CREATE INDEX CONCURRENTLY ON line (w, i)")
+    assert shop.connect(3).execute("SELECT locktype FROM pg_locks WHERE NOT granted").fetchall() == [("transactionid",)]
+    link.execute("COMMIT")
+    waiter.result(PATIENCE_S)
+
+
 def test_a_comment_on_its_table_does_not_fail_it(shop: Shop) -> None:
     link = shop.regular()
     link.execute("BEGIN")

@@ -96,9 +96,7 @@ class Cluster:
 
         def with_leader(known: GroupMap) -> GroupMap:
             for group in known.groups:
-                known = known.with_group(
-                    replace(group, leader=next(one for one in group.replicas if node_of(one) == number))
-                )
+                known = known.with_group(replace(group, leader=number))
             return known
 
         ask(nodes_at(self.any.address), "balance", True, None)  # pauses the balancer
