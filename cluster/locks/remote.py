@@ -13,6 +13,7 @@ from phantomdb.cluster.locks.older.remote_table import OlderRemoteTable
 from phantomdb.cluster.locks.remote_table import RemoteTable
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.sequences import LeaderCounters
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.locks import Mode
@@ -37,6 +38,7 @@ class RemoteTerm(Term):
         self.number = 0  # the leader's Raft term
         self.link = Link(transactions, self, leader, int.from_bytes(os.urandom(7)))
         self.locks = self.table = RemoteTable(self.link)
+        self.ask_leader_to_count = LeaderCounters(transactions, leader)
 
     def require(self) -> None:
         if self.is_over or self._root.raft.term != self.number:  # it may take a moment to end

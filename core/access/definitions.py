@@ -293,7 +293,7 @@ def _require_settings(added: Collection[tuple[str, str]]) -> None:
 
 def _ranges(item: CatalogObject) -> list[int]:
     """Returns the ids under which a table stores its rows and index entries."""
-    return [item.id, *(index.id for index in item.indexes)] if isinstance(item, Table) else []
+    return list(item.stored_ids) if isinstance(item, Table) else []
 
 
 def _targets(table: Table) -> Iterator[tuple[int, tuple[int, ...]]]:

@@ -548,7 +548,7 @@ def _named(table: Table, columns: Iterable[plan.ScanColumn], named: set[int]) ->
             if source == plan.ROW_RECORD:
                 found += [column.id for column in table.columns]
             elif source == plan.ROW_KEY:
-                found += [] if table.has_hidden_key else table.primary_key
+                found += table.key_columns[:-1] if table.has_hidden_key else table.primary_key
             elif source > 0:
                 found.append(source)
     return found

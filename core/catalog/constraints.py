@@ -30,7 +30,6 @@ from phantomdb.core.catalog.objects import (
     StoredExpression,
     Table,
 )
-from phantomdb.core.catalog.sharding import require_in_key
 from phantomdb.core.catalog.work import (
     BuildIndex,
     Change,
@@ -152,7 +151,6 @@ def _add_primary_key(catalog: Catalog, table: Table, definition: KeyDefinition) 
     if definition.is_deferrable or definition.is_deferred:
         return _add_deferrable_primary_key(catalog, table, definition)
     after = with_primary_key(catalog, table, definition)
-    require_in_key(after)
     return Change(catalog.with_object(after), (RewriteRows(table, after),))
 
 

@@ -68,7 +68,7 @@ _FIELDS = {
 }
 
 _CLASSES_5 = frozenset(
-    "Collation Extension UserRange Aggregate Support Transition Cap PipelineView RoleSetting".split()
+    "Collation Extension UserRange Aggregate Support Transition Cap PipelineView RoleSetting ShardPrefix".split()
 )
 _FIELDS_5 = {
     **dict.fromkeys(("Schema", "Sequence", "Domain"), frozenset({"owned_by"})),
@@ -84,7 +84,8 @@ _FIELDS_5 = {
     "IndexColumn": frozenset({"exclusion"}),
     "Index": frozenset({"structure", "key_formats", "collation", "is_hidden", "is_prepared_unique", "options"}),
     "Table": frozenset(
-        {"key_formats", "skips_foreign_keys", "validation_level", "validation_action", "cap", "owned_by"}
+        "key_formats skips_foreign_keys validation_level validation_action cap owned_by spread_paths "
+        "shard_prefix".split()
     ),
     "Trigger": frozenset(
         "role is_instead old_table new_table is_constraint is_deferrable is_deferred built_in".split()

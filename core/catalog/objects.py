@@ -354,6 +354,14 @@ class Cap(PublicStruct, frozen=True):
     count: int = 0  # documents; 0: any number
 
 
+class ShardPrefix(PublicStruct, frozen=True):
+    """What the keys of a table's rows begin with: the hashed columns or fields that its primary key lacks."""
+
+    places: tuple[Place, ...]
+    index: int = 0  # the id of the index that keeps the primary key unique; 0: the table has no primary key
+    marks: int = 0  # the id under which rows are marked that other tenants refer to: core/tables/tenant_references.py
+
+
 class Table(PublicStruct, frozen=True):
     """The definition of a table or collection. `primary_key`: column ids in key order; (ROW_ID,) if the user declared
     none. Columns keep their order of creation; a record holds, in that order, those that are not in the primary key.
@@ -384,7 +392,7 @@ class Table(PublicStruct, frozen=True):
     policies: tuple[Policy, ...] = ()
     spread_by: tuple[int, ...] = ()  # column ids of PARTITION BY HASH: sharding.py
     partitioning: Partitioning | None = None
-    key_formats: tuple[str, ...] = ()  # of the columns of the primary key: core/indexes/formats.py
+    key_formats: tuple[str, ...] = ()  # of `key_places`: core/indexes/formats.py
     # DISABLE TRIGGER ALL: changes of its rows neither check foreign keys nor start their actions
     skips_foreign_keys: bool = False
     # Of the validator, with MongoDB's meanings; empty if it was not stated, which means the first.
@@ -392,6 +400,8 @@ class Table(PublicStruct, frozen=True):
     validation_action: str = ""  # "error" or "warn"
     cap: Cap | None = None
     owned_by: str = ""
+    spread_paths: tuple[tuple[str | int, ...], ...] = ()  # for each of `spread_by`, if one is a field of a collection
+    shard_prefix: ShardPrefix | None = None
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)
@@ -422,6 +432,49 @@ class Table(PublicStruct, frozen=True):
     @property
     def has_hidden_key(self) -> bool:
         return self.primary_key == (ROW_ID,)
+
+    @property
+    def key_places(self) -> tuple[Place, ...]:
+        """What the key of a row consists of: the shard prefix if there is one, then the primary key or ROW_ID."""
+        return (*(self.shard_prefix.places if self.shard_prefix else ()), *map(Place, self.primary_key))
+
+    @property
+    def key_columns(self) -> tuple[int, ...]:
+        """The column of each of `key_places`."""
+        return self.primary_key if self.shard_prefix is None else tuple([place.column for place in self.key_places])
+
+    @property
+    def key_parts(self) -> tuple[IndexColumn, ...]:
+        """The key of a row as the parts of an index, without ROW_ID."""
+        return tuple([IndexColumn(place.column, path=place.path) for place in self.key_places if place.column])
+
+    @property
+    def primary_index(self) -> Index | None:
+        """The index that leads from the primary key to the row, if rows are not stored by that key alone. Nobody has
+        declared it, so it is not among `indexes`."""
+        if self.shard_prefix is None or not self.shard_prefix.index:
+            return None
+        return Index(
+            self.shard_prefix.index,
+            self.primary_key_name,
+            tuple(map(IndexColumn, self.primary_key)),
+            is_unique=True,
+            is_constraint=True,
+            is_primary=True,
+            nulls_distinct=False,
+            key_formats=self.key_formats[len(self.shard_prefix.places) :],
+        )
+
+    @property
+    def stored_indexes(self) -> tuple[Index, ...]:
+        """All indexes that have entries."""
+        return self.indexes if (primary := self.primary_index) is None else (primary, *self.indexes)
+
+    @property
+    def stored_ids(self) -> tuple[int, ...]:
+        """The ids under which the rows are stored, and all that is derived from them."""
+        marks = (self.shard_prefix.marks,) if self.shard_prefix and self.shard_prefix.marks else ()
+        return (self.id, *[index.id for index in self.stored_indexes], *marks)
 
     @property
     def needs_upkeep(self) -> bool:

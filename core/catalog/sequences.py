@@ -7,7 +7,9 @@ no value, and no writer waits for another; a crash skips the rest of a block. Th
 every commit that uses one of its values, so a power cut loses both or neither. Blocks end with the term in which they
 were reserved (storage/term.py), since another leader may move the counter.
 
-In a cluster each node reserves its own blocks. setval() changes the sequence's restart row, which voids them all.
+In a cluster a sequence with CACHE 1 has blocks at the leader only, which the followers ask for their values
+(cluster/sequences.py). For all else each node reserves its own blocks. setval() changes the sequence's restart row,
+which voids them all.
 
 RESTART belongs to its transaction. It makes a new counter and names that in the sequence's definition, which others see
 only after the commit. The session then moves the state to the sequence's own counter, the only one that earlier
@@ -20,9 +22,9 @@ import contextlib
 import os
 import threading
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Literal, TypeVar
 
 from msgspec import DecodeError, msgpack
 from msgspec.structs import replace
@@ -31,7 +33,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import FIRST_ID
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, counter_key, restart_key
 from phantomdb.core.catalog.objects import Sequence
-from phantomdb.core.errors import CorruptionError
+from phantomdb.core.errors import CorruptionError, InvalidArgument, NotLeader, PhantomError
 from phantomdb.core.errors.statements import (
     InvalidParameterValue,
     NumericValueOutOfRange,
@@ -46,7 +48,7 @@ if TYPE_CHECKING:
 
 BLOCK = 32  # fewest values reserved at a time
 ROW_ID_BLOCK = 4096
-LARGEST_BLOCK = 8192  # of a follower, whose blocks double while each lasts less than BLOCK_S
+LARGEST_BLOCK = 8192  # of a node in a cluster, whose blocks double while each lasts less than BLOCK_S
 BLOCK_S = 0.25
 BLOCKS_MIN = 1024  # in a sequence of a cluster, so that one node cannot reserve all of a short one
 RESERVE_TIMEOUT_S = 30.0
@@ -56,6 +58,8 @@ GIVE_BACK_WAIT_S = 1.0  # for a counter that another thread is using
 _OBJECT_IDS = Sequence(0, 0, "object ids", start=FIRST_ID, minimum=FIRST_ID, maximum=(1 << 32) - 1)
 
 T = TypeVar("T")
+Step = Literal["next", "take back", "current", "merge"]  # what a follower may have the leader do
+Skipping = tuple[int, Callable[[int], bool]]  # about one in so many values passes this test
 _State = tuple[int, bool]  # content of a counter row
 
 
@@ -93,19 +97,56 @@ class SequenceStore:
         self._taken = threading.local()  # see note()
         self._merged: dict[int, int] = {}  # by sequence, the last counter of a RESTART that was found to be gone
 
-    def next(self, sequence: Sequence) -> int:
-        """The next value (nextval). May raise SequenceLimit. Raises UndefinedTable if the sequence was dropped."""
-        return self._on_counter(sequence, self._next) if sequence.restart_counter else self._next(sequence)
+    @property
+    def is_remote(self) -> bool:
+        """Whether a value may cost a request to the leader."""
+        return self._store.term.is_remote
 
-    def _next(self, sequence: Sequence) -> int:
-        if self._store.replica is None:
+    def next(self, sequence: Sequence, skipping: Skipping | None = None) -> int:
+        """The next value (nextval), or the next that passes the test of `skipping`. May raise SequenceLimit. Raises
+        UndefinedTable if the sequence was dropped."""
+        if skipping is not None:
+            return self._on_counter(sequence, partial(self._next_passing, skipping=skipping))
+        if self._store.replica is None and not sequence.restart_counter:
             return self._take(sequence, 1, BLOCK)
-        counter = self._current_counter(sequence)
-        if not counter.left and self._store.term.is_remote:  # a reservation is a request to the leader
-            before_s, counter.reserved_s = counter.reserved_s, time.monotonic()
-            counter.block = min(2 * counter.block, LARGEST_BLOCK) if counter.reserved_s - before_s < BLOCK_S else BLOCK
-        share = (sequence.maximum - sequence.minimum) // abs(sequence.increment) // BLOCKS_MIN
-        return self._take(sequence, 1, min(counter.block, share), counter)
+        return (self._at_leader("next", sequence, 0, 1) or self._on_counter(sequence, self._next_run))[0]
+
+    def next_values(self, sequence: Sequence, count: int) -> list[int]:
+        """next() for `count` values, or for as many as the sequence still has."""
+        values: list[int] = []
+        with contextlib.suppress(SequenceLimit):
+            while (wanted := count - len(values)) > 0:
+                first, size = self._at_leader("next", sequence, 0, wanted) or self._on_counter(
+                    sequence, partial(self._next_run, most=wanted)
+                )
+                values += range(first, first + size * sequence.increment, sequence.increment)
+        return values
+
+    def _next_run(self, sequence: Sequence, most: int = 1) -> tuple[int, int]:
+        """(the first, the count) of one to `most` successive values."""
+        counter = self._counter(sequence) if self._store.replica is None else self._current_counter(sequence)
+        with counter.lock:
+            self._fill(counter, sequence, 1, max(most, self._block(counter, sequence)))
+            return _give(counter, size := min(most, counter.left)), size
+
+    def _next_passing(self, sequence: Sequence, skipping: Skipping) -> int:
+        counter, (one_in, passes) = self._current_counter(sequence), skipping
+        with counter.lock:
+            while True:
+                self._fill(counter, sequence, 1, one_in * max(sequence.cache, self._block(counter, sequence)))
+                values = range(counter.next, counter.next + counter.left * sequence.increment, sequence.increment)
+                value = next(filter(passes, values), None)
+                _give(counter, counter.left if value is None else values.index(value) + 1)
+                if value is not None:
+                    return value
+
+    def _block(self, counter: _Counter, sequence: Sequence) -> int:
+        """How many values to reserve, if the counter has none left."""
+        if self._store.replica is None or counter.left:
+            return BLOCK
+        before_s, counter.reserved_s = counter.reserved_s, time.monotonic()  # each is a round of consensus
+        counter.block = min(2 * counter.block, LARGEST_BLOCK) if counter.reserved_s - before_s < BLOCK_S else BLOCK
+        return min(counter.block, (sequence.maximum - sequence.minimum) // abs(sequence.increment) // BLOCKS_MIN)
 
     def note(self, sequence: Sequence, value: int) -> None:
         """Records the value that a row got in the statement running on this thread, for currval() in its session."""
@@ -118,16 +159,24 @@ class SequenceStore:
         values: dict[int, int] = self._taken.__dict__.pop("values", {})
         return values
 
-    def take_back(self, sequence: Sequence, value: int) -> None:
-        """Returns a value of next() that nobody has seen, so that it is given out again, unless later values were."""
-        self._on_counter(sequence, partial(self._take_back, value=value))
+    def take_back(self, taken: Iterable[tuple[Sequence, int]]) -> None:
+        """Returns values of next() that nobody has seen, in the order in which they came. They are given out again,
+        unless later values were."""
+        runs: dict[int, tuple[Sequence, int, int]] = {}  # the last successive ones of each sequence: first, count
+        for sequence, value in taken:
+            _, first, count = runs.get(sequence.id, (sequence, value, 0))
+            follows = value == first + count * sequence.increment
+            runs[sequence.id] = (sequence, first, count + 1) if follows else (sequence, value, 1)
+        for sequence, first, count in runs.values():
+            with contextlib.suppress(PhantomError):  # the caller has an error of its own to raise
+                if self._at_leader("take back", sequence, first, count) is None:
+                    self._on_counter(sequence, partial(self._take_back, first=first, count=count))
 
-    def _take_back(self, sequence: Sequence, value: int) -> None:
-        counter = self._counter(sequence)
+    def _take_back(self, sequence: Sequence, first: int, count: int) -> None:
+        counter, step = self._counter(sequence), sequence.increment
         with counter.lock:
-            if counter.sequence == sequence and counter.last == value == counter.next - sequence.increment:
-                counter.next, counter.left = value, counter.left + 1
-                counter.last = value - sequence.increment
+            if counter.sequence == sequence and counter.last == first + (count - 1) * step == counter.next - step:
+                counter.next, counter.left, counter.last = first, counter.left + count, first - step
 
     def next_row_ids(self, table: int, count: int = 1) -> range:
         """Returns `count` consecutive ids for rows of a table without a primary key."""
@@ -143,7 +192,8 @@ class SequenceStore:
     def current(self, sequence: Sequence) -> tuple[int, bool]:
         """(last value, whether it was given out), as PostgreSQL shows a sequence; after a crash, or if another
         node has a later block, the last value reserved. So a dump never restarts it below a value that is in use."""
-        return self._on_counter(sequence, self._current)
+        value, is_called = self._at_leader("current", sequence) or self._on_counter(sequence, self._current)
+        return value, bool(is_called)
 
     def _current(self, sequence: Sequence) -> tuple[int, bool]:
         counter = _Counter(sequence) if self._store.term.is_over else self._current_counter(sequence)
@@ -195,6 +245,8 @@ class SequenceStore:
 
     def merge(self, sequence: Sequence) -> None:
         """After the commit of a RESTART: moves the state of its counter to the sequence's own."""
+        if self._at_leader("merge", sequence) is not None:
+            return
         restart = _of_restart(sequence)
         own, other = self._counter(sequence), self._counter(restart)
 
@@ -264,6 +316,45 @@ class SequenceStore:
             for counter in unused:
                 counter.left = 0
 
+    # ---------------------------------------------------------------- between nodes
+
+    def _at_leader(self, step: Step, sequence: Sequence, value: int = 0, count: int = 0) -> tuple[int, int] | None:
+        """The result of the leader's step(); None if this node counts the sequence itself."""
+        ask = self._store.term.ask_leader_to_count
+        return (
+            None if ask is None or sequence.cache > 1 or self._store.term.is_over else ask(step, sequence, value, count)
+        )
+
+    def step(self, step: str, sequence: Sequence, value: int, count: int) -> tuple[int, int]:
+        """Does a Step for a follower. Raises NotLeader unless this node leads."""
+        if not self._store.term.leads:
+            raise NotLeader
+        if step == "next" and count > 0:
+            return self._on_counter(sequence, partial(self._next_run, most=count))
+        if step == "current":
+            value, is_called = self.current(sequence)
+            return value, int(is_called)
+        if step == "take back" and count > 0:
+            self._on_counter(sequence, partial(self._take_back, first=value, count=count))
+        elif step == "merge":
+            self.merge(sequence)
+        else:
+            raise InvalidArgument(f"a sequence has no step {step!r} for {count} values")
+        return 0, 0
+
+    def next_reserved(self, sequence: Sequence, count: int) -> tuple[int, int] | None:
+        """The step "next" if it needs no wait, because the values are reserved already; otherwise None."""
+        if not self._store.term.leads or sequence.restart_counter not in (0, self._merged.get(sequence.id)):
+            return None
+        counter = self._counter(sequence)
+        if not counter.lock.acquire(blocking=False):
+            return None
+        try:
+            is_valid = counter.sequence == sequence and counter.restart == self._restart_row(sequence)
+            return (_give(counter, count), count) if is_valid and 0 < count <= counter.left else None
+        finally:
+            counter.lock.release()
+
     # ---------------------------------------------------------------- blocks
 
     def _counter(self, sequence: Sequence) -> _Counter:
@@ -275,26 +366,29 @@ class SequenceStore:
         """The counter, emptied if any node has set the sequence since the last look."""
         counter = self._counter(sequence)
         with counter.lock:
-            restart = KeySpace(self._store.engine, CATALOG_PREFIX).get(restart_key(sequence.id))
-            if restart != counter.restart:
+            if (restart := self._restart_row(sequence)) != counter.restart:
                 counter.restart, counter.left, counter.last = restart, 0, None
         return counter
+
+    def _restart_row(self, sequence: Sequence) -> bytes | None:
+        return KeySpace(self._store.engine, CATALOG_PREFIX).get(restart_key(sequence.id))
 
     def _take(self, sequence: Sequence, count: int, block: int, counter: _Counter | None = None) -> int:
         """The first of `count` consecutive values; more than one only if the increment is 1."""
         counter = counter or self._store.term.part(self._counters).get(sequence.id) or self._counter(sequence)
         with counter.lock:
-            if counter.sequence is not sequence and counter.sequence != sequence:
-                if counter.left:  # altered: the reserved values may be invalid now
-                    self._run(partial(_return, counter))
-                counter.sequence, counter.left = sequence, 0
-            if counter.left < count:
-                self._reserve(counter, max(count - counter.left, sequence.cache, block), count)
-            first = counter.next
-            counter.next += count * sequence.increment
-            counter.left -= count
-            counter.last = counter.next - sequence.increment
-            return first
+            if counter.sequence is not sequence or counter.left < count:
+                self._fill(counter, sequence, count, block)
+            return _give(counter, count)
+
+    def _fill(self, counter: _Counter, sequence: Sequence, count: int, block: int) -> None:
+        """Makes the counter have `count` values of this definition. The caller holds its lock."""
+        if counter.sequence is not sequence and counter.sequence != sequence:
+            if counter.left:  # altered: the reserved values may be invalid now
+                self._run(partial(_return, counter))
+            counter.sequence, counter.left = sequence, 0
+        if counter.left < count:
+            self._reserve(counter, max(count - counter.left, sequence.cache, block), count)
 
     def _reserve(self, counter: _Counter, wanted: int, count: int) -> None:
         """Adds a block to the counter. The caller holds its lock."""
@@ -315,6 +409,13 @@ class SequenceStore:
 
 
 # -------------------------------------------------------------------- the counter row
+
+
+def _give(counter: _Counter, count: int) -> int:
+    """Takes `count` values from a counter that has them, and returns the first."""
+    first, step = counter.next, counter.sequence.increment
+    counter.next, counter.left, counter.last = first + count * step, counter.left - count, first + (count - 1) * step
+    return first
 
 
 def _of_restart(sequence: Sequence) -> Sequence:

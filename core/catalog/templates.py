@@ -35,6 +35,7 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.Column: ("sequence", "domain", "element_domain"),
     objects.Index: ("id", "partition"),
     objects.Cap: ("log",),
+    objects.ShardPrefix: ("index", "marks"),
     objects.Check: ("domain", "partition"),
     objects.ForeignKey: ("target", "partition"),
     objects.Reference: ("target",),
@@ -74,7 +75,8 @@ def copy_database(catalog: Catalog, name: str, template: str) -> Change:
         if index.state is not IndexState.PUBLIC:
             raise FeatureNotSupported(f'a template whose index "{index.name}" is still being built; try again later')
     logs = [item.cap.log for item in items if isinstance(item, Table) and item.cap is not None]
-    old_ids = sorted([*(item.id for item in items), *(index.id for index in indexes), *logs])  # lists keep their order
+    stored = [number for item in items if isinstance(item, Table) for number in item.stored_ids]
+    old_ids = sorted({*(item.id for item in items), *stored, *logs})  # lists keep their order
     renumbering = _Renumbering({number: catalog.new_id() for number in old_ids})
     work: list[RowWork] = []
     for item in items:

@@ -44,8 +44,8 @@ class RebuildIndex(Struct, frozen=True):
 
 
 class RewriteRows(Struct, frozen=True):
-    """Converts the rows of `before` to rows of `after`, which has another primary key, and their index entries, which
-    contain it. May raise NotNullViolation or UniqueViolation."""
+    """Converts the rows of `before` to rows of `after`, which have other keys, and their index entries, which
+    contain these. May raise NotNullViolation or UniqueViolation."""
 
     before: Table
     after: Table
@@ -55,6 +55,13 @@ class MoveRows(Struct, frozen=True):
     """Takes the rows and index entries to where the table's new PARTITION BY HASH, or its lack, puts them."""
 
     table: int
+
+
+class MarkParents(Struct, frozen=True):
+    """Marks the parents that rows of another tenant refer to by this foreign key (core/tables/tenant_references.py)."""
+
+    table: int
+    name: str
 
 
 class ConvertColumn(Struct, frozen=True):
@@ -146,6 +153,7 @@ RowWork = (
     | ValidateForeignKey
     | ConvertColumn
     | MoveRows
+    | MarkParents
     | RefuseRows
     | TransferRows
     | CopyRows

@@ -128,7 +128,7 @@ class Access(Struct):
         if self.index is None:
             if self.is_everything:
                 return f"scan of {table.name}"
-            name = table.primary_key_name or "primary key"
+            name = "shard key" if table.shard_prefix else table.primary_key_name or "primary key"
         else:
             name = self.index.name
         equal_count = len(self.equal) - (self.skipped is not None)

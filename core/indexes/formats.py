@@ -14,13 +14,15 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Index, IndexState, StoredExpression, Table
+from phantomdb.core.catalog.objects import Index, IndexState, Place, StoredExpression, Table
+from phantomdb.core.catalog.sharding import with_shard_prefix
 from phantomdb.core.catalog.work import (
     BuildIndex,
     Change,
     ConvertColumn,
     CopyRows,
     DropRange,
+    MoveRows,
     RebuildIndex,
     RewriteRows,
     RowWork,
@@ -33,7 +35,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.types.keys import key_format
 from phantomdb.core.types.registry import is_registered
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import ANY, Kind, Type
 
 _NO_ROWS = StoredExpression("false", plan.FALSE)
 _OF_EXCLUSIONS = "intervals"  # the method that keeps them, whichever they name
@@ -44,20 +46,30 @@ _OF_PARTS = ("gin", "gist")  # the methods that look into values
 
 
 def with_key_formats(before: Catalog, change: Change, allowed_format: int) -> Change:
-    """The change, with today's formats recorded for its new keys. A key whose format the change alters, such as by a
-    column's type, is built again. Until a cluster's upgrade is finalized, keys get the format of the older nodes."""
+    """The change, with today's formats and shard prefixes recorded for its new keys. A key whose format the change
+    alters, such as by a column's type, is built again. Until a cluster's upgrade is finalized, keys get the format of
+    the older nodes."""
     catalog, work = change.catalog, list[RowWork](change.work)
     copied = {item.target for item in work if isinstance(item, CopyRows)}  # their keys are copied as they are
     rewritten = {item.after.id for item in work if isinstance(item, RewriteRows | ConvertColumn)}
     is_finalized = allowed_format >= FORMAT_OF_TYPES
+    moved = {item.table for item in work if isinstance(item, MoveRows)}
     for number in catalog.objects.differences(before.objects):
         table, old = catalog.get(number), before.get(number)
         if not isinstance(table, Table) or number in copied:
             continue
         old = old if isinstance(old, Table) else None
+        if table.has_hidden_key and not is_finalized:  # the older nodes shard it by its row number
+            table = replace(table, shard_prefix=None) if table.shard_prefix else table
+        elif old is None or number in moved or number in rewritten:
+            table = with_shard_prefix(catalog, table)
         has_same_key = old is not None and _key_types(old) == _key_types(table)
         formats = table.key_formats if has_same_key else _key_formats(table) if is_finalized else ()
-        needs_rewrite = old is not None and number not in rewritten and formats != old.key_formats
+        needs_rewrite = (
+            old is not None
+            and number not in rewritten
+            and (formats, table.shard_prefix) != (old.key_formats, old.shard_prefix)
+        )
         is_written_anew = old is None or number in rewritten or needs_rewrite
         earlier = {} if old is None else {index.id: _types(index, old) for index in old.indexes}
         indexes = []
@@ -72,8 +84,8 @@ def with_key_formats(before: Catalog, change: Change, allowed_format: int) -> Ch
             indexes.append(index)
         after = replace(_with_key(table, formats) if is_written_anew else table, indexes=tuple(indexes))
         if old is not None and needs_rewrite:
-            work.insert(0, RewriteRows(old, after))
-        if after != table:
+            work = [RewriteRows(old, after), *[item for item in work if item != MoveRows(number)]]
+        if after != catalog.get(number):
             catalog = catalog.with_object(after)
     return change._replace(catalog=catalog, work=tuple(work))
 
@@ -130,8 +142,9 @@ def _types(index: Index, table: Table) -> list[Type]:
     return [expression_of(part, table).type for part in index.columns]
 
 
-def _key_types(table: Table) -> list[tuple[int, Type]]:
-    return [] if table.has_hidden_key else [(number, table.column_by_id(number).type) for number in table.primary_key]
+def _key_types(table: Table) -> list[tuple[Place, Type]]:
+    places = [place for place in table.key_places if place.column]
+    return [(place, ANY if place.path else table.column_by_id(place.column).type) for place in places]
 
 
 def _key_formats(table: Table) -> tuple[str, ...]:
@@ -143,14 +156,16 @@ def _key_formats(table: Table) -> tuple[str, ...]:
 def _with_key(table: Table, formats: tuple[str, ...]) -> Table:
     """The table with these formats for its primary key. A record also holds the columns that cannot be read back from
     the key: those with a sort key, and numbers, since equal ones such as 10.5 and 10.50 or 0 and -0 have one key."""
-    key = dict(_key_types(table))
-    others = [number for number in table.record_columns if number not in key]
+    others = [number for number in table.record_columns if table.has_hidden_key or number not in table.primary_key]
     repeated = [
-        number
-        for position, (number, type_) in enumerate(key.items())
-        if format_at(formats, position)
-        or type_.kind is Kind.FLOAT
-        or (type_.kind is Kind.DECIMAL and not type_.precision)
+        place.column
+        for position, (place, type_) in enumerate(_key_types(table))
+        if place.column in table.primary_key  # those of a shard prefix are among the others
+        and (
+            format_at(formats, position)
+            or type_.kind is Kind.FLOAT
+            or (type_.kind is Kind.DECIMAL and not type_.precision)
+        )
     ]
     return replace(table, key_formats=formats, record_columns=(*others, *repeated))
 

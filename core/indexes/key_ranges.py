@@ -91,7 +91,8 @@ def range_access(
     exact = [id(term.condition) for term in used if term.exact]
     access.rest = [condition for condition in conditions if id(condition) not in exact]
     whole = len(access.equal) == len(parts) > 0
-    access.is_unique = whole and skipped is None and (index is None or (index.is_unique and not is_multi_key))
+    has_unique_keys = not table.has_hidden_key if index is None else index.is_unique and not is_multi_key
+    access.is_unique = whole and skipped is None and has_unique_keys
     count = 1.0
     for choice in access.choices:
         count *= len(choice.items)
@@ -159,7 +160,7 @@ def _is_in_order(type_: Type, recorded: str) -> bool:
 
 
 def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder, ...]:
-    """The order of the rows in a range: by the key's parts that have no equal value, then by the primary key. An index
+    """The order of the rows in a range: by the key's parts that have no equal value, then by the row key. An index
     with several entries for a row has an order only if each row has one entry in the range."""
     if access.choices or access.is_unique or not (access.is_once or access.may_have_arrays):
         return ()
@@ -181,14 +182,21 @@ def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder,
         order.append((part.column, part.is_descending, part.nulls_first if has_nulls else None))
         if column.type.kind is Kind.INTERVAL:  # equal intervals are ordered by their fields
             return tuple(order)
-    for position, number in enumerate(table.primary_key):
-        if index is None and access.has_one_value(position):
+    for position, place in enumerate(table.key_places):
+        if access.has_one_value(len(parts) + position):
             continue
+        if place.path:
+            break
+        number = place.column
         if number and not _is_in_order(table.column_by_id(number).type, format_at(table.key_formats, position)):
             break
         if number and table.column_by_id(number).type.innermost.kind is Kind.JSON:  # keys have the order of documents
             break
-        order.append((number or plan.ROW_KEY, False, None))
+        has_nulls = number not in table.primary_key and table.column_by_id(number).is_nullable  # of a shard prefix
+        is_bounded = len(parts) + position == len(access.equal) and bool(
+            access.low or access.high or access.is_not_null
+        )
+        order.append((number or plan.ROW_KEY, False, False if has_nulls and not is_bounded else None))
         if number and table.column_by_id(number).type.kind is Kind.INTERVAL:
             break
     return tuple(order)

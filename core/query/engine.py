@@ -130,7 +130,7 @@ class QueryEngine:
             return False
         for table in tables:
             keyed = [part.type_in(table) for index in table.indexes for part in index.columns]
-            keyed += [column.type for column in table.columns if column.id in table.primary_key]
+            keyed += [column.type for column in table.columns if column.id in table.key_columns]
             if any(type_.has_key for type_ in keyed) or any(
                 index.method != "btree" or index.predicate or not index.is_ordered for index in table.indexes
             ):

@@ -53,10 +53,8 @@ def _new_values(reference: Reference, action: Action, departure: Departure) -> d
         columns = key.set_on_delete if key.set_on_delete and departure.became is None else key.columns
         return {child.positions[number]: DEFAULT if action is Action.SET_DEFAULT else None for number in columns}
     assert departure.became is not None
-    sources, targets = reference.parent.table.columns, child.table.columns
+    of_parent, of_child = reference.parent.table.column_by_id, child.table.column_by_id
     return {
-        target: caster(sources[source].type, targets[target].type, False)(value)
-        for source, target, value in zip(
-            reference.parent_positions, reference.child_positions, departure.became, strict=True
-        )
+        child.positions[target]: caster(of_parent(source).type, of_child(target).type, False)(value)
+        for source, target, value in zip(key.target_columns, key.columns, departure.became, strict=True)
     }

@@ -6,7 +6,7 @@
 
 Built on the feed of storage/feed.py: it is live, follows the order of commits, and resumes from the timestamp of a
 batch. Entries of indexes add no information and are skipped. An expired row appears as deleted when the sweeper removes
-it (sweep.py).
+it (sweep.py). A row is known by its primary key, so one that only gets another shard prefix is neither removed nor new.
 
 The catalog seldom changes: while its version row is the same, the catalog of the previous batch still holds. Otherwise
 the catalog as of the batch is read; a feed that has fallen behind the retention window can no longer do so and fails.
@@ -26,6 +26,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.indexes.keys import ID_BYTES, Row
 from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
+from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.old_rows import OldRows
 from phantomdb.core.tables.rows import HIDDEN, TableStore
 from phantomdb.core.values import Value, documents_reader
@@ -166,15 +167,20 @@ class RowDecoder:
         if before is not None:
             self._before = self._row_keys.snapshot_at(batch.timestamp)
         changes: dict[bytes, RowChange] = {}  # by key; for a truncated table, by its id
+        moved: dict[int, Table | None] = {}  # tables whose rows may have changed their keys: see _by_primary_key()
         old_rows = self._old_rows if self._tables.store.engine.has_rules else None
         for at, (key, value, stop) in enumerate(batch.changes):
             if stop is not None:
                 for emptied in self._tables_between(key, stop, older):
                     changes = {other: change for other, change in changes.items() if change.table is not emptied}
                     changes[id_prefix(emptied.id)] = RowChange(emptied, None, None, None)
+                    if _has_other_prefix(earlier := older.get(emptied.id), emptied):
+                        moved[emptied.id] = cast("Table", earlier)
                 continue
             if (table := self._wanted_table(int.from_bytes(key[:ID_BYTES], "big"), older)) is None:
                 continue
+            if table.shard_prefix is not None:
+                moved.setdefault(table.id)
             layout = self._tables.layouts.of(table)
             new = None if value is None else layout.decode(key, value)
             if (change := changes.get(key)) is not None:  # written twice
@@ -188,9 +194,43 @@ class RowDecoder:
             )
             old = None if record is None else layout.decode(key, record)
             changes[key] = RowChange(table, layout.key_values(key, new or old), old, new)
+        if moved:
+            changes = self._by_primary_key(changes, moved, batch.timestamp)
         if before is None:
             return tuple(changes.values())
         if self._old_rows is not None:
             self._old_rows.note(batch.changes)
         before.close()  # inserted and deleted by one commit: never visible
         return tuple([change for change in changes.values() if change.key is None or change[2:] != (None, None)])
+
+    def _by_primary_key(
+        self, changes: dict[bytes, RowChange], tables: dict[int, Table | None], timestamp: int
+    ) -> dict[bytes, RowChange]:
+        """Joins the changes of these tables that have the same primary key: the delete at a row's old place, and the
+        write at its new one. A table comes with its earlier definition if the commit has written all its rows anew."""
+        joined: dict[bytes, RowChange] = {}
+        for key, change in changes.items():
+            if change.table.id not in tables or (change.key is None and tables[change.table.id] is None):
+                joined[key] = change
+            elif change.key is not None:
+                key = self._tables.layouts.of(change.table).without_shard_prefix(key)
+                other = joined.get(key, change)
+                joined[key] = (other if change.new is None else change)._replace(old=change.old or other.old)
+        for earlier in filter(None, tables.values()):
+            layout, table = TableLayout(earlier), self._catalog.table(earlier.id)
+            with self._row_keys.snapshot_at(timestamp - 1) as before:
+                for stored_key, record in before.scan(*layout.range()):
+                    key, old = layout.without_shard_prefix(stored_key), layout.decode(stored_key, record)
+                    change = joined.get(key) or RowChange(table, layout.key_values(stored_key, old), None, None)
+                    if repr(change.new) == repr(old):
+                        del joined[key]
+                    else:
+                        joined[key] = change._replace(old=None if self._before is None else old)
+        return joined
+
+
+def _has_other_prefix(old: object, new: Table) -> bool:
+    """Whether two definitions of a table have the same rows and primary key, but not the same shard prefix."""
+    if not isinstance(old, Table) or old.key_places == new.key_places or old.primary_key != new.primary_key:
+        return False
+    return [(item.id, item.type) for item in old.columns] == [(item.id, item.type) for item in new.columns]

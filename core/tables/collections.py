@@ -12,19 +12,20 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import CheckViolation
-from phantomdb.core.values import JSON_NULL, Kind
+from phantomdb.core.values import JSON_NULL, Kind, Value
 from phantomdb.core.values.dynamic_types import is_small_long
 from phantomdb.core.values.object_ids import new_object_id
 
 if TYPE_CHECKING:
     from phantomdb.core.frontends.services import Validator
 
+SHARD_KEY = "shard key"  # in errors, as the name of a constraint
 _KEYS = KeyCodec([(int(Kind.ANY), False, False)])
 
 
@@ -32,6 +33,22 @@ def is_exact_in_keys(identity: object) -> bool:
     """Whether a key returns exactly the same value. It does not for longs and numbers with a fraction, which equal
     numbers of other types, nor for values that contain others."""
     return not isinstance(identity, (float, Decimal, dict, list)) and not is_small_long(identity)
+
+
+def shard_value(table: Table, fields: object, path: Sequence[str | int]) -> Value:
+    """The value of a field that the collection is sharded by; None if it is missing or null. Raises CheckViolation for
+    an array, since a document can lie in one place only."""
+    value = fields
+    for step in path:
+        value = value.get(step) if isinstance(value, dict) else None
+        if isinstance(value, list):
+            raise CheckViolation(
+                "Shard key cannot contain array values or array descendants.",
+                table=table.name,
+                constraint=SHARD_KEY,
+                detail=f'"{table.name}" is partitioned by the field {".".join(map(str, path))}.',
+            )
+    return None if value is JSON_NULL else cast("Value", value)
 
 
 def validator_document(text: str) -> dict[str, Any]:

@@ -10,14 +10,14 @@ A record is only a suspicion: `verify` looks at the rows as they are by then. So
 remove any record, and checking twice does no harm.
 
 A parent is found by its key, with a read that stands for FOR KEY SHARE. Children are found by an index that begins with
-the columns of the foreign key, or else by scanning the table.
+the columns of the foreign key, or else by scanning the table. tenant_references.py narrows both to one tenant.
 
 Methods that take `core` and `rows` need the latter only for tables whose rows expire.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -78,12 +78,12 @@ class Reference(ReferenceRule):
 
         self._parent_index = (
             None
-            if sorted(key.target_columns) == sorted(parent.table.primary_key)
+            if sorted(key.target_columns) == sorted(parent.table.key_columns)
             else next(
                 index
                 for index in parent.indexes
                 if index.index.is_unique
-                and _is_plain(index.index)
+                and is_plain_index(index.index)
                 and not index.index.is_deferrable
                 and sorted(_columns(index.index)) == sorted(key.target_columns)
             )
@@ -92,7 +92,7 @@ class Reference(ReferenceRule):
         order = [
             key.target_columns.index(number)
             for number in (
-                parent.table.primary_key if self._parent_index is None else _columns(self._parent_index.index)
+                parent.table.key_columns if self._parent_index is None else _columns(self._parent_index.index)
             )
         ]
         self._in_parent_order = picker(order)
@@ -166,6 +166,10 @@ class Reference(ReferenceRule):
         row_key = owner[0][len(self._parent_keys.prefix) :] if self._parent_index is None else owner[1]
         return rows.get(self.parent, row_key) is not None
 
+    def fetch_further(self, core: TransactionCore, keys: Iterable[bytes]) -> None:
+        """Fetches ahead what else parent_exists() needs for those of these internal keys that parent_key() has given.
+        They have been fetched themselves."""
+
     def require_parent(self, core: TransactionCore, rows: RowTransaction | None, row: Sequence[Value]) -> None:
         """Raises ForeignKeyViolation if the row has no parent."""
         parent_key = self.parent_key(row)
@@ -205,6 +209,10 @@ class Reference(ReferenceRule):
             if self.key.on_update is not Action.CASCADE or not is_respelled:
                 return None
         return Departure(self.child_table, self.key.name, parent_key, values, became)
+
+    def note_abandoned(self, core: TransactionCore, old: Sequence[Value]) -> None:
+        """Called if the reference asks Python, when the row `old` gets other values at `parent_positions`, or is
+        deleted without any action on its children."""
 
     def children(
         self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
@@ -248,6 +256,8 @@ class Reference(ReferenceRule):
         holder, engine = transaction.holder, transaction.core.engine
         if not transaction.is_pessimistic or transaction.is_holding or holder.has_older_nodes or self._has_intervals:
             return False
+        if self.parent.table.shard_prefix is not None:  # a child may lock the parent's row, and not its entry
+            return False
         if len(parents) > REQUESTED_LOCKS_MAX and (engine.has_rules or transaction.term.is_remote):
             return False
         in_all_groups = rows.has_sharded_children(self.parent.table.id)
@@ -289,7 +299,7 @@ class Reference(ReferenceRule):
 
 
 def reference_of(rows: RowTransaction, table: Table, key: ForeignKey) -> Reference:
-    """A foreign key of the table, whose target must keep its definition until the commit."""
+    """A foreign key of the table, whose target must keep its definition until the commit. It looks in all tenants."""
     rows.fence(key.target)
     child, parent = rows.layouts.of(table), rows.layouts.of(rows.catalog.table(key.target))
     reference: Reference | None = rows.layouts.references.get((table.id, key.name))
@@ -321,6 +331,7 @@ class Departure(Struct, frozen=True):
     parent_key: bytes
     values: tuple[Value, ...]
     became: tuple[Value, ...] | None
+    tenant: tuple[Value, ...] = ()  # the parent's values of tenant_columns()
 
     def __eq__(self, other: object) -> bool:
         """By the parent's key: the values need not be hashable."""
@@ -393,14 +404,16 @@ def _child_access(
     each of these in the foreign key. `formats`: of the parent's keys, by the child's columns; the index needs the same,
     or it would have another equality."""
     count, wanted = len(key.columns), sorted(key.columns)
-    for index in (None, *[index for index in layout.indexes if _is_plain(index.index)]):
-        first = (layout.table.primary_key if index is None else _columns(index.index))[:count]
+    for index in (None, *[index for index in layout.indexes if is_plain_index(index.index)]):
+        first = (layout.table.key_columns if index is None else _columns(index.index))[:count]
+        if index is None and layout.table.spread_paths:  # its key begins with a field, not with the column
+            continue
         if sorted(first) == wanted and (index or layout).keys.formats[:count] == tuple(map(formats.get, first)):
             return index, [key.columns.index(number) for number in first]
     return None
 
 
-def _is_plain(index: Index) -> bool:
+def is_plain_index(index: Index) -> bool:
     """Whether the index has one entry for each row, made of stored columns only, and reads may use it."""
     return (
         index.state is IndexState.PUBLIC
@@ -415,7 +428,7 @@ def _columns(index: Index) -> list[int]:
     return [part.column for part in index.columns if part.column is not None]
 
 
-def _same_keys(a: Type, b: Type) -> bool:
+def same_keys(a: Type, b: Type) -> bool:
     """Whether equal values of the two types have equal keys."""
     return a.kind is b.kind and a.is_padded == b.is_padded and have_same_keys(a, b)
 
@@ -425,10 +438,10 @@ def _conversion(
 ) -> Callable[[tuple[Value, ...]], tuple[Value, ...]] | None:
     """A function that converts the values of a child to the types of its parent; None if their keys are equal
     anyway."""
-    if all(_same_keys(source, target) for source, target in zip(sources, targets, strict=True)):
+    if all(same_keys(source, target) for source, target in zip(sources, targets, strict=True)):
         return None
     casters = [
-        caster(source, without_parameters(target), False) if not _same_keys(source, target) else _same
+        caster(source, without_parameters(target), False) if not same_keys(source, target) else _same
         for source, target in zip(sources, targets, strict=True)
     ]
     return lambda values: tuple([cast(value) for cast, value in zip(casters, values, strict=True)])

@@ -1,7 +1,8 @@
 """The conversion between the rows of a table and bytes; core/indexes/keys.py has their keys.
 
-A row is a tuple of values in the order of `table.columns`. Its *row key* is the key tuple of its primary key, without
-the table's id. A column that stands there as its sort key (core/indexes/keys.py) is stored in the record as well.
+A row is a tuple of values in the order of `table.columns`. Its *row key* is the key tuple of its primary key, behind
+the table's shard prefix if it has one (core/catalog/sharding.py), and without the table's id. A column of that prefix,
+and one that stands in the key as its sort key (core/indexes/keys.py), is stored in the record as well.
 
 All threads share one TableLayout for each definition of a table. Its constructor computes everything that does not
 depend on the row.
@@ -10,7 +11,7 @@ depend on the row.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_format import RowFormat
@@ -24,6 +25,7 @@ from phantomdb.core._ext.rows.row_reader import (
 )
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.values.field_path import FieldPath
+from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core._ext.values.record import RecordCodec
 from phantomdb.core.catalog.objects import (
     FLEXIBLE_FIELDS,
@@ -33,14 +35,14 @@ from phantomdb.core.catalog.objects import (
     IndexState,
     Table,
 )
-from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, Row, picker
+from phantomdb.core.indexes.keys import ID_BYTES, ByteRange, OrderedKeys, Row, picker
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD, Expression, FieldSource, Source
 from phantomdb.core.tables.expiry import Expiry
 from phantomdb.core.tables.row_triggers import triggers_of
-from phantomdb.core.values import Kind, Type, Value
+from phantomdb.core.values import ANY, BIGINT, Kind, Value
 from phantomdb.core.values.field_values import field_reader
 
 if TYPE_CHECKING:
@@ -56,8 +58,10 @@ class TableLayout:
     __slots__ = (
         "_dropped",
         "_pick_key",
+        "_pick_prefix",
         "_pick_record",
         "_pick_row",
+        "_prefix_codec",
         "checks",
         "collection",
         "defaults",
@@ -71,9 +75,11 @@ class TableLayout:
         "missing",
         "not_null",
         "positions",
+        "primary_index",
         "record_codec",
         "record_positions",
         "referable_indexes",
+        "row_key_positions",
         "table",
         "triggers",
     )
@@ -83,15 +89,18 @@ class TableLayout:
         self.has_hidden_key = table.has_hidden_key
         columns = table.columns
         self.positions = {column.id: position for position, column in enumerate(columns)}
-        key_types = (
-            [Type(Kind.INT, 64)]
-            if self.has_hidden_key
-            else [table.column_by_id(number).type for number in table.primary_key]
-        )
+        key_types = [
+            BIGINT if place.column == ROW_ID else ANY if place.path else table.column_by_id(place.column).type
+            for place in table.key_places
+        ]
         flags = [False] * len(key_types)
         self.keys = OrderedKeys(table.id, key_types, flags, flags, table.key_formats)
         self.key_positions = () if self.has_hidden_key else tuple(self.positions[n] for n in table.primary_key)
         self._pick_key = picker(self.key_positions)
+        # the columns that a row key is made of
+        self.row_key_positions = tuple([self.positions[number] for number in table.key_columns if number != ROW_ID])
+        self._pick_prefix = _prefix_picker(table, self.positions)
+        self._prefix_codec = table.shard_prefix and KeyCodec(self.keys.codec.columns[: len(table.shard_prefix.places)])
 
         # A dropped column keeps its field in the record and is written as NULL: the item after the row's last.
         stored = [self.positions.get(number, len(columns)) for number in table.record_columns]
@@ -104,16 +113,16 @@ class TableLayout:
         self._pick_record = _with_null(pick) if self._dropped else pick
         self.missing = tuple(columns[position].missing if position < len(columns) else None for position in stored)
         # from key values + record values to the order of columns
-        stored_at = {} if self.has_hidden_key else {number: at for at, number in enumerate(table.primary_key)}
-        first = 1 if self.has_hidden_key else len(stored_at)
+        stored_at, first = {number: at for at, number in enumerate(table.key_columns)}, len(key_types)
         stored_at |= {number: first + at for at, number in enumerate(table.record_columns) if number != ROW_ID}
         self._pick_row = picker([stored_at[column.id] for column in columns])
 
         self.indexes = tuple(
             method_of(index, table).layout(index, table, self.positions)
-            for index in table.indexes
+            for index in table.stored_indexes
             if index.state is not IndexState.DROPPING
         )
+        self.primary_index = None if table.primary_index is None else self.indexes[0]
         for index in self.indexes:
             if index.reads_own_entries:
                 index.decode_row = self.decode
@@ -145,12 +154,12 @@ class TableLayout:
             len(columns),
             self.keys.prefix,
             self.keys.codec,
-            None if self.has_hidden_key else self.key_positions,
+            self.row_key_positions,
             self.record_codec,
             self.record_positions,
             self.missing,
             [
-                self.keys.restore(self.key_positions.index(at)) if table.is_read_from_key(column.id) else None
+                self.keys.restore(self.row_key_positions.index(at)) if table.is_read_from_key(column.id) else None
                 for at, column in enumerate(columns)
             ],
         )
@@ -180,7 +189,8 @@ class TableLayout:
             indexes.append(converted)
         from phantomdb.core._ext.rows.documents.rows import DocumentRows
 
-        return DocumentRows(engine, self.keys.prefix, self.keys.codec, indexes)
+        id_prefix = None if self.primary_index is None else self.primary_index.keys.prefix
+        return DocumentRows(engine, self.keys.prefix, self.keys.codec, indexes, id_prefix)
 
     def _output(self, source: Source | None) -> tuple[int, int, Any, Callable[[Any], Any] | FieldPath | None]:
         if source is None:
@@ -198,7 +208,7 @@ class TableLayout:
         if source == ROW_RECORD:
             return FROM_WHOLE_RECORD, 0, None, None
         if self.table.is_read_from_key(source):
-            position = self.table.primary_key.index(source)
+            position = self.table.key_columns.index(source)
             return FROM_KEY, position, None, self.keys.restore(position)
         position = self.table.record_columns.index(source)
         return FROM_RECORD, position, self.missing[position], None
@@ -211,20 +221,21 @@ class TableLayout:
 
     # ---- rows and bytes
 
-    def row_key(self, row: Sequence[Value]) -> bytes:
-        """The row's key tuple. For tables with a hidden key, use hidden_row_key."""
-        return self.keys.encode(self._pick_key(row))
+    def row_key(self, row: Sequence[Value], row_id: int | None = None) -> bytes:
+        """The row's key tuple; `row_id` is for tables with a hidden key."""
+        own = self._pick_key(row) if row_id is None else (row_id,)
+        return self.keys.encode(own if self._pick_prefix is None else self._pick_prefix(row) + own)
 
-    def hidden_row_key(self, row_id: int) -> bytes:
-        return self.keys.codec.encode((row_id,))
+    def row_id(self, row_key: bytes) -> int:
+        """The number in a hidden key."""
+        return cast("int", self.keys.codec.decode(row_key)[-1])
 
     def record(self, row: Sequence[Value]) -> bytes:
         return self.record_codec.encode(self._pick_record(row))
 
     def encode(self, row: Sequence[Value], row_id: int | None = None) -> tuple[bytes, bytes]:
         """(whole key, record); `row_id` is for tables with a hidden key."""
-        row_key = self.row_key(row) if row_id is None else self.hidden_row_key(row_id)
-        return self.keys.prefix + row_key, self.record(row)
+        return self.keys.prefix + self.row_key(row, row_id), self.record(row)
 
     def decode(self, key: bytes, record: bytes) -> Row:
         """The row with this whole key and record; columns added after it was written have their `missing` value."""
@@ -242,7 +253,24 @@ class TableLayout:
 
     def key_values(self, key: bytes, row: Sequence[Value] | None) -> Row:
         """The values of the primary key in a whole key. Those in `row`, if there is one, are as they were written."""
-        return self.keys.decode(key) if row is None or self.has_hidden_key else self._pick_key(row)
+        if row is None or self.has_hidden_key:
+            return self.keys.decode(key)[-len(self.table.primary_key) :]
+        return self._pick_key(row)
+
+    def without_shard_prefix(self, key: bytes) -> bytes:
+        """The whole key that the row at a whole key would have if the table had no shard prefix."""
+        return key[:ID_BYTES] + key[self._prefix_codec.skip(key, ID_BYTES) :] if self._prefix_codec else key
+
+    def entry_keys(self, index: IndexLayout) -> OrderedKeys:
+        """The keys of an ordered index that is not unique, with the row key as further parts."""
+        own, row = index.keys, self.keys
+        return OrderedKeys(
+            index.index.id,
+            own.types + row.types,
+            own.reversed + row.reversed,
+            own.nulls_first + row.nulls_first,
+            own.formats + row.formats,
+        )
 
     def key_of(self, row_key: bytes) -> bytes:
         """The whole key of the row."""
@@ -257,6 +285,18 @@ class TableLayout:
             if layout.index.id == number:
                 return layout
         raise KeyError(number)
+
+
+def _prefix_picker(table: Table, positions: dict[int, int]) -> Callable[[Sequence[Value]], Row] | None:
+    """The function from a row to the values of its shard prefix; None if the table has none."""
+    if table.shard_prefix is None:
+        return None
+    if table.is_flexible:
+        from phantomdb.core.tables.collections import shard_value
+
+        paths = [place.path for place in table.shard_prefix.places]
+        return lambda row: tuple([shard_value(table, row[1], path) for path in paths])
+    return picker([positions[place.column] for place in table.shard_prefix.places])
 
 
 def _with_null(pick: Callable[[Sequence[Any]], Row]) -> Callable[[Sequence[Any]], Row]:

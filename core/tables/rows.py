@@ -20,7 +20,7 @@ from phantomdb.core._ext.rows.session_fields import RowsFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.values.giving_up import GiveUp
-from phantomdb.core.catalog.keys import ROWS_PREFIX, VERSION_KEY
+from phantomdb.core.catalog.keys import ROWS_PREFIX, VERSION_KEY, id_range
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, StatementTooComplex
@@ -383,7 +383,7 @@ class RowTransaction(RowsFields):
         require_uncapped(layout.table)
         self.require_no_deferred_triggers(layout.table.id.__eq__)
         self.fence(layout.table.id)
-        self.delete_ranges([layout.range(), *((index.keys.start, index.keys.stop) for index in layout.indexes)])
+        self.delete_ranges(map(id_range, layout.table.stored_ids))
 
     def delete_ranges(self, ranges: Iterable[tuple[bytes, bytes]]) -> None:
         for start, stop in ranges:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
@@ -28,15 +28,18 @@ from phantomdb.core.tables.actions import plan_actions
 from phantomdb.core.tables.constraints import Reference, SharedKey
 from phantomdb.core.tables.row_triggers import BlockTrigger, Event
 from phantomdb.core.tables.rows import DEFAULT
+from phantomdb.core.tables.serials import SerialsAhead, placed_position, placing
 from phantomdb.core.tables.unique_keys import holder
 from phantomdb.core.values import Kind, Type, Value, class_of
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import StoredExpression
+    from phantomdb.core.catalog.objects import ForeignKey, StoredExpression
+    from phantomdb.core.catalog.sequences import SequenceStore
     from phantomdb.core.indexes.layout import IndexLayout
     from phantomdb.core.tables.exclusions import Exclusion
+    from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.layout_cache import LayoutCache
     from phantomdb.core.tables.partition_moves import PartitionMove
     from phantomdb.core.tables.rows import RowTransaction
@@ -53,11 +56,22 @@ def rules_of(layouts: LayoutCache, catalog: Catalog, table: int, *, fires_trigge
     return rules
 
 
+def new_reference(child: TableLayout, key: ForeignKey, parent: TableLayout) -> Reference:
+    """A foreign key for the writers of both tables."""
+    if parent.primary_index is not None:
+        from phantomdb.core.tables.tenant_references import TenantReference, tenant_columns
+
+        if tenant_columns(child.table, key, parent.table):
+            return TenantReference(child, key, parent)
+    return Reference(child, key, parent)
+
+
 class TableRules(RowRules):
     """The rules of one table in one catalog; all threads share them. Without `fires_triggers` they are for the
     database's own work on rows."""
 
     plan_actions = staticmethod(plan_actions)
+    serials_ahead = SerialsAhead
 
     def __init__(self, layouts: LayoutCache, catalog: Catalog, table: int, fires_triggers: bool) -> None:
         self.layouts, self.catalog, self._fires_triggers = layouts, catalog, fires_triggers
@@ -71,21 +85,24 @@ class TableRules(RowRules):
         self.indexes = tuple([IndexRule(index, index.document_index()) for index in layout.indexes])
         self._operations: Bounded[tuple[Event, tuple[int, ...]], Operation] = Bounded(CACHED_OPERATIONS)
         columns = self.table.columns
+        self.serials = [
+            None if column.sequence is None or column.default is not None else catalog.sequence(column.sequence)
+            for column in columns
+        ]
+        self._placed = placed_position(layout, self.serials)
         super().__init__(
             layout,
             [(*_taken_values(column.type), position not in layout.not_null) for position, column in enumerate(columns)],
             DEFAULT,
-            [
-                None if column.sequence is None or column.default is not None else catalog.sequence(column.sequence)
-                for column in columns
-            ],
+            self.serials,
+            self._placed,
         )
 
     @cached_property
     def parents(self) -> list[Reference]:
         """The table's foreign keys."""
         return [
-            Reference(self.layout, key, self.layouts.of(self.catalog.table(key.target)))
+            new_reference(self.layout, key, self.layouts.of(self.catalog.table(key.target)))
             for key in self.table.foreign_keys
         ]
 
@@ -94,7 +111,8 @@ class TableRules(RowRules):
         """The foreign keys that reference the table."""
         own = [reference for reference in self.parents if reference.key.target == self.number]
         return own + [
-            Reference(self.layouts.of(child), key, self.layout) for child, key in self.catalog.referencing(self.number)
+            new_reference(self.layouts.of(child), key, self.layout)
+            for child, key in self.catalog.referencing(self.number)
         ]
 
     @cached_property
@@ -166,7 +184,7 @@ class TableRules(RowRules):
             for item in layout.checks
             if (check := tested.get(item[0])) and concerns(check.condition, is_due=not check.is_valid)
         ]
-        moves = changing(layout.key_positions)
+        moves = changing(layout.row_key_positions)
         parents = [key for key in self.parents if changing(key.child_positions) or (moves and key.is_deferrable)]
         parents = [key for key in parents if key.key.is_valid or self._fires_triggers]
         has_children = event == "UPDATE" or (event == "INSERT") is is_of_move  # in a move, the insert sees to them
@@ -226,6 +244,38 @@ class TableRules(RowRules):
                 or any(self.layout.positions[number] in assigned for number in columns_of(column.generated.bound))
             )
         }
+
+    # ---------------------------------------------------------------- sequences
+
+    def next_serial(self, core: TransactionCore, numbers: SequenceStore | SerialsAhead, row: Sequence[Value]) -> int:
+        """The value for the placed column of a row (serials.py)."""
+        sequence = self.serials[self._placed]
+        assert sequence is not None
+        return numbers.next(sequence, placing(core, self.layout, row))
+
+    def take_ahead(
+        self, core: TransactionCore, ahead: SerialsAhead, given: Sequence[int], sources: Sequence[Sequence[object]]
+    ) -> list[list[object]]:
+        """The rows that values for the columns at `given` make, with the values of sequences, which it adds to `ahead`,
+        and with DEFAULT for other defaults. A sequence that two columns use is left out."""
+        rows: list[list[object]] = [[DEFAULT] * len(self.serials) for _ in sources]
+        for row, source in zip(rows, sources, strict=True):
+            for position, value in zip(given, source, strict=False):
+                row[position] = value
+        for position, sequence in enumerate(self.serials):
+            if sequence is None or self.serials.count(sequence) > 1:
+                continue
+            lacking = [row for row in rows if row[position] is DEFAULT]
+            if position != self._placed:
+                values = ahead.sequences.next_values(sequence, len(lacking))
+            elif any(row[at] is DEFAULT for row in lacking for at in self.layout.row_key_positions[:-1]):
+                continue
+            else:
+                values = [self.next_serial(core, ahead.sequences, cast("list[Value]", row)) for row in lacking]
+            ahead.add(sequence, values)
+            for row, value in zip(lacking, values, strict=False):
+                row[position] = value
+        return rows
 
     # ---------------------------------------------------------------- unique keys
 

@@ -1,21 +1,24 @@
 """Sharded tables: the rules of their rows and indexes (core/storage/sharding/rules.py).
 
     index                      hashed                                  so the entry lies
-    has the sharded columns     these                                   with its row
+    has the sharded columns    these                                   with its row
     other, not unique          those in the row key at its end         with its row; a lookup asks all groups
     other, unique              its values                              anywhere; equal values meet in one key
 
-A table without a primary key is sharded by its hidden row number. A database without groups has no rules: it only
-records the clause, until shard_tables() runs (sharding.py).
+The index of a primary key that lacks the sharded columns is of the last kind. A database without groups has no rules:
+it only records the clause, until shard_tables() runs (sharding.py).
 """
 
 from __future__ import annotations
+
+from collections.abc import Sequence
 
 from phantomdb.core._ext.sharding.placement import rule_bytes
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import id_prefix
-from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.catalog.objects import Index, Place, Table
+from phantomdb.core.catalog.sharding import is_sharded_by_row_number, shard_places
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.tables.layout import TableLayout
@@ -24,37 +27,40 @@ from phantomdb.core.tables.layout_cache import LayoutCache
 
 def shard_columns(table: Table) -> tuple[int, ...]:
     """The columns of the table's key that are hashed; none if it is not declared as sharded."""
-    return table.primary_key if table.spread_by and table.has_hidden_key else table.spread_by
+    return table.primary_key if is_sharded_by_row_number(table) else table.spread_by
+
+
+def _hashed_places(table: Table) -> tuple[Place, ...]:
+    return shard_places(table) if table.spread_paths else tuple(map(Place, shard_columns(table)))
 
 
 def rules_of(layout: TableLayout) -> dict[int, bytes]:
     """The rules of a table and its indexes, by id."""
-    table, hashed = layout.table, shard_columns(layout.table)
+    table, hashed = layout.table, _hashed_places(layout.table)
     if not hashed:
         return {}
     row_key = [
-        (*column, hashed.index(number) + 1 if number in hashed else 0)
-        for column, number in zip(layout.keys.codec.columns, table.primary_key, strict=True)
+        (*column, hashed.index(place) + 1 if place in hashed else 0)
+        for column, place in zip(layout.keys.codec.columns, table.key_places, strict=True)
     ]
-    return {
-        table.id: rule_bytes(row_key),
-        **{index.index.id: _index_rule(table, index, row_key) for index in layout.indexes},
-    }
+    found = {table.id: rule_bytes(row_key)}
+    found |= {index.index.id: _index_rule(table, index, row_key) for index in layout.indexes}
+    if (prefix := table.shard_prefix) is not None and prefix.marks:  # a row's mark lies with its primary key's entry
+        found[prefix.marks] = found[prefix.index]
+    return found
 
 
 def hashed_positions(table: Table, index: Index | None, *, with_row: bool = False) -> tuple[int, ...]:
-    """Where the hashed columns are in the primary key or an index, in the order of hashing. None are if it hashes the
-    row key at its end; and `with_row`, if its entries do not lie with their rows."""
-    hashed = shard_columns(table)
-    plain = (
-        table.primary_key
-        if index is None
-        else [
-            None if part.path or index.is_multi_key or not index.is_ordered else part.column for part in index.columns
-        ]
-    )
+    """Where the hashed columns are in the key of a row or in an index, in the order of hashing. None are if it hashes
+    the row key at its end; and `with_row`, if its entries do not lie with their rows."""
+    hashed = _hashed_places(table)
+    plain: Sequence[Place | None] = table.key_places
+    if index is not None:
+        # a field that is hashed has no array, so a multi-key index has its value as it is
+        has_values = index.is_ordered and (not index.is_multi_key or bool(table.spread_paths))
+        plain = [Place(part.column, part.path) if has_values and part.column else None for part in index.columns]
     if set(hashed) <= set(plain):
-        return tuple([plain.index(number) for number in hashed])
+        return tuple([plain.index(place) for place in hashed])
     return tuple(range(len(plain))) if index is not None and index.is_unique and not with_row else ()
 
 
@@ -70,7 +76,7 @@ def has_groups(keys: TransactionKeySpace) -> bool:
 
 
 def ids_of(table: object) -> list[int]:
-    return [table.id, *(index.id for index in table.indexes)] if isinstance(table, Table) else []
+    return list(table.stored_ids) if isinstance(table, Table) else []
 
 
 def follow_catalog(layouts: LayoutCache, core: TransactionCore, before: Catalog, after: Catalog) -> None:
@@ -80,7 +86,9 @@ def follow_catalog(layouts: LayoutCache, core: TransactionCore, before: Catalog,
     for number in after.objects.differences(before.objects):
         old, new = before.get(number), after.get(number)
         was, will_be = (shard_columns(table) if isinstance(table, Table) else () for table in (old, new))
-        is_declared = isinstance(new, Table) and (not isinstance(old, Table) or old.spread_by != new.spread_by)
+        is_declared = isinstance(new, Table) and (
+            not isinstance(old, Table) or _hashed_places(old) != _hashed_places(new)
+        )
         if (was or will_be) and (keys.get(id_prefix(number)) or (is_declared and has_groups(keys))):
             wanted = rules_of(layouts.of(new)) if isinstance(new, Table) else {}
             write_rules(keys, dict.fromkeys(ids_of(old), b"") | wanted)

@@ -24,9 +24,8 @@ def copy_rows(rows: RowTransaction, item: CopyRows) -> None:
     if original.spread_by and rows.transaction.core.engine.has_rules:
         raise FeatureNotSupported(f'a template with the spread table "{original.name}"; phantomdb copy takes it')
     rows.fence(original.id)
-    _copy_keys(rows, original.id, copy.id)
-    for source, target in zip(original.indexes, copy.indexes, strict=True):
-        _copy_keys(rows, source.id, target.id)
+    for source, target in zip(original.stored_ids, copy.stored_ids, strict=True):
+        _copy_keys(rows, source, target)
     if original.cap is not None and copy.cap is not None:
         _copy_keys(rows, original.cap.log, copy.cap.log)
     if original.has_hidden_key:

@@ -112,7 +112,7 @@ def _ids(objects: Objects) -> set[int]:
         number
         for item in objects
         if not isinstance(item, Schema)
-        for number in (item.id, *((index.id for index in item.indexes) if isinstance(item, Table) else ()))
+        for number in (item.stored_ids if isinstance(item, Table) else (item.id,))
     }
 
 

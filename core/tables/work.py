@@ -15,7 +15,7 @@ correct.
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, TypeVar, cast
 
 from phantomdb.core._ext.rows.documents.rows import DocumentRows
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
@@ -33,6 +33,7 @@ from phantomdb.core.catalog.work import (
     DropRange,
     EndAtCommit,
     FillColumn,
+    MarkParents,
     MoveRows,
     RebindView,
     RebuildIndex,
@@ -45,13 +46,14 @@ from phantomdb.core.catalog.work import (
     ValidateNotNull,
 )
 from phantomdb.core.errors.statements import ExclusionViolation, UniqueViolation
+from phantomdb.core.indexes.keys import ID_BYTES, picker
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.tables import partitions, violations
-from phantomdb.core.tables.constraints import reference_of
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, RowTransaction, TableStore
+from phantomdb.core.tables.rules import new_reference
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.writer import TableWriter
 
@@ -95,6 +97,10 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
                 from phantomdb.core.tables.sharding import move_rows
 
                 move_rows(rows, item.table)
+            case MarkParents():
+                from phantomdb.core.tables.tenant_marks import mark_parents
+
+                mark_parents(rows, item)
             case ConvertColumn():
                 _convert(rows, item)
             case ValidateNotNull() | ValidateCheck() | ValidateForeignKey():
@@ -175,7 +181,7 @@ def _add_entries(
         if index.plain is not None:
             added = layout.format.add_entries(core, index.plain, start, stop, BATCH_ROWS)
         elif (documents := index.document_index()) is not None:
-            plain = DocumentRows(core.engine, layout.keys.prefix, layout.keys.codec, ())
+            plain = DocumentRows(core.engine, layout.keys.prefix, layout.keys.codec, (), None)
             if (progress := plain.add_entries(core, documents, start, stop, SLOW_BATCH_ROWS)) is not None:
                 added = progress[0], progress[1] if progress[0] == SLOW_BATCH_ROWS else None
         if added is not None:
@@ -227,12 +233,18 @@ def _rewrite(rows: RowTransaction, item: RewriteRows) -> None:
     writer = statement.writer(item.after.id, is_upkeep=True)
     is_alive = rows.life_test(before)
     records = rows.space.scan(*before.range(), False)  # reads the rows as they were before their removal
-    rows.delete_ranges([before.range(), *(id_range(index.id) for index in item.before.indexes)])
-    positions = [before.positions[column.id] for column in writer.layout.table.columns]
-    for key, record in records:
-        row = before.decode(key, record)
-        if is_alive is None or is_alive(row):
-            writer.insert([row[position] for position in positions])
+    rows.delete_ranges(map(id_range, item.before.stored_ids))
+    pick = picker([before.positions[column.id] for column in writer.layout.table.columns])
+    inserting = writer.rules.inserting(tuple(range(len(writer.layout.table.columns))))
+    keeps_row_ids = before.has_hidden_key and writer.layout.has_hidden_key
+    writer.validates = False  # a validator does not concern stored documents
+    stored = (
+        (*pick(row), before.row_id(key[ID_BYTES:]) if keeps_row_ids else None)
+        for key, row in ((key, before.decode(key, record)) for key, record in records)
+        if is_alive is None or is_alive(row)
+    )
+    for values in writer.expecting(stored):
+        writer.insert_one(inserting, values[:-1], cast("int | None", values[-1]))
     statement.finish()
 
 
@@ -246,7 +258,7 @@ def _convert(rows: RowTransaction, item: ConvertColumn) -> None:
     ]
     is_alive = rows.life_test(before)
     records = rows.space.scan(*before.range(), False)  # reads the rows as they were before their removal
-    rows.delete_ranges([before.range(), *(id_range(index.id) for index in item.before.indexes)])
+    rows.delete_ranges(map(id_range, item.before.stored_ids))
     rows.catalog_space.delete(statistics_key(item.after.id))
     for key, record in records:
         row = before.decode(key, record)
@@ -273,7 +285,9 @@ def _validate(rows: RowTransaction, item: ValidateNotNull | ValidateCheck | Vali
             if holds(row) is False:
                 raise violations.check_of_some_row(*violations.declared(rows.catalog, table, item.name))
     else:
-        reference = reference_of(rows, table, next(key for key in table.foreign_keys if key.name == item.name))
+        key = next(key for key in table.foreign_keys if key.name == item.name)
+        rows.fence(key.target)
+        reference = new_reference(layout, key, rows.layout(key.target))
         writer = RowStatement(rows).writer(table.id, is_upkeep=True) if rows.transaction.core.engine.has_rules else None
         stored = (row for _, row in rows.scan(layout))
         for row in stored if writer is None else writer.expecting(stored):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.keys_ahead import with_keys_ahead
+from phantomdb.core._ext.rows.keys_ahead import serials_ahead, with_keys_ahead
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core.indexes.keys import Row
 from phantomdb.core.indexes.layout import IndexLayout
@@ -43,6 +43,13 @@ class TableWriter(RowWriter):
         once."""
         return with_keys_ahead(self, self.rules.inserting(self._all), rows)
 
+    def expect_defaults(self, positions: Iterable[int], count: int) -> None:
+        """Says that default() will be called `count` times for each of these columns, so that a follower can ask the
+        leader for the values of a sequence at once."""
+        for sequence in [self.rules.serials[position] for position in positions]:
+            if sequence is not None and (sequences := self._transaction_rows.sequences).is_remote:
+                serials_ahead(self).add(sequence, sequences.next_values(sequence, count))
+
     def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
         """Replaces the row `old` at `row_key`; returns the new row as stored, or None if this statement has changed it
         before, or a trigger does not want that. A column is assigned unless its value is the very object in `old`."""
@@ -66,9 +73,10 @@ class TableWriter(RowWriter):
     def holder(self, index: int, values: Sequence[object]) -> bytes | None:
         """Returns, for an upsert, the key of the row that has these values of a unique index, or may have them of the
         primary key, for which `index` is the table's id."""
-        if index == self.layout.table.id:
+        layout = self.layout.primary_index if index == self.layout.table.id else self.layout.index(index)
+        if layout is None:
             return self.layout.keys.encode(values)
-        entries = self.layout.index(index).keys
+        entries = layout.keys
         return get_validated(self._space, entries.prefix + entries.encode(values))
 
     def _noted(self, written: tuple[bytes, Row] | None) -> Row | None:

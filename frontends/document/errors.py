@@ -80,6 +80,10 @@ class EmptyFieldName(WriteFailure):
     number, code_name, phantom_code = 56, "EmptyFieldName", "document_empty_name"
 
 
+class ShardKeyNotFound(WriteFailure):
+    number, code_name, phantom_code = 61, "ShardKeyNotFound", "document_shard_key"
+
+
 class ImmutableField(WriteFailure):
     number, code_name, phantom_code = 66, "ImmutableField", "document_immutable_field"
 

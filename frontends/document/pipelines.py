@@ -385,8 +385,8 @@ class Aggregation:
             return -1
         of = document_table(self.session.engine, table)
         is_indexed = any(
-            of.index_keys(index)[0][0] == path
-            for index in (None, *table.indexes)
+            of.stored_keys(index)[0][0] == path
+            for index in (None, *table.stored_indexes)
             if index is None or (index.serves_reads and index.is_ordered and index.predicate is None)
         )
         if not is_indexed or not self._rows.sees_all(table):

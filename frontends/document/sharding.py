@@ -8,8 +8,11 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY
 from phantomdb.core.catalog.sharding import set_shard_columns
+from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
+from phantomdb.frontends.document.storage.documents import translated
 from phantomdb.frontends.document.storage.names import check_name, create, find
+from phantomdb.frontends.document.storage.tables import document_table
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -21,16 +24,18 @@ _WITHOUT_EFFECT = {"numInitialChunks", "presplitHashedZones", "primaryShard", "t
 
 
 def shard(session: Session, rows: RowTransaction, table: Table, key: object) -> None:
-    """Partitions a table by the shard key {"_id": "hashed"}; a table of SQL also by columns of its primary key. A 1 is
-    taken as "hashed"."""
+    """Partitions a collection or a table by a shard key such as {"tenant": "hashed"}. All its fields are hashed
+    together: a 1 is taken as "hashed"."""
     if not isinstance(key, Mapping) or not key or any(way not in ("hashed", 1) for way in key.values()):
-        raise BadValue(f'a shard key is {{"_id": "hashed"}}, not {key!r}')
+        raise BadValue(f'a shard key is like {{"_id": "hashed"}}, not {key!r}')
     names = list(key)
-    if table.is_flexible and names != [FLEXIBLE_KEY]:
-        raise CommandNotSupported(f'a collection is spread by {{"_id": "hashed"}} only, not by {", ".join(names)}')
     if names == [FLEXIBLE_KEY] and not table.has_hidden_key and table.column(FLEXIBLE_KEY) is None:
         names = [table.column_by_id(number).name for number in table.primary_key]
-    session.define(rows, partial(set_shard_columns, table=table.id, columns=names))
+    try:
+        with translated(document_table(session.engine, table)):
+            session.define(rows, partial(set_shard_columns, table=table.id, columns=names))
+    except InvalidDefinition as error:
+        raise BadValue(str(error)) from error
 
 
 def run_command(session: Session, document: Mapping[str, object]) -> dict[str, object]:
@@ -38,8 +43,10 @@ def run_command(session: Session, document: Mapping[str, object]) -> dict[str, o
     command, target = next(iter(document.items()))
     options = {name: value for name, value in document.items() if name != command and name not in _WITHOUT_EFFECT}
     key = options.pop("key", None) if command == "shardCollection" else None
-    for option, value in options.items():  # _id is unique anyway
-        if option != "unique" and (option, value) != ("collation", {"locale": "simple"}):
+    if options.pop("unique", False) and not (isinstance(key, Mapping) and FLEXIBLE_KEY in key):  # _id is unique anyway
+        raise CommandNotSupported(f"{command}: unique is not supported for this key; create a unique index on it")
+    for option, value in options.items():
+        if (option, value) != ("collation", {"locale": "simple"}):
             raise CommandNotSupported(f"{command}: the option {option} is not supported")
     if command == "enableSharding":
         return {"ok": 1.0}

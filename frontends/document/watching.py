@@ -233,7 +233,7 @@ class ChangeStream:
             return None
         table = document_table(self._engine, change.table)
         number: Any = (change.key or (None,))[0]
-        key = table.layout.hidden_row_key(number) if table.layout.has_hidden_key else b""
+        key = table.layout.row_key([None] * len(row), number) if table.layout.has_hidden_key else b""
         return values.decode(table.encoded_change(key, row))
 
 

@@ -5,8 +5,12 @@ from typing import TypeVar
 
 from phantomdb.core._ext.rows.row_writer import RowWriter
 from phantomdb.core._ext.rows.write_rules import Operation
+from phantomdb.core.tables.serials import SerialsAhead
 
 _R = TypeVar("_R", bound=tuple[object, ...])
 
 def with_keys_ahead(writer: RowWriter, operation: Operation, source: Iterable[_R]) -> Iterable[_R]:
     """The same source rows of a change; what they need of groups is fetched before they are given."""
+
+def serials_ahead(writer: RowWriter) -> SerialsAhead:
+    """Where the writer looks for values of sequences first."""

@@ -1,7 +1,8 @@
 """The keys that the row writer will look up in groups, fetched for many rows at once.
 
-They are guessed from the given values, without defaults and triggers, which must run once only. A wrong guess costs a
-trip later; the writer checks each row as ever.
+They are guessed from the given values and those of sequences, which are taken ahead (core/tables/serials.py), but
+without other defaults and triggers, which must run once only. A wrong guess costs a trip later; the writer checks each
+row as ever.
 """
 from itertools import islice
 
@@ -35,9 +36,10 @@ cdef int add_checked_keys(RowWriter writer, Operation operation, Work *work, lis
     cdef IndexRule index
     cdef const char *key
     cdef size_t size, i
-    cdef bint has_key = operation.sets_key
-    for position in writer.rules.key_positions:
-        has_key = has_key and work.now.items[<Py_ssize_t> position].data != NULL
+    cdef bint has_key = operation.sets_key and not writer.format.has_hidden_key
+    for i in range(writer.format.key_width):                # a shard prefix, which is in the record, may have NULLs
+        has_key = has_key and (work.now.items[writer.format.key_positions[i]].data != NULL
+                               or writer.format.is_in_record[i])
     if has_key:
         writer.put_key(work, None)
         add_key(writer, work.key.data, work.key.size, keys)
@@ -85,6 +87,29 @@ cdef int guess(RowWriter writer, Operation operation, tuple source, Work *work, 
     return add_children(writer, operation, work, operation.event == "DELETE", ranges)
 
 
+cdef bint takes_serials(RowWriter writer, Operation operation) except -1:
+    """Whether the values of sequences for several new rows are better taken ahead."""
+    if operation.event != "INSERT" or not any(writer.rules.sequences):
+        return False
+    return writer.numbers.is_remote or (writer.core.engine.has_rules and is_sharded(writer))
+
+
+def serials_ahead(RowWriter writer not None):
+    cdef object rules = writer.rules
+    if type(writer.numbers) is not rules.serials_ahead:
+        writer.numbers = rules.serials_ahead(writer.numbers)
+    return writer.numbers
+
+
+cdef bint prepare_for(RowWriter writer, Operation operation, list rows) except -1:
+    """Returns whether later rows may gain by it too."""
+    cdef bint has_serials = takes_serials(writer, operation)
+    if has_serials:
+        rows = writer.rules.take_ahead(writer.core, serials_ahead(writer), operation.positions, rows)
+        operation = writer.rules.inserting(tuple(range(writer.format.count)))
+    return (writer.core.engine.has_rules and fetch_for(writer, operation, rows)) or has_serials
+
+
 cdef bint fetch_for(RowWriter real, Operation operation, list rows) except -1:
     """Returns whether they need anything of groups."""
     cdef RowWriter writer = RowWriter.__new__(RowWriter)
@@ -106,6 +131,9 @@ cdef bint fetch_for(RowWriter real, Operation operation, list rows) except -1:
     finally:
         writer.end(&work)
     fetching.prefetch(keys, real.core.snapshot_ts, ranges)
+    for reference in operation.parents:
+        if (<ReferenceRule> reference).asks_python:
+            reference.fetch_further(real.core, keys)
     return bool(keys or ranges) or is_sharded(writer)
 
 
@@ -116,18 +144,19 @@ cdef bint needs_keys(Operation operation) except -1:
 
 def _batch_by_batch(RowWriter writer, Operation operation, source):
     while rows := list(islice(source, BATCH_ROWS)):
-        is_worth_it = fetch_for(writer, operation, rows)
+        is_worth_it = prepare_for(writer, operation, rows)
         yield from rows
         if not is_worth_it:
             yield from source
 
 
 cpdef object with_keys_ahead(RowWriter writer, Operation operation, object source):
-    if not writer.core.engine.has_rules or not (is_sharded(writer) or operation.parents or operation.children):
+    if not writer.core.engine.has_router or not (takes_serials(writer, operation) or (
+            writer.core.engine.has_rules and (is_sharded(writer) or operation.parents or operation.children))):
         return source
     if type(source) is not list or len(<list> source) > BATCH_ROWS:
         return _batch_by_batch(writer, operation, iter(source))
-    if len(<list> source) > 1 or (operation.event == "INSERT" and is_sharded(writer) and (
-            operation.parents or operation.indexes)):
-        fetch_for(writer, operation, source)
+    if len(<list> source) > 1 or (operation.event == "INSERT" and writer.core.engine.has_rules
+                                  and is_sharded(writer) and (operation.parents or operation.indexes)):
+        prepare_for(writer, operation, source)
     return source

@@ -106,8 +106,7 @@ cdef class RowChange:
         try:
             return self.run_with(writer, source, tail, is_raw)
         except BaseException:
-            for sequence, value in reversed(writer.taken):
-                self.numbers.take_back(sequence, value)
+            self.numbers.take_back(writer.taken)
             raise
 
     cdef object run_with(self, RowWriter writer, object source, object tail, bint is_raw):
@@ -119,11 +118,13 @@ cdef class RowChange:
             writer.begin(&work, type(source) is not list or len(<list> source) > 1)
             if self.operations:      # after begin(), so that what their triggers write is noticed
                 writer.announce_all(self.operations)
-            if writer.core.engine.has_rules:
+            if writer.core.engine.has_router:
                 source = with_keys_ahead(writer, self.operation, source)
             count = self.write(writer, source, tail, is_raw, results, &work)
         finally:
             writer.end(&work)
+            if writer.numbers is not self.numbers:
+                writer.numbers.return_unused()
         writer.view_checks = ()      # the actions of foreign keys pass no checks
         if is_whole_statement:
             finish(writer)

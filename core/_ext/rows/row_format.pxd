@@ -29,16 +29,18 @@ cdef class RowFormat:
     cdef RecordCodec records
     cdef uint32_t count              # columns
     cdef uint8_t *kinds              # [count]
-    cdef bint has_hidden_key
-    cdef uint32_t *key_positions     # [keys.count] in the row
+    cdef bint has_hidden_key         # the last part of the key is the row's number
+    cdef uint32_t key_width          # the other parts
+    cdef uint32_t *key_positions     # [key_width] in the row
+    cdef bint *is_in_record          # [key_width]: the record has the column too, and the key may have less of it
     cdef int64_t *record_positions   # [records.count] in the row; -1: of a dropped column
     cdef RowValues missing           # of fields that a record was written without, in the order of the record
     cdef tuple restores              # [count]: a function from the key's form of a value to the value, or None
     # Reads the values of a stored row; those in its key only if `with_key`. Returns a status.
     cdef int read(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size, bint with_key,
                   RowValues *out) noexcept nogil
-    # Append the whole key (not of a table with a hidden one) and the record. A status.
-    cdef int put_key(self, const RowValues *values, Buffer *out) noexcept nogil
+    # Append the whole key and the record. `row_id` is for a hidden key. A status.
+    cdef int put_key(self, const RowValues *values, int64_t row_id, Buffer *out) noexcept nogil
     cdef int put_record(self, const RowValues *values, Buffer *out) noexcept nogil
     # A row with Python's values at `positions` (None: at all), and None elsewhere.
     cdef list decode(self, const RowValues *values, tuple positions)

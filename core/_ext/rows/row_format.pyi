@@ -8,16 +8,16 @@ from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core._ext.values.record import RecordCodec
 
 class RowFormat:
-    """The rows of one definition of a table, which has `count` columns. `key_positions`: in the row, None for a hidden
-    key; `record_positions`: -1 for a dropped column; `missing`: the value of each field that a record was written
-    without; `restores`: for each column, what turns its value in a key into the original."""
+    """The rows of one definition of a table, which has `count` columns. `key_positions`: in the row, for each part of
+    the key but a hidden row number; `record_positions`: -1 for a dropped column; `missing`: the value of each field
+    that a record was written without; `restores`: for each column, what turns its value in a key into the original."""
 
     def __new__(
         cls,
         count: int,
         prefix: bytes,
         keys: KeyCodec,
-        key_positions: Sequence[int] | None,
+        key_positions: Sequence[int],
         records: RecordCodec,
         record_positions: Sequence[int],
         missing: Iterable[object],

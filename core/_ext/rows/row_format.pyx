@@ -20,7 +20,7 @@ from ..storage.transactions.transaction cimport TransactionCore
 from ..values.key_tuple cimport KeyCodec, key_append, key_append_null, key_read
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, Record, RecordCodec, ValueBytes, record_get, record_open,
                               record_put, row_values, value_to_python)
-from ..values.scalars cimport VALUE_BYTES, VALUE_DECIMAL, VALUE_FLOAT, Buffer, buffer_append, buffer_free, buffer_init
+from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, int_put
 from .row_reader cimport ROWS_PREFIX, _Rows
 from .sorted_entries cimport ENTRIES_BYTES, Entry, last_entry, put_sorted
 
@@ -64,19 +64,6 @@ cdef uint32_t *position_array(object positions, size_t expected, size_t row_size
     return array
 
 
-cdef inline bint is_in_record(RowFormat row_format, uint32_t position) noexcept nogil:
-    """Whether a column of the key has its value in the record. Only sort keys, which are bytes, and numbers may."""
-    cdef uint32_t i
-    for i in range(row_format.keys.count):
-        if row_format.key_positions[i] == position and row_format.keys.column_array[i].kind not in (
-                VALUE_BYTES, VALUE_DECIMAL, VALUE_FLOAT):
-            return False
-    for i in range(row_format.records.count):
-        if row_format.record_positions[i] == position:
-            return True
-    return False
-
-
 cdef class RowFormat:
     """The rows of one definition of a table."""
 
@@ -93,13 +80,15 @@ cdef class RowFormat:
             raise ValueError(f"{len(self.restores)} restores for a row of {count}")
         self.kinds = <uint8_t *> calloc(count + 1, 1)
         self.record_positions = <int64_t *> malloc((records.count + 1) * sizeof(int64_t))
-        if self.kinds == NULL or self.record_positions == NULL:
+        self.is_in_record = <bint *> calloc(keys.count + 1, sizeof(bint))
+        if self.kinds == NULL or self.record_positions == NULL or self.is_in_record == NULL:
             raise MemoryError()
-        self.has_hidden_key = key_positions is None
-        if not self.has_hidden_key:
-            self.key_positions = position_array(key_positions, keys.count, count)
-            for i in range(keys.count):
-                self.kinds[self.key_positions[i]] = keys.column_array[i].kind
+        self.has_hidden_key = len(key_positions) < keys.count
+        self.key_width = keys.count - self.has_hidden_key
+        self.key_positions = position_array(key_positions, self.key_width, count)
+        for i in range(self.key_width):
+            self.kinds[self.key_positions[i]] = keys.column_array[i].kind
+            self.is_in_record[i] = self.key_positions[i] in positions
         if len(positions) != records.count or len(defaults) != records.count:
             raise ValueError(f"{len(positions)} positions for a record of {records.count}")
         for i in range(records.count):
@@ -114,6 +103,7 @@ cdef class RowFormat:
     def __dealloc__(self):
         free(self.kinds)
         free(self.key_positions)
+        free(self.is_in_record)
         free(self.record_positions)
         if self.missing.items != NULL:
             row_values_free(&self.missing)
@@ -151,7 +141,7 @@ cdef class RowFormat:
             state = key_read(&self.keys.column_array[i], &row_key, end, &out.bytes, &ends)
             if state < 0:
                 break
-            if is_in_record(self, self.key_positions[i]):     # the key does not keep the value
+            if self.is_in_record[i]:
                 out.bytes.size = start
                 continue
             value = &out.items[self.key_positions[i]]
@@ -160,21 +150,24 @@ cdef class RowFormat:
         p = out.bytes.data                                  # the buffer may have moved while it grew
         for i in range(self.keys.count if state >= 0 else 0):
             value = &out.items[self.key_positions[i]]
-            if value.data != NULL and not is_in_record(self, self.key_positions[i]):
+            if value.data != NULL and not self.is_in_record[i]:
                 value.data = p
                 p += value.size
         return state if state < 0 else 0
 
-    cdef int put_key(self, const RowValues *values, Buffer *out) noexcept nogil:
+    cdef int put_key(self, const RowValues *values, int64_t row_id, Buffer *out) noexcept nogil:
         cdef const ValueBytes *value
+        cdef char word[8]
         cdef uint32_t i
         cdef int status = buffer_append(out, self.start, self.start_size)
-        for i in range(self.keys.count):
+        for i in range(self.key_width):
             value = &values.items[self.key_positions[i]]
             if status == 0 and value.data == NULL:
                 status = key_append_null(&self.keys.column_array[i], out)
             elif status == 0:
                 status = key_append(&self.keys.column_array[i], value.data, value.size, out)
+        if status == 0 and self.has_hidden_key:
+            status = key_append(&self.keys.column_array[self.key_width], word, int_put(word, row_id), out)
         return status
 
     cdef int put_record(self, const RowValues *values, Buffer *out) noexcept nogil:
@@ -209,7 +202,7 @@ cdef class RowFormat:
 
     def add_entries(self, TransactionCore core not None, ColumnIndex index not None, start, stop, uint64_t most):
         cdef _Rows rows = _Rows.__new__(_Rows)
-        cdef bint with_key = index.has_any(self.key_positions, 0 if self.has_hidden_key else self.keys.count)
+        cdef bint with_key = index.has_any(self.key_positions, self.key_width)
         cdef size_t skipped = self.start_size - PREFIX_BYTES
         cdef const char *row_key
         cdef Buffer bytes, entries

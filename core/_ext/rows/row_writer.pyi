@@ -39,8 +39,10 @@ class RowWriter:
     def announce(self, operation: Operation) -> int:
         """Says that the statement makes this kind of change, so that its triggers FOR EACH STATEMENT run even if no row
         changes."""
-    def insert_one(self, operation: Operation, values: tuple[object, ...]) -> tuple[bytes, Row] | None:
-        """(row key, row); None: a trigger suppresses it."""
+    def insert_one(
+        self, operation: Operation, values: tuple[object, ...], row_id: int | None = None
+    ) -> tuple[bytes, Row] | None:
+        """(row key, row); None: a trigger suppresses it. `row_id`: for a hidden key, in place of a new number."""
     def update_one(
         self, operation: Operation, row_key: bytes, values: tuple[object, ...], returned: tuple[int, ...] | None
     ) -> tuple[bytes, Row] | None:

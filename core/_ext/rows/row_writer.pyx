@@ -121,6 +121,14 @@ cdef int write_entries(TransactionCore core, dict old, dict new) except -1:
     return 0
 
 
+cdef object noted(RowWriter writer, object sequence, object value):
+    """Records a value that a row has got from a sequence, and returns it."""
+    writer.numbers.note(sequence, value)
+    if writer.taken is not None:
+        writer.taken.append((sequence, value))
+    return value
+
+
 @cython.final
 cdef class Unfinished:
     """What the writers of a statement leave for its end."""
@@ -239,11 +247,7 @@ cdef class RowWriter:
         cdef object sequence = self.rules.sequences[position]
         if sequence is None:
             return None if expression is None else expression.value(())
-        value = self.numbers.next(sequence)
-        self.numbers.note(sequence, value)
-        if self.taken is not None:
-            self.taken.append((sequence, value))
-        return value
+        return noted(self, sequence, self.numbers.next(sequence))
 
     cdef bint complete(self, Operation operation, list row, list old, Work *work) except -1:
         """Makes `row` the one to store in place of `old`, and checks it on its own. False: a trigger suppresses it."""
@@ -255,10 +259,16 @@ cdef class RowWriter:
     cdef bint propose(self, Operation operation, list row, list old) except -1:
         """Gives `row` its defaults, and passes it through the triggers BEFORE the change. False: one suppresses it."""
         cdef RowRules rules = self.rules
-        cdef Py_ssize_t position
+        cdef Py_ssize_t position, serial = -1
         for position in operation.writes:
-            if row[position] is rules.default_mark:
+            if row[position] is not rules.default_mark:
+                continue
+            if position == rules.placed_serial:             # it needs the other defaults
+                serial = position
+            else:
                 row[position] = self.default_at(position)
+        if serial >= 0:
+            row[serial] = noted(self, rules.sequences[serial], rules.next_serial(self.core, self.numbers, row))
         if rules.collection is not None:
             row[0], row[1] = rules.collection.completed(row[0], row[1], old, validates=self.validates)
         for trigger in operation.before:
@@ -344,12 +354,10 @@ cdef class RowWriter:
     cdef int put_key(self, Work *work, object row_id) except -1:
         """Makes `work.key` the key of `work.now`."""
         if self.rules.row_key_of is not None:
-            return self.set_key(work, self.rules.row_key_of(self.format.decode(&work.now, self.rules.key_positions)))
+            row = self.format.decode(&work.now, self.rules.key_positions)
+            return self.set_key(work, self.rules.row_key_of(row, row_id))
         work.key.size = 0
-        if not self.format.has_hidden_key:
-            return checked(self.format.put_key(&work.now, &work.key))
-        checked(buffer_append(&work.key, self.format.start, self.format.start_size))
-        return self.format.keys.append((row_id,), 1, &work.key)
+        return checked(self.format.put_key(&work.now, row_id if self.format.has_hidden_key else 0, &work.key))
 
     cdef object new_row_id(self):
         """The hidden key for one new row; None: the table has a primary key."""
@@ -546,7 +554,7 @@ cdef class RowWriter:
         if is_removed:
             self.put_key(work, self.new_row_id())
         elif operation.sets_key and differ(self.rules.key_positions, &work.before, &work.now):
-            self.put_key(work, None)
+            self.put_key(work, self.rules.layout.row_id(row_key) if self.format.has_hidden_key else None)
             moves = self.row_key(work) != row_key
         else:
             self.set_key(work, row_key)
@@ -685,9 +693,11 @@ cdef class RowWriter:
             if not (self.unfinished is not None and self.unfinished.waiting) and not reference.children_between(
                     self.core, start, stop, 1):
                 return 0
-        departure = reference.departure(self.format.decode(before, reference.parent_positions),
-                                        None if now == NULL else self.format.decode(now, reference.parent_positions))
-        if departure is not None:
+        old = self.format.decode(before, reference.parent_positions)
+        if reference.asks_python and (now != NULL or (self.routines is not None and self.routines.is_replica)):
+            reference.note_abandoned(self.core, old)
+        new = None if now == NULL else self.format.decode(now, reference.parent_positions)
+        if (departure := reference.departure(old, new)) is not None:
             self.later().departures.append((reference, departure))
         return 0
 
@@ -785,14 +795,14 @@ cdef class RowWriter:
 
     # ---------------------------------------------------------------- one row at a time, for Python
 
-    def insert_one(self, Operation operation not None, tuple values not None):
+    def insert_one(self, Operation operation not None, tuple values not None, row_id=None):
         cdef Work work
         self.announce(operation)
         try:
             self.begin(&work, False)
             if (row := self.new_row(operation, values, False, &work)) is None:
                 return None
-            self.add_row(operation, self.new_row_id(), NO_ARBITER, &work)
+            self.add_row(operation, self.new_row_id() if row_id is None else row_id, NO_ARBITER, &work)
             return self.row_key(&work), tuple(row[:self.format.count])
         finally:
             self.end(&work)

@@ -24,6 +24,7 @@ cdef class RowRules:
     cdef object default_mark         # stands for a column's default among values
     cdef tuple defaults              # [format.count]: an expression, or None
     cdef tuple sequences             # [format.count]: the sequence of a column without a default, or None
+    cdef Py_ssize_t placed_serial    # the position of the column whose default next_serial() gives; or -1
     cdef object row_key_of           # makes the row key where the codec alone cannot; else None
     cdef bint has_number_key         # the key is one integer
     cdef bint has_equal_keys         # equal primary keys may have different bytes

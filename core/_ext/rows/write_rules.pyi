@@ -21,7 +21,8 @@ from phantomdb.core.tables.rules import TableRules
 class RowRules:
     """The columns and the primary key of one definition of a table. `columns`: (class, limit, is_nullable) says what
     each accepts without a conversion: values of exactly this class (None: no value). `limit` is the largest int or the
-    maximum length of a str (None: no limit). `default_mark` stands for a column's default among values."""
+    maximum length of a str (None: no limit). `default_mark` stands for a column's default among values.
+    `placed_serial`: the position of the column whose default the subclass gives by next_serial(); or -1."""
 
     def __init__(
         self,
@@ -29,6 +30,7 @@ class RowRules:
         columns: Iterable[tuple[type | None, int | None, bool]],
         default_mark: object,
         sequences: Iterable[SequenceObject | None],
+        placed_serial: int,
     ) -> None: ...
     @property
     def number(self) -> int: ...

@@ -34,13 +34,14 @@ cdef inline int checked(int status) except -1:
 cdef class RowRules:
     """The columns and the primary key of one definition of a table."""
 
-    def __init__(self, layout, columns, default_mark, sequences):
+    def __init__(self, layout, columns, default_mark, sequences, Py_ssize_t placed_serial):
         cdef RowFormat row_format = <RowFormat?> layout.format
         cdef list rules = list(columns)
         cdef uint32_t i
-        self.number, self.format, self.key_positions = layout.table.id, row_format, layout.key_positions
+        self.number, self.format, self.key_positions = layout.table.id, row_format, layout.row_key_positions
         self.default_mark, self.defaults, self.sequences = default_mark, layout.defaults, tuple(sequences)
-        self.row_key_of = None if layout.keys.is_plain else layout.row_key
+        self.row_key_of = None if layout.keys.is_plain and not layout.table.spread_paths else layout.row_key
+        self.placed_serial = placed_serial
         self.has_equal_keys = layout.keys.first_interval is not None
         self.expires, self.collection = layout.expiry is not None, layout.collection
         if self.columns != NULL or not len(rules) == len(self.defaults) == len(self.sequences) == row_format.count:
@@ -190,8 +191,8 @@ cdef class ReferenceRule:
         cdef size_t skipped = row_format.start_size - PREFIX_BYTES
         cdef _Rows rows = _Rows.__new__(_Rows)
         cdef list children = []
-        cdef bint with_key = self.of_child is None or self.of_child.has_any(
-            row_format.key_positions, 0 if row_format.has_hidden_key else row_format.keys.count)
+        cdef bint with_key = self.of_child is None or self.of_child.has_any(row_format.key_positions,
+                                                                            row_format.key_width)
         cdef bytes only = next(iter(parent_keys)) if len(parent_keys) == 1 else None
         cdef int field = -1 if with_key else only_field(row_format, self.of_child)
         cdef const char *row_key
@@ -245,7 +246,7 @@ cdef class Operation:
         self.after_row, self.for_statement = tuple(after_row), tuple(for_statement)
         self.exclusions, self.move = tuple(exclusions), move
         self.has_steps = bool(self.before or self.generated or self.checks or move) or rules.collection is not None
-        for i in range(0 if row_format.has_hidden_key else row_format.keys.count):
+        for i in range(row_format.key_width):
             self.sets_key = self.sets_key or row_format.key_positions[i] in self.writes
 
     def __dealloc__(self):

@@ -78,7 +78,7 @@ def drop_objects(
     for item in filter(None, map(catalog.get, doomed)):  # a column may have taken a view along
         catalog = catalog.without(item.id)
         if isinstance(item, Table):
-            work += [DropRange(item.id), *(DropRange(index.id) for index in item.indexes)]
+            work += map(DropRange, item.stored_ids)
             work += [] if item.cap is None else [DropRange(item.cap.log)]
     return Change(catalog, tuple(work))
 

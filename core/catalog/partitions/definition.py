@@ -379,8 +379,7 @@ def attach(catalog: Catalog, parent: int, number: int, bound: Bound) -> Change:
         ),
         *[ValidateCheck(root.id, shown.ROUTING)] * (is_first_of_hash and bound.modulus > 1),
         TransferRows(source.id, source, None, root.id),
-        DropRange(source.id),
-        *(DropRange(index.id) for index in source.indexes),
+        *map(DropRange, source.stored_ids),
     ]
     return Change(change.catalog, (*work, *change.work), number)
 

@@ -146,8 +146,9 @@ class VirtualTable(Struct, frozen=True):
             if kept is None or not computed.isdisjoint(wanted):
                 made = list(map(self.values, self.make(replace(context, selection=Selection([pair])))))
                 rows += self._read(context, made, positions)
-                # the columns of a collection follow its documents
-                if kept is None and not (isinstance(member.item, Table) and member.item.is_flexible):
+                # The columns of a collection follow its documents, and the comment of a sharded table its reader.
+                item = member.item
+                if kept is None and not (isinstance(item, Table) and (item.is_flexible or item.spread_by)):
                     member.kept[self.name] = _without_functions(made)
             else:
                 rows += map(pick, kept)

@@ -401,8 +401,8 @@ def _may_ingest(rows: RowTransaction, number: int) -> bool:
         return False
     if layout.expiry is not None or any(key.target == number or key.is_deferrable for key in keys):
         return False
-    if any(rows.layout(key.target).expiry is not None for key in keys):
-        return False
+    if any(parent.expiry or parent.table.shard_prefix for parent in [rows.layout(key.target) for key in keys]):
+        return False  # the check of such a parent may write
     return next(rows.space.scan(*layout.range(), False, 1), None) is None
 
 
@@ -469,8 +469,7 @@ class _Ingest:
         rows = list(rows)
         prefix = layout.keys.prefix
         if layout.has_hidden_key:
-            ids = self.rows.sequences.next_row_ids(self.table.id, len(rows))
-            row_keys = list(map(layout.hidden_row_key, ids))
+            row_keys = list(map(layout.row_key, rows, self.rows.sequences.next_row_ids(self.table.id, len(rows))))
         else:
             row_keys = list(map(layout.row_key, rows))
         keys = [prefix + key for key in row_keys]
@@ -540,7 +539,7 @@ class _Ingest:
 
     def duplicate(self, number: int, key: bytes) -> Exception:
         if number == self.table.id:
-            return violations.duplicate_key(self.table, self.layout.keys.decode(key))
+            return violations.duplicate_key(self.table, self.layout.key_values(key, None))
         index = self.layout.index(number)
         return violations.duplicate_entry(self.table, index.index, index.keys.types, index.keys.decode(key))
 

@@ -53,6 +53,7 @@ class WholeRows:
             for position, column in enumerate(all_columns)
             if position not in arrays and (column.default is not None or column.sequence is not None)
         }
+        writer.expect_defaults(self._defaults, count)
         with RowInErrors(batch) as at:
             for at.row in range(count if self._defaults else 0):  # by rows: columns may share a sequence
                 for position, values in self._defaults.items():

@@ -115,14 +115,16 @@ class _Compiler:
     def on_conflict(self, clause: plan.OnConflict | None) -> OnConflict | None:
         if clause is None:
             return None
+        table = self.rules.table
+        arbiter = table.primary_index.id if clause.index == table.id and table.primary_index else clause.index
         if not clause.assignments:
-            return OnConflict(clause.index)
+            return OnConflict(arbiter)
         existing = self.stored_positions(clause.existing)
         columns = existing | {number: self.width + at for number, at in self.stored_positions(clause.proposed).items()}
         expressions = [item.expression for item in clause.assignments]
         used = columns_of((*expressions, clause.condition))
         return OnConflict(
-            clause.index,
+            arbiter,
             self.updating(clause.assignments),
             self.over(expressions, columns, 2 * self.width),
             None if clause.condition is None else self.over([clause.condition], columns, 2 * self.width)[0],

@@ -223,6 +223,6 @@ class ColumnCopy:
     def columns_for(self, layout: TableLayout, keys: Sequence[ColumnKey]) -> dict[ColumnKey, CopiedColumn] | None:
         """Returns the copied columns for `keys`, or None if the copy lacks one or the table has another primary key."""
         columns = self.columns
-        if self.primary_key != layout.table.primary_key or not all(key in columns for key in keys):
+        if self.primary_key != layout.table.key_columns or not all(key in columns for key in keys):
             return None
         return {key: columns[key] for key in keys}

@@ -79,7 +79,7 @@ class Making:
         each, name = row_bytes(keys, statistics, stored_bytes), files.new_name(self.table)
         path, folder = places.choose(name, each * self._expected_rows)
         copy = ColumnCopy(
-            files.Description(name, self.table, table.primary_key, os.urandom(16), self.timestamp, 0, 0, 0, columns),
+            files.Description(name, self.table, table.key_columns, os.urandom(16), self.timestamp, 0, 0, 0, columns),
             path,
             folder,
         )

@@ -216,7 +216,7 @@ class ColumnCopies:
         tables = self._engine.tables
         with self.guarded(copy), self._work() as connection, self._rows.snapshot_at(timestamp) as snapshot:
             table = tables.catalogs.as_of(timestamp).get(copy.table)
-            if not isinstance(table, Table) or table.primary_key != copy.primary_key:
+            if not isinstance(table, Table) or table.key_columns != copy.primary_key:
                 self.discard(copy)
                 return
             copy.attach(connection)

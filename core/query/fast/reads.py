@@ -168,8 +168,8 @@ def _is_reverse(table: Table, access: Access, simple: SimpleScan) -> bool:
     parts: list[tuple[int, bool]] = []
     if access.index is not None:
         parts = [(part.column or 0, part.is_descending) for part in access.index.columns]
-    # entries with equal values are in the order of the primary key; a hidden key is not a column
-    parts += [(number, False) for number in table.primary_key]
+    # entries with equal values are in the order of the row key; a hidden key is not a column
+    parts += [(number, False) for number in table.key_columns]
     order = []
     for number, is_descending in parts[len(access.equal) :]:
         if number <= 0 or (table.column_by_id(number).is_nullable and number not in table.primary_key):

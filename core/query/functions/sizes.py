@@ -43,7 +43,7 @@ def _estimate(table: Table) -> tuple[int, int]:
     if measure is None:
         return 0, 0
     rows, size = measure(table)
-    return int(rows * size), int(rows) * ENTRY_BYTES * len(table.indexes)
+    return int(rows * size), int(rows) * ENTRY_BYTES * len(table.stored_indexes)
 
 
 def _measured(choose: Callable[[int, int], int]) -> Callable[[int], int | None]:
@@ -54,7 +54,9 @@ def _measured(choose: Callable[[int, int], int]) -> Callable[[int], int | None]:
         if entry is None and (index := lookup.directory().index(oid)) is not None:
             table = lookup.catalog().get(index.table.id)  # the rows themselves are the index of the primary key
             return (
-                choose(_bytes(table)[1] // len(table.indexes), 0) if isinstance(table, Table) and index.index.id else 0
+                choose(_bytes(table)[1] // len(table.stored_indexes), 0)
+                if isinstance(table, Table) and index.index.id
+                else 0
             )
         return None if entry is None else 0
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import Index, IndexColumn, Table
+from phantomdb.core.catalog.objects import Index, Table
 from phantomdb.core.indexes.access import Access, KeyColumn, KeyOrder, NoStatistics, Request, Statistics
 from phantomdb.core.indexes.conditions import Condition
 from phantomdb.core.indexes.implication import Premises
@@ -93,12 +93,12 @@ def candidates_for_terms(
 
 def _accesses(request: Request, implies: Callable[[Index], list[plan.Expression] | None]) -> list[Access]:
     table = request.table
-    parts = () if table.has_hidden_key else tuple(IndexColumn(number) for number in table.primary_key)
+    parts = table.key_parts
     accesses = [range_access(request, None, parts, request.conditions)]
     if accesses[0].is_unique and not accesses[0].choices:  # nothing beats a single row
         return accesses
     skips = [skip_access(request, accesses[0], parts, request.conditions)] if request.may_skip else []
-    for index in table.indexes:
+    for index in table.stored_indexes:
         if not index.serves_reads or (covered := implies(index)) is None:
             continue
         if (access := method_of(index, table).match(index, request, covered)) is not None:

@@ -133,10 +133,10 @@ def is_indexed(table: object, term: Term) -> bool:
     """Whether the rows of a term can be found without reading the table, which the query itself may never do."""
     return isinstance(table, Table) and not {item.column for item in (*term.columns, term.linked) if item}.isdisjoint(
         (
-            table.primary_key[0],
+            table.key_places[0].column if not table.spread_paths else None,
             *(
                 index.columns[0].column
-                for index in table.indexes
+                for index in table.stored_indexes
                 if index.serves_reads and index.is_ordered and index.predicate is None and not index.columns[0].path
             ),
         )

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, Table
+from phantomdb.core.catalog.sharding import is_sharded_by_row_number
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
@@ -69,8 +70,8 @@ def route_of(statement: plan.Statement, catalog: Catalog, bodies: FunctionBodies
 
 
 def is_routed(table: Table) -> bool:
-    """Whether values tell where the rows of a table lie. One without a primary key is sharded by hidden numbers."""
-    return bool(table.spread_by) and not table.has_hidden_key
+    """Whether values tell where the rows of a table lie. No statement gives row numbers, or a field by itself."""
+    return bool(table.spread_by) and not (is_sharded_by_row_number(table) or table.spread_paths)
 
 
 def hash_slot_function(kinds: Sequence[int]) -> Callable[[Sequence[object]], int]:
@@ -88,8 +89,9 @@ def _routes(statement: plan.Statement, catalog: Catalog, bodies: FunctionBodies,
     for number, stored in _tables(statement, parts):
         table = catalog.get(number)
         if isinstance(table, Table) and is_routed(table):
-            hashed = [(table.column_by_id(column).type, stored.get(column)) for column in table.spread_by]
-            yield from equalities.route(hashed)
+            # The entry of a primary key lies by its own hash, and with its row if a sequence has placed it.
+            for columns in (table.spread_by, table.primary_key)[: 1 if table.primary_index is None else 2]:
+                yield from equalities.route([(table.column_by_id(one).type, stored.get(one)) for one in columns])
     for call in parts if depth else ():
         if isinstance(call, plan.Call | plan.TableFunction) and (function := plan.called_routine(call)) is not None:
             arguments = dict(enumerate(call.arguments[_LEADING_ARGUMENTS:]))

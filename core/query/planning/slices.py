@@ -1,4 +1,4 @@
-"""Divides a plain scan into queries that can run apart: each reads a range of the primary key's first column.
+"""Divides a plain scan into queries that can run apart: each reads a range of the row key's first column.
 
     SELECT name FROM item WHERE price > 5      ... AND id < 250   |   ... AND id >= 250 AND id < 500   |   ...
 
@@ -33,13 +33,16 @@ def sliced_table(query: plan.Query, catalog: Catalog) -> Table | None:
     table = catalog.get(node.table) if isinstance(node, plan.Scan) and node.as_of is None else None
     if not isinstance(table, Table) or table.has_hidden_key:
         return None
-    type_ = table.column_by_id(table.primary_key[0]).type
+    first = table.column_by_id(table.key_columns[0])
+    if first.is_nullable and first.id not in table.primary_key:  # of a shard prefix: no range has its NULLs
+        return None
+    type_ = first.type
     return table if type_.kind in _ORDERED and type_.is_primitive and not (type_.has_key or type_.is_padded) else None
 
 
 def bounds_of(tables: TableStore, table: Table, count: int) -> list[bytes]:
     """Ascending bounds between at most `count` slices of about the same size, by a sample of today's rows."""
-    sample = sorted(sample_of(tables, table, [plan.ROW_KEY, table.primary_key[0]])[1])
+    sample = sorted(sample_of(tables, table, [plan.ROW_KEY, table.key_columns[0]])[1])
     if not sample:
         return []
     keys = {sample[0][1]: b""}
@@ -51,7 +54,7 @@ def bounds_of(tables: TableStore, table: Table, count: int) -> list[bytes]:
 
 def slice_of(query: plan.Query, layout: TableLayout, start: bytes | None, stop: bytes | None) -> plan.Query:
     """The query for the rows from `start` to before `stop`; None: there is no such bound."""
-    first, builder = layout.table.column_by_id(layout.table.primary_key[0]), Builder()
+    first, builder = layout.table.column_by_id(layout.table.key_columns[0]), Builder()
 
     def narrowed(node: plan.Node) -> plan.Node:
         if isinstance(node, plan.Project | plan.Filter):

@@ -24,7 +24,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ColumnStatistics, Table
-from phantomdb.core.errors import GroupUnavailable
+from phantomdb.core.errors import CorruptionError, GroupUnavailable
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import TableStore
@@ -318,6 +318,17 @@ def sample_of(
     """(approximate number of rows, a sample of them with the stored columns `numbers`), as of now or as `core` sees
     them, in some milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows is returned
     whole, in the order of its keys."""
+    try:
+        return _sample_of(tables, table, numbers, core)
+    except CorruptionError:
+        if tables.catalogs.as_of(0).get(table.id) == table:
+            raise
+        return float(COUNTED_ROWS), []  # the rows have another format than this definition, such as one of the past
+
+
+def _sample_of(
+    tables: TableStore, table: Table, numbers: Sequence[int], core: TransactionCore | None
+) -> tuple[float, list[tuple[Any, ...]]]:
     layout = tables.layouts.of(table)
     start, stop = layout.range()
     reader = layout.reader(tables.store.engine, numbers)

@@ -29,6 +29,8 @@ class Trips:
 
     def _is_in_one(self, access: Access) -> bool:
         positions = hashed_positions(self._layout.table, access.index)
+        if not positions and access.index is not None:  # the range may go on into the row key: rows/tenants.py
+            positions = tuple([len(access.index.columns) + at for at in hashed_positions(self._layout.table, None)])
         return bool(positions) and max(positions) < len(access.equal)
 
     def cost(self, access: Access) -> float:
@@ -49,6 +51,8 @@ class Trips:
             text = f"1 of {self.group_count}{' for each value' if access.choices else ''}"
         else:
             keys = self._layout.keys if access.index is None else self._layout.index(access.index.id).keys
+            if access.index is not None and len(values) > len(keys.types):
+                keys = self._layout.entry_keys(self._layout.index(access.index.id))
             start, stop = (bytes((ROWS_PREFIX,)) + bound for bound in keys.range(values))
             hash_slots = self._routing.rules.hash_slots_of(start, stop, self._routing.rules.newest()) & ALL_HASH_SLOTS
             numbers = ", ".join(map(str, groups_of(hash_slots, self._routing.router.owners())))

@@ -131,7 +131,7 @@ def _parameters(value: plan.Expression) -> list[int]:
 
 
 def _is_indexed(table: Table, column: int) -> bool:
-    return column in table.primary_key or any(part.column == column for one in table.indexes for part in one.columns)
+    return column in table.key_columns or any(part.column == column for one in table.indexes for part in one.columns)
 
 
 def _is_uneven(statistics: Statistics, column: int) -> bool:

@@ -197,6 +197,7 @@ class _Preparer:
         self.rankings: dict[int, RankedBy] = {}
         self.needs_rows = self.delegates_groups = self.has_ranking = False
         self.is_repeated = self.has_guessed = self.is_optimistic = False
+        self.tenant: Sequence[plan.Expression] = ()
         traits = facts(query.plan).traits
         self.has_changes = bool(traits & MODIFIES)
         self._is_beside_writes = bool(traits & WRITES)

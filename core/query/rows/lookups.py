@@ -96,7 +96,7 @@ def lookup(
 
 def _has_keys(table: Table, node: plan.Scan) -> bool:
     """Whether a join might find the rows by a key or an index, with the columns that the query reads."""
-    keyed = {*table.primary_key, plan.ROW_KEY, *(part.column for index in table.indexes for part in index.columns)}
+    keyed = {*table.key_columns, plan.ROW_KEY, *(part.column for index in table.indexes for part in index.columns)}
     return None in keyed or any(not isinstance(item.source, int) or item.source in keyed for item in node.columns)
 
 

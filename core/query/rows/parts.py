@@ -192,6 +192,7 @@ class Preparer(Protocol):
     offered to could cost otherwise, in another order of joins.
     `deciding`: the parameters for whose values there may be better plans (planning/variants.py).
     `hints`: from the conditions above the node being prepared (planning/hints.py).
+    `tenant`: the values that the last scan with such conditions gives all hashed columns (tenants.py).
     `rankings`: by the id of a ranked scan's column for the sort key; `has_ranking`: an index can rank sorted rows."""
 
     catalog: Catalog
@@ -208,6 +209,7 @@ class Preparer(Protocol):
     deciding: set[Deciding]
     hints: dict[int, list[plan.Expression]]
     rankings: dict[int, RankedBy]
+    tenant: Sequence[plan.Expression]
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode: ...
     def undivided(self, prepare: Callable[[], PhysicalNode]) -> PhysicalNode: ...

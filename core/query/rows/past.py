@@ -76,12 +76,12 @@ def scan(
 
 def _ranks_alike(then: Table, now: Table, node: plan.Scan, ranking: RankedBy) -> bool:
     """Whether today's definition finds the key, the scan's columns and the ranking's entries of the earlier one."""
-    read = {*now.primary_key, *[item.stored for item in node.columns]}
+    read = {*now.key_columns, *[item.stored for item in node.columns]}
 
     def stored(table: Table) -> tuple[object, ...]:
         columns = [(column.id, column.type, column.missing) for column in table.columns if column.id in read]
         places = [(place, number) for place, number in enumerate(table.record_columns) if number in read]
-        return table.primary_key, table.key_formats, table.is_flexible, table.is_populated, columns, places
+        return table.key_places, table.key_formats, table.is_flexible, table.is_populated, columns, places
 
     return (
         stored(then) == stored(now)

@@ -240,6 +240,12 @@ class _Scan:
             may_skip=self.trips is None,
             is_optimistic=preparer.is_optimistic,
         )
+        if self.table.spread_by:
+            from phantomdb.core.query.rows import tenants
+
+            accesses += tenants.narrowed(self.table, node, conditions, self.statistics, accesses)
+            preparer.tenant = tenants.named_tenant(self.table, node, conditions) or preparer.tenant
+        self._tenant = preparer.tenant
         if hints:
             accesses += search_candidates(self.table, node, conditions, hints, self.statistics)
         preparer.has_guessed |= any(access.is_guessed for access in accesses)
@@ -488,6 +494,8 @@ class _Scan:
             return search_read(assembly, layout, access, layout.reader(engine, sources), tests, base)
         index = None if access.index is None else layout.index(access.index.id)
         keys = layout.keys if index is None else index.keys
+        if index is not None and len(access.equal) > len(keys.types):  # tenants.py
+            keys = layout.entry_keys(index)
         loops: list[tuple[EachValue, int]] = []
         equal = [
             _key_value(assembly, value, keys.conversions[position], loops)
@@ -499,8 +507,15 @@ class _Scan:
             operator = PointRead(layout.reader(engine, sources), equal, tests, base)
         elif index is not None and access.is_unique and not index.owns_by_value:
             operator = UniqueRead(layout.reader(engine, sources), keys.prefix, keys.codec, equal, tests, base)
+            if index is layout.primary_index and self.trips is not None:
+                from phantomdb.core.query.rows.tenants import in_tenant_first
+
+                read = partial(PointRead, layout.reader(engine, sources))
+                operator = in_tenant_first(
+                    assembly, layout, self._tenant, lambda key: read([*key, *equal], tests, base), operator
+                )
         else:
-            codec = None if index is None else keys.codec
+            codec = None if index is None else index.keys.codec
             positions = None if index is None else _entry_positions(layout, index, sources)
             if index is None or positions is None:
                 reader = layout.reader(engine, sources)
@@ -618,7 +633,7 @@ def _entry_positions(
         ):
             positions.setdefault(part.column, at)
     if not layout.has_hidden_key:
-        for at, number in enumerate(layout.table.primary_key):
+        for at, number in enumerate(layout.table.key_columns):
             if (
                 number not in positions
                 and layout.keys.types[at].kind in _SAME_IN_KEYS

@@ -34,6 +34,10 @@ def _is_reshaped(before: Catalog, after: Catalog, number: int) -> bool:
     ]
 
 
+def _changed(before: Catalog, after: Catalog) -> list[object]:
+    return [after.get(number) for number in after.objects.differences(before.objects)]
+
+
 def _owner(catalog: Catalog, number: int) -> str:
     item = catalog.get(number)
     return item.owned_by if isinstance(item, Owned) else ""
@@ -63,6 +67,10 @@ class DefiningSession(SessionState):
             self.require_defining()
         change = with_key_formats(rows.catalog, apply(rows.catalog), self.engine.store.allowed_format())
         change, needed = self._with_owners(rows.catalog, change, least)
+        if any(isinstance(item, Table) and item.spread_by for item in _changed(rows.catalog, change.catalog)):
+            from phantomdb.core.tables.tenant_marks import with_marks
+
+            change = with_marks(rows.catalog, change)  # after the check of rights: it may read the tables of others
         rows.require_no_deferred_triggers(partial(_is_reshaped, rows.catalog, change.catalog))
         self._note_private(rows.catalog, change.catalog)
         database = change.catalog.database(self.name)

@@ -195,7 +195,7 @@ def arrow_column(layout: TableLayout, name: str, source: plan.Source, type_: Typ
         return ArrowColumn(name, FROM_ROW_KEY, 0, int(Kind.BYTES))
     table = layout.table
     if table.is_read_from_key(source) and not layout.has_hidden_key:
-        return _typed(name, FROM_KEY, table.primary_key.index(source), type_, scale)
+        return _typed(name, FROM_KEY, table.key_columns.index(source), type_, scale)
     return _typed(
         name, FROM_RECORD, table.record_columns.index(source), type_, scale, table.column_by_id(source).missing
     )
@@ -204,7 +204,7 @@ def arrow_column(layout: TableLayout, name: str, source: plan.Source, type_: Typ
 def _field_column(layout: TableLayout, name: str, source: plan.FieldSource, scale: int) -> ArrowColumn:
     table, type_ = layout.table, source.type
     is_key = table.is_read_from_key(source.stored)
-    position = (table.primary_key if is_key else table.record_columns).index(source.stored)
+    position = (table.key_columns if is_key else table.record_columns).index(source.stored)
     default = field_reader(source.path, type_, source.reading)(table.column_by_id(source.stored).missing)
     element = None if type_.element is None else _typed("item", FROM_RECORD, position, type_.element, scale)
     return ArrowColumn(

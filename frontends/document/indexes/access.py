@@ -283,12 +283,12 @@ def _choices(
     for term in alike:
         candidates = candidates_for_terms(table.table, [term, *terms], conditions, implies, statistics)
         accesses += [access for access in candidates if any(value is term.value for value in access.equal)]
-    for index in table.table.indexes:  # a whole index, for its order
+    for index in table.table.stored_indexes:  # a whole index, for its order
         if (
             index.serves_reads
             and (sort or hint is not None)
             and implies(index) is not None
-            and not any(access.index is index for access in accesses)
+            and not any(access.index == index for access in accesses)
         ):
             accesses.append(Access(index, read_rows=statistics.row_count, is_once=not index.is_multi_key))
     if not accesses[0].is_everything:  # a scan may be cheaper than many keys
@@ -342,7 +342,7 @@ def _direction(table: DocumentTable, access: Access, sort: Sort) -> bool | None:
     """Whether reading backwards gives the order of `sort`; None: neither direction does."""
     if access.choices:
         return None
-    keys = table.index_keys(access.index)
+    keys = table.stored_keys(access.index)
     fixed = {path for path, _ in keys[: len(access.equal)]}
     wanted = [item for item in sort if item[0] not in fixed]
     available = keys[len(access.equal) :]
@@ -371,7 +371,9 @@ def _access_path(
     low, high = (None if bound is None else bound.value for bound in bounds)
     denied = [bound for bound in bounds if bound is not None and bound.denies]
     if index is not None and not access.is_once:
-        has_arrays = index.has_arrays(core)
+        # To know it only saves a set of row keys, unless it decides on bounds or the order; and it asks all groups.
+        matters = denied or (low is not None and high is not None) or (is_sorted and choice.is_reverse is not None)
+        has_arrays = (not matters and bool(table.table.spread_paths)) or index.has_arrays(core)
         if has_arrays and low is not None and not _is_of_one_element(*bounds):
             high = None
     equal = [

@@ -30,11 +30,12 @@ from phantomdb.core.errors.statements import IntegrityViolation, RowNotWanted, U
 from phantomdb.core.indexes.keys import Row
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.tables.capped import CappedLog
+from phantomdb.core.tables.collections import SHARD_KEY
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.writer import TableWriter
 from phantomdb.frontends.document import values
-from phantomdb.frontends.document.errors import BadValue, ConstraintFailure, DuplicateKey
+from phantomdb.frontends.document.errors import BadValue, ConstraintFailure, DuplicateKey, ShardKeyNotFound
 from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.indexes.access import NATURAL, AccessPath, Sort, choose
@@ -322,7 +323,7 @@ class Documents:
             plan |= {
                 "stage": "IXSCAN",
                 "indexName": self.table.index_name(index),
-                "keyPattern": dict(self.table.index_keys(index)),
+                "keyPattern": dict(self.table.stored_keys(index)),
                 "ranges": len(access.ranges),
             }
         return plan
@@ -640,6 +641,8 @@ def translated(table: DocumentTable, document: Document | None = None) -> Iterat
     except UniqueViolation as error:
         raise _duplicate(table, error, document or {}) from error
     except IntegrityViolation as error:
+        if error.constraint == SHARD_KEY:
+            raise ShardKeyNotFound(str(error)) from error
         raise ConstraintFailure(str(error)) from error
 
 

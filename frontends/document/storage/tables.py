@@ -24,6 +24,7 @@ from msgspec.structs import replace
 from phantomdb.core._ext.values.document import decode as decode_document
 from phantomdb.core._ext.values.document import encode as encode_document
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
+from phantomdb.core.catalog.references import path_of
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.indexes.documents import tree_in
 from phantomdb.core.indexes.formats import is_outdated
@@ -96,9 +97,14 @@ class DocumentTable:
         """Paths with 1 or -1, as in PyMongo; `index` None: the table's own key."""
         raise NotImplementedError
 
+    def stored_keys(self, index: Index | None) -> list[tuple[str, int]]:
+        """index_keys(), but the table's own key has its shard prefix too."""
+        prefix = self.table.shard_prefix.places if index is None and self.table.shard_prefix else ()
+        return [(".".join(map(str, path_of(self.table, place))), 1) for place in prefix] + self.index_keys(index)
+
     def index_name(self, index: Index | None) -> str:
         """The name that users see."""
-        if index is None or is_of_id(index, self.table):
+        if index is None or index == self.table.primary_index or is_of_id(index, self.table):
             return ID_INDEX
         if (label := label_of(index)) is not None:
             return label.name
@@ -166,10 +172,6 @@ class DocumentTable:
         """The values of a new row, or of one that replaces `old`."""
         raise NotImplementedError
 
-    def key(self, identity: Any) -> bytes | None:
-        """The row key of the document with this _id; None: no document can have it."""
-        raise NotImplementedError
-
     def with_id(self, document: Mapping[str, object]) -> Document:
         """A new document that has no _id yet."""
         raise NotImplementedError
@@ -188,7 +190,7 @@ class CollectionTable(DocumentTable):
 
     def covers(self, index: Index, filter_: Filter) -> bool:
         # in an index from SQL an array may be one value, so that its elements cannot be found
-        return index.is_multi_key and super().covers(index, filter_)
+        return index.is_primary or (index.is_multi_key and super().covers(index, filter_))
 
     def alive(self, now: datetime.datetime) -> Tree | None:
         expiry = self.layout.expiry
@@ -226,9 +228,6 @@ class CollectionTable(DocumentTable):
             del stored[ID]
         return (JSON_NULL if key is None else key), stored
 
-    def key(self, identity: Any) -> bytes | None:
-        return self.layout.row_key((_native(identity, JSON_NULL), None))
-
     def field_column(self, path: str) -> FieldColumn | None:
         steps = tuple(path.split("."))
         if steps[0] == ID:
@@ -243,15 +242,27 @@ class CollectionTable(DocumentTable):
         return [(".".join(map(str, part.path)) or ID, -1 if part.is_descending else 1) for part in index.columns]
 
     def is_ordered(self, index: Index | None, path: str) -> bool:
-        return index is None or all(part.nulls_first != part.is_descending for part in index.columns)
+        if index is None or index.is_primary:
+            return path == ID  # in a shard prefix, missing fields come last
+        return all(part.nulls_first != part.is_descending for part in index.columns)
+
+    def _null_at(self, keys: OrderedKeys, position: int) -> object:
+        """What stands for null in a part of a key. As the _id of a row key or of the primary index, it is a value."""
+        ends_with_id = keys is self.layout.keys or keys is (self.layout.primary_index or self.layout).keys
+        return JSON_NULL if ends_with_id and position == len(keys.types) - 1 else None
+
+    def _combinations(self, keys: OrderedKeys, equal: Sequence[Sequence[object]]) -> Iterator[tuple[Value, ...]]:
+        nulls = [self._null_at(keys, position) for position in range(len(equal))]
+        return itertools.product(
+            *[[_native(value, null) for value in some] for some, null in zip(equal, nulls, strict=True)]
+        )
 
     def ranges(
         self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: object, high: object
     ) -> list[ByteRange] | None:
-        null = JSON_NULL if keys is self.layout.keys else None
-        low, high = (None if bound is None else _native(bound, null) for bound in (low, high))
+        low, high = (None if bound is None else _native(bound, None) for bound in (low, high))
         ranges = set()
-        for chosen in itertools.product(*[[_native(value, null) for value in alternatives] for alternatives in equal]):
+        for chosen in self._combinations(keys, equal):
             if low is None and high is None:
                 ranges.add(keys.range(chosen))
             else:
@@ -259,13 +270,11 @@ class CollectionTable(DocumentTable):
         return sorted(ranges)
 
     def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[object]], denied: Conjunct) -> list[ByteRange]:
-        null = JSON_NULL if keys is self.layout.keys else None
-        bound = _native(denied.value, null)
-        chosen = [[_native(value, null) for value in alternatives] for alternatives in equal]
+        bound = _native(denied.value, self._null_at(keys, len(equal)))
         return sorted(
             {
                 part
-                for values_ in itertools.product(*chosen)
+                for values_ in self._combinations(keys, equal)
                 for part in denied_ranges(keys, values_, denied.operator, bound)
             }
         )
@@ -302,7 +311,7 @@ class SqlTable(DocumentTable):
 
     def _identity(self, row_key: bytes, row: Row) -> object:
         if self.layout.has_hidden_key:
-            return self.layout.keys.codec.decode(row_key)[0] if row_key else None
+            return self.layout.row_id(row_key) if row_key else None
         if len(self._key_positions) == 1:
             return _dated(row[self._key_positions[0]])
         return {self.names[position]: _dated(row[position]) for position in self._key_positions}
@@ -375,22 +384,6 @@ class SqlTable(DocumentTable):
                     f"{target}, and cannot be an ObjectId"
                 ) from None
 
-    def key(self, identity: Any) -> bytes | None:
-        value: Any = decode_document(values.encode(identity))
-        if self.layout.has_hidden_key:
-            return self.layout.hidden_row_key(value) if type(value) in (int, values.Int64) else None
-        names = [self.names[position] for position in self._key_positions]
-        members = value if len(names) > 1 else {names[0]: value}
-        if not isinstance(members, dict) or members.keys() != set(names):
-            return None
-        row: list[Value] = [None] * len(self.names)
-        for position, name in zip(self._key_positions, names, strict=True):
-            try:
-                row[position] = _assigned(name, members[name], self.table.columns[position].type)
-            except (TypeMismatch, QueryError):
-                return None
-        return None if None in [row[position] for position in self._key_positions] else self.layout.row_key(row)
-
     # ---- indexes
 
     def field_column(self, path: str) -> FieldColumn | None:
@@ -418,7 +411,8 @@ class SqlTable(DocumentTable):
         if any(self.table.columns[at].type.has_key for at, name in enumerate(self.names) if name == path):
             return False  # documents order the texts of such values
         if index is None:
-            return True
+            column = self.table.column(path)
+            return column is None or column.id in self.table.primary_key or not column.is_nullable
         part = next(part for part in index.columns if part.column and self.table.column_by_id(part.column).name == path)
         column = self.table.column_by_id(part.column or 0)
         is_plain = not part.path and not index.is_multi_key and column.type.kind not in (Kind.FLOAT, Kind.DECIMAL)

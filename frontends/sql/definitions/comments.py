@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
@@ -10,6 +11,7 @@ from msgspec.structs import replace
 from phantomdb.core.access.roles import require_role
 from phantomdb.core.catalog.alteration import set_comment
 from phantomdb.core.catalog.objects import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
+from phantomdb.core.catalog.sharding import clause_in_comment, set_shard_columns
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import UndefinedColumn, UndefinedObject, WrongObjectType
 from phantomdb.core.roles import BUILT_IN
@@ -37,10 +39,24 @@ def bind_comment(ddl: DdlContext, node: pg.CommentStmt) -> None:
     elif kind in ("OBJECT_INDEX", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
         _on_part(ddl, kind, names_of(node["object"]["List"]["items"]), text)
     elif (item := _object(ddl, kind, node["object"])) is not None:
+        if isinstance(item, Table):
+            text = _without_clause(ddl, item, text)
         _change(ddl, item, lambda now: replace(now, comment=text))
     else:
         _require_existence(ddl, kind, node["object"])
         ddl.notice(f"COMMENT ON {kind.removeprefix('OBJECT_')} has no effect here")
+
+
+def _without_clause(ddl: DdlContext, table: Table, text: str) -> str:
+    """Applies the PARTITION BY HASH that a dump has in the comment of a table, and returns the comment itself."""
+    comment, names = clause_in_comment(text)
+    if not table.is_flexible and (missing := [name for name in names if table.column(name) is None]):
+        # the dump of a collection has only the fields that SQL knows
+        ddl.notice(f'table "{table.name}" is not partitioned as its comment says: it has no column "{missing[0]}"')
+        return text
+    if names:
+        ddl.add(partial(set_shard_columns, table=table.id, columns=names))
+    return comment
 
 
 def _require_existence(ddl: DdlContext, kind: str, node: pg.Node) -> None:

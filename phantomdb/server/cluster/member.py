@@ -29,6 +29,7 @@ from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible
+from phantomdb.cluster.sequences import serve_counters
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transactions.router import ClusterRouter
@@ -114,6 +115,7 @@ class Member:
         self.leadership_changes = 0  # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
+        serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
         ClusterActivity(
             self.transactions, LockServer(self.transactions, self._note_lost_follower), lambda: served.database.queries
         )

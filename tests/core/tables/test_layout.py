@@ -127,7 +127,7 @@ def test_a_range_holds_the_rows_of_its_condition(data: st.DataObject) -> None:
     rows = data.draw(st.lists(st.tuples(*(st.sampled_from(pool) for pool in pools)), max_size=8))
     (of,) = layout.indexes
     found = sorted(
-        (key, row) for number, row in enumerate(rows) for key in of.entries(row, layout.hidden_row_key(number))
+        (key, row) for number, row in enumerate(rows) for key in of.entries(row, layout.row_key(row, number))
     )
     count = data.draw(st.integers(0, len(types) - 1))
     equal = data.draw(st.tuples(*(st.sampled_from(pool) for pool in pools[:count])))

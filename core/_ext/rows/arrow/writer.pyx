@@ -15,11 +15,10 @@ from libc.stdlib cimport calloc, free
 from ...storage.keys cimport PREFIX_BYTES
 from ...storage.platform cimport get_u64
 from ...storage.status cimport INVALID, NO_OFFSET, fail, raise_status
-from ...values.key_tuple cimport key_append
 from ...values.record cimport value_append
 from ...values.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DECIMAL_SCALE_BIAS, Number, UUID_TEXT_BYTES,
-                                VALUE_UUID, buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve,
-                                float_append, int_append, int_put, number_append)
+                                VALUE_UUID, buffer_byte, buffer_free, buffer_init, buffer_reserve,
+                                float_append, int_append, number_append)
 from .column cimport ArrowArray, ArrowSchema
 from ..packed_pairs cimport PackedPairs
 from ..row_format cimport ColumnIndex, RowFormat, RowValues, row_values_free, row_values_init
@@ -179,16 +178,6 @@ cdef int read_row(const Input *columns, uint32_t count, int64_t row, RowValues *
     return 0
 
 
-cdef int put_key(RowFormat form, const RowValues *values, int64_t row_id, Buffer *key) noexcept nogil:
-    cdef char word[8]
-    cdef int status
-    key.size = 0
-    if not form.has_hidden_key:
-        return form.put_key(values, key)
-    status = buffer_append(key, form.start, form.start_size)
-    return key_append(&form.keys.column_array[0], word, int_put(word, row_id), key) if status == 0 else status
-
-
 cdef int put_row(RowFormat form, const RowValues *values, const Buffer *key, Buffer *record,
                  PackedPairs out) noexcept nogil:
     cdef int status = form.put_record(values, record)
@@ -228,7 +217,8 @@ def encode_rows(RowFormat form not None, columns, int64_t row_count, int64_t fir
                 for row in range(row_count):
                     status = read_row(inputs, form.count, row, &values)
                     if status == 0:
-                        status = put_key(form, &values, first_row_id + row, &key)
+                        key.size = 0
+                        status = form.put_key(&values, first_row_id + row, &key)
                     if status == 0:
                         record.size = 0
                         status = (put_row(form, &values, &key, &record, pairs) if index is None else

@@ -73,9 +73,11 @@ cdef int first_id(const char *fields, size_t size, const char **id, size_t *id_s
 cdef int identify(const KeyColumn *column, const char *row_key, size_t row_key_size, Subject *document, Buffer *id,
                   Buffer *ends) noexcept nogil:
     cdef int status = first_id(document.data, document.size, &document.id, &document.id_size)
+    cdef const char *end = row_key + row_key_size
     if status == 0:
-        id.size = 0
-        status = key_read(column, &row_key, row_key + row_key_size, id, ends)
+        while status >= 0 and row_key < end:                # the _id comes last, behind a shard prefix
+            id.size = 0
+            status = key_read(column, &row_key, end, id, ends)
         document.id, document.id_size = id.data, id.size
     return status if status < 0 else 0
 

@@ -17,7 +17,8 @@ cdef enum Form:                      # what a read returns for a document
 cdef class DocumentRows:             # constant after construction
     cdef Engine engine
     cdef bytes prefix                # of all keys of the collection
-    cdef KeyColumn id_column
+    cdef bytes id_prefix             # of the keys that end with an _id: the same, or that of the primary index
+    cdef KeyColumn id_column         # each part of the key has this form
     cdef list indexes
     cdef dict document(self, const char *row_key, size_t row_key_size, const char *fields, size_t size,
                        tuple projection)

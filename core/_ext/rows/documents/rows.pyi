@@ -14,11 +14,17 @@ DOCUMENTS: Final[int]
 ROWS: Final[int]
 
 class DocumentRows:
-    """The documents of one definition of a collection; `prefix` and `keys` of its rows. A document is a dict with an
-    _id. Errors of values as document.encode() with `is_bson`; LimitExceeded: a key is too long."""
+    """The documents of one definition of a collection; `prefix` and `keys` of its rows, and `id_prefix` of its
+    primary index if it has one. A document is a dict with an _id. Errors of values as document.encode() with `is_bson`;
+    LimitExceeded: a key is too long."""
 
     def __new__(
-        cls, engine: Engine, prefix: bytes, keys: KeyCodec, indexes: Iterable[DocumentIndex | None]
+        cls,
+        engine: Engine,
+        prefix: bytes,
+        keys: KeyCodec,
+        indexes: Iterable[DocumentIndex | None],
+        id_prefix: bytes | None,
     ) -> Self: ...
     def decode(self, row_key: bytes, fields: bytes) -> dict[str, Any]:
         """Decodes the row key and fields of a ROWS result."""

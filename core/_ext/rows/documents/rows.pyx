@@ -4,6 +4,8 @@
     t | index | value ... | row key           -> (empty); a unique one: t | index | value ... -> row key
     t | index | FF or 00 | row key            -> (empty)   of a document with an array at an indexed path
 
+In a collection that is sharded by a field, that field's value stands before the _id (core/catalog/sharding.py).
+
 An _id that its key cannot restore exactly (a float, a decimal, a long, an object) is also the object's first member.
 The last kind of entry sorts before or after all values of the first part. It tells whether an index has arrays: without
 any, a range may have two bounds, and the index's order is the order of the documents.
@@ -46,13 +48,23 @@ cdef inline int damaged(const char *message) noexcept nogil:
     return fail(CORRUPTION, message, NULL, <uint64_t> NO_OFFSET)
 
 
+cdef inline bint read_key(Engine engine, TransactionCore core, uint64_t snapshot, const Buffer *key,
+                          Buffer *value) except -1:
+    """Reads through the transaction, or without one at the snapshot."""
+    if core is None:
+        return read_committed(engine, key.data, key.size, key_hash(key.data, key.size), snapshot, value)
+    return read_own(core, key.data, key.size, False, value)
+
+
 cdef class DocumentRows:
     """The documents of one definition of a collection."""
 
-    def __cinit__(self, Engine engine not None, bytes prefix not None, KeyCodec keys not None, indexes):
+    def __cinit__(self, Engine engine not None, bytes prefix not None, KeyCodec keys not None, indexes,
+                  bytes id_prefix):
         self.engine, self.prefix, self.indexes = engine, bytes((ROWS_PREFIX,)) + prefix, list(indexes)
-        if keys.count != 1 or keys.column_array[0].kind != VALUE_ANY:
-            raise ValueError("the key of a collection is one value of any kind")
+        self.id_prefix = self.prefix if id_prefix is None else bytes((ROWS_PREFIX,)) + id_prefix
+        if any([column[0] != VALUE_ANY for column in keys.columns]):
+            raise ValueError("the key of a collection consists of values of any kind")
         self.id_column = keys.column_array[0]
 
     cdef dict document(self, const char *row_key, size_t row_key_size, const char *fields, size_t size,
@@ -65,7 +77,9 @@ cdef class DocumentRows:
             buffer_init(&id, storage, STACK_BYTES)
             buffer_init(&ends, NULL, 0)
             try:
-                checked(key_read(&self.id_column, &p, row_key + row_key_size, &id, &ends))
+                while p < row_key + row_key_size:           # the _id comes last, behind a shard prefix
+                    id.size = 0
+                    checked(key_read(&self.id_column, &p, row_key + row_key_size, &id, &ends))
                 members["_id"] = document_to_bson(id.data, id.size)
             finally:
                 buffer_free(&id)
@@ -86,7 +100,6 @@ cdef class DocumentRows:
         cdef uint64_t snapshot = 0
         cdef const char *fields
         cdef dict document
-        cdef int status
         if core is None:
             checked(self.engine.check_usable())
             checked(self.engine.open_snapshot(0, &snapshot))
@@ -98,18 +111,20 @@ cdef class DocumentRows:
         try:
             if core is None and version is not None and not is_current(self.engine, snapshot, version):
                 return STALE
-            checked(buffer_append(&key, PyBytes_AS_STRING(self.prefix), skipped))
+            checked(buffer_append(&key, PyBytes_AS_STRING(self.id_prefix), skipped))
             document_append_bson(identity, &id)
             checked(key_append(&self.id_column, id.data, id.size, &key))
             if key.size > MAX_KEY_BYTES + PREFIX_BYTES:      # no document has it
                 return None
-            if core is None:
-                status = read_committed(self.engine, key.data, key.size, key_hash(key.data, key.size), snapshot,
-                                        &record)
-            else:
-                status = read_own(core, key.data, key.size, False, &record)
-            if status == 0:
+            if not read_key(self.engine, core, snapshot, &key, &record):
                 return None
+            if self.id_prefix is not self.prefix:           # that was an entry, with the row key
+                key.size = 0
+                checked(buffer_append(&key, PyBytes_AS_STRING(self.prefix), skipped))
+                checked(buffer_append(&key, record.data, record.size))
+                record.size = 0
+                if not read_key(self.engine, core, snapshot, &key, &record):
+                    checked(damaged("an index leads to a document that is not there"))
             checked(fields_of(record.data, record.size, &fields, &size))
             document = self.document(key.data + skipped, key.size - skipped, fields, size, None)
             if form == FORM_DOCUMENTS:

@@ -20,6 +20,7 @@ from phantomdb.core.catalog.objects import (
     Table,
     View,
 )
+from phantomdb.core.catalog.sharding import comment_with_clause
 from phantomdb.core.catalog.system import built_ins, oids
 from phantomdb.core.catalog.system.lookup import declared_oid
 from phantomdb.core.catalog.system.members import Member
@@ -29,6 +30,7 @@ from phantomdb.core.catalog.system.pg.database import installed, stored_extensio
 from phantomdb.core.catalog.system.pg.operators import operators
 from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, own, table
 from phantomdb.core.catalog.system.types import TYPES, UserType
+from phantomdb.core.context import current
 from phantomdb.core.plans import plan
 from phantomdb.core.types import UserRange
 from phantomdb.core.values import Composite
@@ -244,9 +246,18 @@ def _dependencies(context: VirtualContext) -> Iterator[Row]:
 # -------------------------------------------------------------------- comments
 
 
+def _is_for_pg_dump() -> bool:
+    """Whether the session is that of pg_dump, which turns this setting off whatever its application_name is."""
+    configuration = current().configuration
+    return configuration is not None and configuration.show("synchronize_seqscans") == "off"
+
+
 def _comments_of(member: Member) -> Iterator[tuple[Address, str]]:
     item = member.item
-    yield address_of(item), item.comment
+    if isinstance(item, Table) and item.spread_by and _is_for_pg_dump():
+        yield address_of(item), comment_with_clause(item)
+    else:
+        yield address_of(item), item.comment
     if isinstance(item, Table):
         yield from ((_relation(item.id, column.id), column.comment) for column in item.columns)
     elif isinstance(item, View):

@@ -13,7 +13,7 @@ from phantomdb.core.errors.statements import QueryError, UniqueViolation
 from phantomdb.core.storage.sharding.router import ROOT
 from phantomdb.core.tables import work
 from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
+from phantomdb.frontends.document.errors import BadValue, ShardKeyNotFound
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.tables.placement import counts, is_sharded, keys_by_place, requests_of, table_of
 
@@ -38,14 +38,12 @@ def test_a_database_without_groups_only_records_the_clause(plain: phantomdb.Data
 @pytest.mark.parametrize(
     ("text", "sqlstate"),
     [
-        ("CREATE TABLE t (a int PRIMARY KEY, b int) PARTITION BY HASH (b)", "0A000"),
+        ('CREATE COLLECTION t PARTITION BY HASH ("a..b")', "42P16"),
         ("CREATE TABLE t (a int PRIMARY KEY) PARTITION BY HASH (c)", "42703"),
         ("CREATE TABLE t (a int PRIMARY KEY) PARTITION BY HASH (a, a)", "42701"),
         ("CREATE TABLE t (a int PRIMARY KEY) PARTITION BY HASH ((a + 1))", "0A000"),
-        ("ALTER TABLE orders PARTITION BY HASH (total)", "0A000"),
         ("ALTER TABLE orders PARTITION BY HASH ()", "42601"),
         ("ALTER TABLE orders DROP COLUMN customer", "42P16"),
-        ("ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id)", "0A000"),
     ],
 )
 def test_wrong_clauses_have_their_sqlstates(plain: phantomdb.Database, text: str, sqlstate: str) -> None:
@@ -120,6 +118,8 @@ def test_a_table_stays_sharded_if_its_alteration_is_rolled_back(db: phantomdb.Da
         "DROP CONSTRAINT orders_pkey",
         "ALTER COLUMN id TYPE numeric",
         "DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id, customer)",
+        "DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id)",
+        "PARTITION BY HASH (code)",
         "ADD COLUMN extra serial",
     ],
 )
@@ -167,7 +167,7 @@ def test_cluster_spread_moves_the_declared_tables_while_they_are_written(
     plain: phantomdb.Database, groups: LocalGroups
 ) -> None:
     plain.sql(ORDERS + "; " + FILL + "; CREATE TABLE other (a int); INSERT INTO other VALUES (1)")
-    plain.sql("CREATE TABLE log (a int) PARTITION BY HASH (a); INSERT INTO log SELECT 1 FROM generate_series(1, 99)")
+    plain.sql("CREATE TABLE log (a int) PARTITION BY HASH (a); INSERT INTO log SELECT generate_series(1, 99)")
     assert counts(plain, groups, "orders") == {ROOT: 400}
     writer = threading.Thread(target=lambda: [plain.sql("INSERT INTO log VALUES (1)") for _ in range(101)])
     notes: list[tuple[object, ...]] = []
@@ -200,7 +200,7 @@ def test_collections_are_placed_as_their_sharding_says(db: phantomdb.Database, g
         assert db.collection(name).find_one({"_id": 7.0}) == db.collection(name).find_one({"tags": -7}) is not None
     documents.command("unshardCollection", "main.a")
     assert counts(db, groups, "a") == {ROOT: 100}
-    with pytest.raises(CommandNotSupported, match="_id"):
+    with pytest.raises(ShardKeyNotFound, match="array"):
         documents.command({"shardCollection": "main.a", "key": {"tags": "hashed"}})
     with pytest.raises(BadValue):
         db.create_collection("d", shard_key="_id")

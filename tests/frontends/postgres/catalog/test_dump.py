@@ -68,6 +68,26 @@ def test_a_table_that_is_only_spread_is_dumped_with_its_rows(both: Both) -> None
     both.compare(name, "TABLE t\nINSERT INTO t VALUES (1, 2)")
 
 
+def test_a_dump_keeps_the_clause_of_sharded_tables(both: Both) -> None:
+    first, second = both.database(), both.database()
+    both.ours.psql(
+        first,
+        """CREATE TABLE task (id bigserial PRIMARY KEY, "Ten""ant" int) PARTITION BY HASH ("Ten""ant");
+        CREATE TABLE log (tenant int, task bigint REFERENCES task) PARTITION BY HASH (tenant, task);
+        COMMENT ON TABLE task IS 'to do'; ALTER SEQUENCE task_id_seq CACHE 100;
+        INSERT INTO task VALUES (1, 2); INSERT INTO log VALUES (3, 1)""",
+    )
+    dump = both.ours.run("pg_dump", first)
+    assert 'PARTITION BY HASH ("Ten""ant")' in dump and 'PARTITION BY HASH ("tenant", "task")' in dump
+    both.ours.psql(second, dump)
+    assert statements(both.ours.run("pg_dump", second)) == statements(dump)
+    with both.ours.connect(second) as connection:
+        comments = "SELECT obj_description('task'::regclass), obj_description('log'::regclass)"
+        assert connection.execute(comments).fetchall() == [("to do", None)]
+        assert "shard key" in str(connection.execute('EXPLAIN SELECT * FROM task WHERE "Ten""ant" = 2').fetchall())
+    both.theirs.psql(second, dump)
+
+
 @pytest.mark.parametrize("sample", ["format-1", "routines-799e944"])
 def test_what_a_release_has_stored_loads_into_postgresql(both: Both, tmp_path: Path, sample: str) -> None:
     with tarfile.open(TESTS / "samples" / f"{sample}.tar.xz") as archive:

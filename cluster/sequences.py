@@ -1,0 +1,91 @@
+"""Sequences with CACHE 1 count at the root's leader, so that their values ascend on all nodes.
+
+A follower asks for each value, or for those of many rows at once (core/catalog/sequences.py). The leader answers from a
+block in its memory, under its lease, and logs only the end of each block. Its successor begins behind that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import lru_cache, partial
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.requests import Method, NoAnswer
+from phantomdb.core.catalog import codec
+from phantomdb.core.catalog.objects import Sequence
+from phantomdb.core.errors import InvalidArgument, NotLeader
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.storage.sharding.router import WouldBlock
+from phantomdb.core.support.stopping import thread
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.transactions.service import Transactions
+    from phantomdb.core.catalog.sequences import SequenceStore, Step
+
+CACHED_DEFINITIONS = 1024
+
+
+class Counting(Struct, array_like=True, gc=False):
+    """The arguments of SequenceStore.step()."""
+
+    step: str
+    sequence: bytes  # as the catalog encodes it, since the follower's transaction may not have committed it yet
+    value: int
+    count: int
+
+
+COUNT = Method("sequences.count", Counting, tuple[int, int])
+_encoded = lru_cache(CACHED_DEFINITIONS)(codec.encode)
+
+
+@lru_cache(CACHED_DEFINITIONS)
+def _decoded(data: bytes) -> Sequence:
+    return codec.decode(data, Sequence)
+
+
+class LeaderCounters:
+    """A follower's way to the counters of one leader. Thread-safe."""
+
+    def __init__(self, transactions: Transactions, leader: int) -> None:
+        self._transactions, self._leader = transactions, leader
+        self._is_understood = True
+
+    def __call__(self, step: Step, sequence: Sequence, value: int, count: int) -> tuple[int, int] | None:
+        """Return the leader's answer, or None if it runs release 0.2.0. Raises NotLeader if it does not answer."""
+        if not self._is_understood:
+            return None
+        if not thread.may_wait:
+            if step == "take back":  # the values are skipped
+                return 0, 0
+            raise WouldBlock
+        try:
+            return self._transactions.ask(self._leader, COUNT, Counting(step, _encoded(sequence), value, count))
+        except NoAnswer:
+            raise NotLeader("the leader has not given the value of a sequence") from None
+        except QueryError as error:  # only its code and message have come
+            raise type(error)(str(error)) from None
+        except InvalidArgument:
+            self._is_understood = False
+            return None
+
+
+def serve_counters(transactions: Transactions, sequences: Callable[[], SequenceStore]) -> None:
+    """Answer the followers whenever this node leads the root."""
+
+    def step(request: Counting, may_wait: bool) -> tuple[int, int]:
+        sequence = _decoded(request.sequence)
+        if may_wait:
+            return sequences().step(request.step, sequence, request.value, request.count)
+        if request.step != "next" or (values := sequences().next_reserved(sequence, request.count)) is None:
+            raise WouldBlock
+        return values
+
+    async def answer(_node: int, request: Counting) -> tuple[int, int]:
+        leadership = transactions.agent.leaderships.of(ROOT)
+        await leadership.confirm()
+        return await leadership.in_store(partial(step, request))
+
+    transactions.serve(COUNT, answer)

@@ -1,0 +1,77 @@
+"""Reads that stay in a tenant's group, although their index does not have the tenant's column.
+
+WHERE task = ? AND tenant = ?          index on (task)     its entries go on with the row key, and so with the tenant
+WHERE r.tenant = ? AND t.id = r.task   primary key (id)    t is looked for in that tenant, and only then by its index
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from phantomdb.core._ext.rows.row_collectors import AppendRows
+from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core._ext.rows.row_operators import LimitRows, Operator
+from phantomdb.core.catalog.objects import IndexColumn, Table
+from phantomdb.core.catalog.sharding import shard_places
+from phantomdb.core.indexes.access import Access, Request, Statistics
+from phantomdb.core.indexes.key_ranges import range_access
+from phantomdb.core.indexes.terms import Choice, terms
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.query.rows.parts import Assembly
+from phantomdb.core.tables.layout import TableLayout
+from phantomdb.core.values import INT
+
+
+def narrowed(
+    table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression], statistics: Statistics, accesses: list[Access]
+) -> list[Access]:
+    """For each access that gives all parts of an index, the same within the tenant that the conditions name."""
+    hashed, leading = set(shard_places(table)), table.key_parts[: len(table.spread_by)]
+    if hashed != set(table.key_places[: len(hashed)]) or table.is_flexible:
+        return []
+    sources = {item.column.id: item.source for item in scan.columns}
+    request = Request(table, conditions, terms(conditions, sources), sources, statistics, True)
+    found = []
+    for access in accesses:
+        index = access.index
+        if index is None or not index.is_ordered or index.is_unique or index.is_multi_key or index.predicate:
+            continue
+        is_whole = len(access.equal) == len(index.columns) and access.skipped is None
+        if is_whole and {part.column for part in index.columns}.isdisjoint(table.spread_by):
+            found.append(range_access(request, index, (*index.columns, *leading), conditions))
+    return [access for access in found if access.index and len(access.equal) == len(access.index.columns + leading)]
+
+
+def named_tenant(table: Table, scan: plan.Scan, conditions: Sequence[plan.Expression]) -> list[plan.Expression]:
+    """The values of the hashed columns, if the conditions give each of them one for the whole run; otherwise none."""
+    known = [
+        term
+        for term in terms(conditions, {item.column.id: item.source for item in scan.columns})
+        if term.operator == "=" and not isinstance(term.value, Choice)
+        if not (facts(term.value).columns or facts(term.value).traits & (ROUTINE | SUBQUERY | VOLATILE))
+    ]
+    values = [
+        next((term.value for term in known if term.is_about(IndexColumn(column), False, table)), None)
+        for column in table.spread_by
+    ]
+    return [] if None in values else list(filter(None, values))
+
+
+def in_tenant_first(
+    assembly: Assembly,
+    layout: TableLayout,
+    tenant: Sequence[plan.Expression],
+    by_row_key: Callable[[list[RowExpression]], Operator],
+    by_index: Operator,
+) -> Operator:
+    """Reads the row with a primary key. `by_row_key` makes the read that has these values as its shard prefix; if that
+    finds nothing, the row may still be that of another tenant."""
+    table, keys = layout.table, layout.keys
+    width = len(keys.types) - len(table.primary_key)
+    if len(tenant) != len(table.spread_by) or len(tenant) != width or any(keys.conversions[:width]):
+        return by_index
+    if any(value.type.kind is not type_.kind for value, type_ in zip(tenant, keys.types, strict=False)):
+        return by_index
+    both = AppendRows([by_row_key(list(assembly.expressions(tenant))), by_index], [(), ()], ())
+    return LimitRows(both, assembly.expression(plan.Literal(INT, 1)), None, lambda number, _is_count: number)

@@ -1,0 +1,210 @@
+"""Foreign keys that leave out the tenant, between tables that are sharded by it.
+
+    task    (id PRIMARY KEY, tenant)             stored by (tenant, id); an index leads from id to the row
+    remark  (tenant, task REFERENCES task)       sharded by tenant
+
+Nearly every child has the tenant of its parent, but none has to. So a child looks for its parent under its own tenant
+first, which needs no other group. If the parent is not there, the child *marks* the parent's primary key:
+
+    t | marks | primary key   ->   (empty)       it lies with the entry of that key in the primary index
+
+A parent without a mark has children in its own tenant only, and its delete looks nowhere else. The commit validates
+that the mark is still absent. A parent that leaves its place while it may keep children is marked too, since a row of
+another tenant may get its key. A needless mark costs only a wider search, so marks stay until the table is emptied.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from phantomdb.core._ext.rows.parents import refer_to
+from phantomdb.core._ext.rows.write_rules import ReferenceRule
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix
+from phantomdb.core.catalog.objects import ForeignKey, Table
+from phantomdb.core.indexes.keys import OrderedKeys, after, picker
+from phantomdb.core.tables.constraints import Departure, Reference, is_plain_index, same_keys
+from phantomdb.core.tables.rows import RowTransaction, get_validated
+from phantomdb.core.tables.unique_keys import beginning_with
+from phantomdb.core.values import Kind, Value
+
+if TYPE_CHECKING:
+    from phantomdb.core.indexes.layout import IndexLayout
+    from phantomdb.core.tables.layout import TableLayout
+
+_ROWS = bytes([ROWS_PREFIX])
+
+
+def tenant_columns(child: Table, key: ForeignKey, parent: Table) -> list[tuple[int, int]]:
+    """(column of the child, column of the parent) for each of the parent's shard prefix, if the foreign key refers to
+    the primary key, and the child is sharded by columns of the same types. Otherwise none."""
+    if (
+        parent.primary_index is None
+        or sorted(key.target_columns) != sorted(parent.primary_key)
+        or len(child.spread_by) != len(parent.spread_by)
+        or key.condition is not None
+        or any(table.is_flexible or table.skips_foreign_keys for table in (child, parent))
+    ):
+        return []
+    tenant = [pair for pair in zip(child.spread_by, parent.spread_by, strict=True) if pair[1] not in parent.primary_key]
+    types = [
+        (child.column_by_id(own).type, parent.column_by_id(other).type)
+        for own, other in (*tenant, *zip(key.columns, key.target_columns, strict=True))
+    ]
+    is_on_bytes = all(same_keys(own, other) and own.kind is not Kind.INTERVAL for own, other in types)
+    return tenant if is_on_bytes and {own for own, _ in tenant}.isdisjoint(key.columns) else []
+
+
+class TenantReference(Reference):
+    """A foreign key that has tenant_columns(). Its parent_key() is the row that the parent would be in the child's
+    tenant; a Departure has the key of the parent's entry, like that of any other foreign key to an index."""
+
+    def __init__(self, child: TableLayout, key: ForeignKey, parent: TableLayout) -> None:
+        super().__init__(child, key, parent)
+        assert parent.table.shard_prefix is not None
+        self._anywhere = Reference(child, key, parent)
+        self._marks = id_prefix(parent.table.shard_prefix.marks)
+        self._tenant_width = len(parent.table.shard_prefix.places)
+        of_child, of_parent = zip(*tenant_columns(child.table, key, parent.table), strict=True)
+        columns = dict(zip((*of_parent, *key.target_columns), (*of_child, *key.columns), strict=True))
+        self._pick_place = picker([child.positions[columns[number]] for number in parent.table.key_columns])
+        self._pick_tenant = picker([parent.positions[number] for number in of_parent])
+        formats = {columns[number]: parent.keys.formats[at] for at, number in enumerate(parent.table.key_columns)}
+        self._in_tenant = _tenant_access(child, of_child, key.columns, formats)
+        ReferenceRule.__init__(  # again: the writer also watches the tenants, and leaves both sides to this class
+            self,
+            child,
+            sorted({child.positions[number] for number in columns.values()}),
+            parent.row_key_positions,
+            None,
+            None,
+            None,
+            on_delete="",
+            is_deferrable=key.is_deferrable,
+            asks_python=True,
+        )
+
+    def _entry_of(self, place: bytes) -> bytes:
+        """The key in the primary index for the whole key of a row."""
+        return self._parent_keys.prefix + self.parent.without_shard_prefix(place)[ID_BYTES:]
+
+    def _mark_of(self, entry: bytes) -> bytes:
+        return self._marks + entry[ID_BYTES:]
+
+    def _mark(self, core: TransactionCore, entry: bytes) -> None:
+        space, mark = TransactionKeySpace(core, ROWS_PREFIX), self._mark_of(entry)
+        if space.get(mark) is None:  # two writers of one key would conflict
+            space.put(mark, b"")
+
+    # ---------------------------------------------------------------- the side of the child
+
+    def parent_key(self, row: Sequence[Value]) -> bytes | None:
+        if None in self._pick_child(row):
+            return super().parent_key(row)
+        return self.parent.keys.prefix + self.parent.keys.encode(self._pick_place(row))
+
+    def parent_exists(self, core: TransactionCore, rows: RowTransaction | None, key: bytes) -> bool:
+        if not key.startswith(self.parent.keys.prefix):
+            return super().parent_exists(core, rows, key)
+        if not refer_to(core, _ROWS + key):
+            self._mark(core, self._entry_of(key))
+        elif self.parent.expiry is None:
+            return True
+        return super().parent_exists(core, rows, self._entry_of(key))
+
+    def fetch_further(self, core: TransactionCore, keys: Iterable[bytes]) -> None:
+        start = _ROWS + self.parent.keys.prefix
+        places = list({key[len(_ROWS) :] for key in keys if key.startswith(start)})
+        if len(places) > 1:
+            with KeySpace(core.engine, ROWS_PREFIX).snapshot_at(core.snapshot_timestamp) as stored:  # not a read
+                entries = [self._entry_of(place) for place in places if stored.get(place) is None]
+            _prefetch(core, [*entries, *map(self._mark_of, entries)])
+
+    # ---------------------------------------------------------------- the side of the parent
+
+    def departure(self, old: Sequence[Value], new: Sequence[Value] | None) -> Departure | None:
+        departure = super().departure(old, new)
+        return departure and replace(departure, tenant=self._pick_tenant(old))
+
+    def note_abandoned(self, core: TransactionCore, old: Sequence[Value]) -> None:
+        self._mark(core, self._key_of(self._pick_parent(old)))
+
+    def check_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
+        """Those without children need no check: a later child looks for its parent itself."""
+        referenced = list(dict.fromkeys([departure for departure, _ in self.children(core, rows, gone)]))
+        for departure in referenced:
+            self._mark(core, departure.parent_key)
+        super().check_departures(core, rows, referenced)
+
+    def children(
+        self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
+    ) -> list[tuple[Departure, bytes]]:
+        space = TransactionKeySpace(core, ROWS_PREFIX)
+        if self._in_tenant is None or not self.key.is_valid or self.child.expiry is not None:
+            return self._anywhere.children(core, rows, gone)
+        index, keys, order = self._in_tenant
+        wanted = {
+            departure: tuple([(*departure.tenant, *departure.values)[at] for at in order])
+            for departure in gone
+            if departure.tenant
+        }
+        if len(gone) > 1:
+            _prefetch(core, [self._mark_of(one.parent_key) for one in wanted], map(keys.prefix_of, wanted.values()))
+        own = {
+            one: values for one, values in wanted.items() if get_validated(space, self._mark_of(one.parent_key)) is None
+        }
+        marked = [departure for departure in gone if departure not in own]
+        found = self._anywhere.children(core, rows, marked) if marked else []
+        if len(order) == self._tenant_width:
+            return found + self._among_rows_of_tenants(core, own)
+        return found + [
+            (departure, key[ID_BYTES:] if index is None else index.row_key(key, value))
+            for departure, values in own.items()
+            for key, value in beginning_with(space, keys, values)
+        ]
+
+    def _among_rows_of_tenants(
+        self, core: TransactionCore, tenants: dict[Departure, tuple[Value, ...]]
+    ) -> list[tuple[Departure, bytes]]:
+        """The children where no index finds them. `tenants`: the values with which their row keys begin."""
+        by_parent_key, found = {departure.parent_key: departure for departure in tenants}, []
+        for start in dict.fromkeys(map(self.child.keys.prefix_of, tenants.values())):
+            TransactionKeySpace(core, ROWS_PREFIX).cover(start, after(start), True)
+            found += self._anywhere.scan_children(core, start, after(start), by_parent_key)
+        return [(by_parent_key[parent_key], row_key) for parent_key, row_key in found]
+
+
+def _tenant_access(
+    child: TableLayout, tenant: Sequence[int], columns: Sequence[int], formats: dict[int, str]
+) -> tuple[IndexLayout | None, OrderedKeys, list[int]] | None:
+    """How to find the children of a parent within its tenant: an index (None: the table), its keys, and for each of
+    their first parts its place among the tenant's columns followed by the foreign key's. If no index begins with the
+    foreign key, these may be the tenant's alone. None: a search through all tenants reads less."""
+    both, row_key = [*tenant, *columns], child.table.key_columns
+    plain = [index for index in child.indexes if is_plain_index(index.index)]
+    ways: list[tuple[IndexLayout | None, OrderedKeys, Sequence[int | None]]] = [(None, child.keys, row_key)]
+    for index in plain:
+        parts = [part.column for part in index.index.columns]
+        ways.append(
+            (index, index.keys, parts)
+            if index.index.is_unique
+            else (index, child.entry_keys(index), [*parts, *row_key])
+        )
+    has_index = any({*parts[: len(columns)]} == {*columns} for _, _, parts in ways)
+    for wanted, among in ((both, ways), (tenant, [] if has_index else ways[:1])):
+        for way, keys, all_parts in among:
+            first = [number or 0 for number in all_parts[: len(wanted)]]
+            if sorted(first) == sorted(wanted) and keys.formats[: len(first)] == tuple(map(formats.get, first)):
+                return way, keys, [both.index(number) for number in first]
+    return None
+
+
+def _prefetch(core: TransactionCore, keys: Iterable[bytes], starts: Iterable[bytes] = ()) -> None:
+    """Asks the groups at once for these keys, and for those that begin with one of `starts`."""
+    if core.engine.has_rules and (routing := core.engine.routing) is not None:
+        ranges = [(_ROWS + start, _ROWS + after(start), False) for start in starts]
+        routing.fetching.prefetch([_ROWS + key for key in keys], core.snapshot_timestamp, ranges)
