@@ -161,7 +161,7 @@ def _taker(type_: Type, is_free: bool) -> Taker:
         try:
             encode(value)
             return own_value(value)
-        except FALLBACK_ERRORS:
+        except (*FALLBACK_ERRORS, TypeError):  # encode() raises that until the module for documents is loaded
             return None
 
     def take_list(value: object) -> object:
