@@ -134,6 +134,16 @@ class Leader:
 
     # ---- each turn -------------------------------------------------------------------------------
 
+    @property
+    def idle_until(self) -> float:
+        """Before this time the leader needs no tick. A thrifty one that waits for nothing takes one for each round."""
+        settings = self.raft.settings
+        if self.is_quiet:
+            return self.next_round
+        if settings.is_thrifty and not (self.uncommitted or self.transferee):
+            return min(self.next_round, self.ticked + settings.heartbeat_s)
+        return 0.0
+
     def tick(self, now: float) -> str:
         """Check the quorum and the leader's own disk. Return the reason to step down, or an empty string to go on
         leading."""

@@ -37,7 +37,7 @@ from phantomdb.core.support.events import READABLE
 
 T = TypeVar("T")
 TICK_S = 0.05
-IDLE_PASSES = 6  # more passes than this between two ticks mean that the node is under load
+IDLE_PASSES = 3  # more passes than this between two ticks mean that the node is under load
 HELD_UP_S = 5.0  # how long to wait for a silent but connected node: a long query may hold its GIL
 GROUP_HEARTBEAT_S = 0.2  # of a group under load; its lease outlasts two
 QUIET_S = 2.0  # between the heartbeats of an idle group
@@ -283,7 +283,7 @@ class Node:
             self._poller.register(socket.fileno(), READABLE)
         next_tick = wakes_at = clock()
         service_alarm = inf
-        passes = 0  # since the last tick
+        passes, is_loaded = 0, False  # since the last tick, and whether those before it were many
         while not self._is_ending:
             has_messages, serves = transport.may_have_input, False
             timeout_s = 0 if has_messages else wakes_at - clock()
@@ -315,8 +315,12 @@ class Node:
             if serves and self._service:
                 self._service.turn(clock())
                 service_alarm = self._service.alarm()
-            passes = 0 if is_tick else passes + 1  # under load it is cheaper to tick than to ask
-            wakes_at = max(next_tick, self._due(next_tick - TICK_S)) if passes < IDLE_PASSES else next_tick
+            passes += 1
+            if is_tick:
+                passes, is_loaded = 0, passes > IDLE_PASSES
+            wakes_at = next_tick  # under load it is cheaper to tick than to ask
+            if not is_loaded and passes < IDLE_PASSES:
+                wakes_at = max(next_tick, self._due(next_tick - TICK_S))
             if service_alarm < wakes_at:
                 wakes_at = service_alarm
             for replica in self.replicas.values():
@@ -327,11 +331,11 @@ class Node:
         """Return when the next tick is needed."""
         if not self.transport.is_calm:
             return 0.0
-        return min(
-            ticked + CALM_S,
-            self._service.due() if self._service else inf,
-            *(replica.due(ticked) for replica in self.replicas.values()),
-        )
+        due = ticked + CALM_S
+        for replica in self.replicas.values():
+            if (due := min(due, replica.due(ticked))) <= ticked:
+                return due
+        return min(due, self._service.due()) if self._service else due
 
     def _receive(self) -> bool:
         """Hand all messages to their recipients. Return whether any was for the service."""

@@ -63,7 +63,6 @@ from phantomdb.cluster.term_index import TermIndex
 LAST_RESORT = 10  # election timeouts without a leader, after which a learner campaigns
 RELUCTANCE = 2  # longest election timeouts that a replica on an unfit node leaves to the others
 STAGGER_SHARE = 1 / 6  # of the shortest election timeout, between the campaigns of a lost leader's followers
-_FROM_LEADER = Heartbeat, Append, Behind, TakeOver
 
 
 class Role(Enum):
@@ -160,7 +159,7 @@ class Raft(RaftState):
     def idle_until(self) -> float:
         """Before this time a tick would have no effect, and need no turn."""
         if self.leading:
-            return self.leading.next_round if self.leading.is_quiet else 0.0
+            return self.leading.idle_until
         return 0.0 if self._is_lost or self._take_over else self._heard + self.settings.held_up_s
 
     def is_quiet(self, now: float) -> bool:
@@ -172,12 +171,12 @@ class Raft(RaftState):
         """Handle one message."""
         if message.to != self.replica:
             return
-        if message.term == self.term:  # nearly all messages are these two
-            if type(message) is Append:
+        if message.term == self.term:  # a shortcut for nearly all messages
+            if type(message) is Append or type(message) is Heartbeat:
                 self._hear_leader(message.sender, now)
-                self._append_entries(message)
+                self._step_follower(message, now)
                 return
-            if type(message) is AppendReply and self.leading:
+            if self.leading and (type(message) is AppendReply or type(message) is HeartbeatReply):
                 self._step_leader(self.leading, message, now)
                 return
         if isinstance(message, VoteRequest):
@@ -196,7 +195,7 @@ class Raft(RaftState):
             if isinstance(message, Heartbeat | Append | Behind):  # from a leader that does not know it was deposed
                 self.send(HeartbeatReply(self.replica, message.sender, self.term, 0))
             return
-        if isinstance(message, _FROM_LEADER):
+        if isinstance(message, Heartbeat | Append | Behind | TakeOver):
             self._hear_leader(message.sender, now)
             self._step_follower(message, now)
         elif isinstance(message, VoteReply):
@@ -447,12 +446,12 @@ class Raft(RaftState):
         self._is_lost, self._quiet_until = False, 0.0
 
     def _step_follower(self, message: Heartbeat | Append | Behind | TakeOver, now: float) -> None:
-        if isinstance(message, Heartbeat):
+        if isinstance(message, Append):
+            self._append_entries(message)
+        elif isinstance(message, Heartbeat):
             if message.is_quiet:
                 self._quiet_until = now + self.settings.quiet_s + self.settings.election_min_s
             self._answer_heartbeat(message)
-        elif isinstance(message, Append):
-            self._append_entries(message)
         elif isinstance(message, TakeOver):
             if message.wait_s > 0:
                 self._take_over = message, now + min(message.wait_s, self.settings.election_min_s)

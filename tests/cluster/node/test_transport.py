@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import select
 import socket
 import threading
 import time
@@ -140,6 +141,29 @@ def test_without_keys_other_machines_are_refused(make: Make, address: str) -> No
 def test_a_port_in_use_is_an_error(make: Make) -> None:
     with pytest.raises(zmq.ZMQError, match="in use"):
         Transport(CLUSTER, make().address)
+
+
+def test_no_frame_waits_unnoticed_by_a_loop_that_polls_descriptors(make: Make, monkeypatch: pytest.MonkeyPatch) -> None:
+    """ZeroMQ signals only the first of several frames."""
+    source, target = make(), make()
+    assert connected(source, target, PATIENCE_S)
+    monkeypatch.setattr("phantomdb.cluster.transport.FRAMES_A_TURN", 2)
+    sent = [Heartbeat(1, 2, 3, number, 5) for number in range(50)]
+    for message in sent:
+        source.send([message])
+    arrived: list[object] = []
+    while len(arrived) < len(sent):
+        assert target.may_have_input or select.select(target.sockets(), [], [], PATIENCE_S)[0]
+        arrived += target.receive()
+    assert arrived == sent
+    eventually(lambda: not list(target.receive()) and not target.may_have_input)
+
+
+def test_a_closed_transport_receives_nothing(make: Make) -> None:
+    transport = make()
+    transport.close()
+    with pytest.raises(zmq.ZMQError):
+        list(transport.receive())
 
 
 # ---- large frames --------------------------------------------------------------------------------

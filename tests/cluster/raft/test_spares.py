@@ -93,6 +93,19 @@ def test_a_commit_that_the_spare_lacks_survives_the_leader(prompt: int) -> None:
     assert group.leaders() == [prompt] and group.data(prompt, committed=True) == [b"first", b"held back"]
 
 
+def test_a_thrifty_leader_that_ticks_only_when_due_notices_the_loss_of_its_majority() -> None:
+    group = thrifty(3, (2,))
+    group.isolate(1)
+    began, ticks = group.now, 0
+    while group[1].leading and group.now < began + 2 * group.settings.election_max_s:
+        group.wait(0.01)
+        group.exchange()  # turns begin the rounds before a tick sees that they are due
+        if group.now >= group[1].idle_until:
+            group[1].tick(group.now)
+            ticks += 1
+    assert not group[1].leading and ticks <= 2 * (group.now - began) / group.settings.heartbeat_s
+
+
 def test_a_sync_is_awaited_only_when_a_message_or_a_commit_depends_on_it() -> None:
     group = Group()
     assert group.campaign(1)
