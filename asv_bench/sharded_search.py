@@ -19,7 +19,7 @@ import numpy as np
 import pyarrow as pa
 
 import phantomdb
-from phantomdb.core.storage.sharding.searches import ShardedIndex
+from phantomdb.core.storage.sharding.pushdown import ShardedRanges
 from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.testing.local_groups import LocalGroups
 
@@ -101,7 +101,7 @@ def main() -> None:
             rows.add(db, min(1000, options.rows - start))
         db.sql("ANALYZE")
         measure(db, groups, rows, "in the groups")
-        with patch.object(ShardedIndex, "of", lambda *_: None):
+        with patch.object(ShardedRanges, "of", lambda *_: None):
             measure(db, groups, rows, "on one node")
 
 

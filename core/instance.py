@@ -158,6 +158,14 @@ class Instance:
                 tables.sequences.give_back()
 
 
+def instance_of(store: LocalStore) -> Instance:
+    """The instance that has opened the store. Raises DatabaseClosed if there is none."""
+    for instance in list(_instances):
+        if instance.store is store:
+            return instance
+    raise DatabaseClosed
+
+
 def _store(path: str | os.PathLike[str], options: Options) -> LocalStore:
     text = os.fsdecode(path)
     if text.startswith("~") and options.file_system is None and not os.path.exists(text):

@@ -39,7 +39,7 @@ from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core.errors import DatabaseClosed, GroupUnavailable, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.indexes.sharding import answer_search
 from phantomdb.core.storage.sharding.messages import HAS_INTENTS, decode_part
-from phantomdb.core.storage.sharding.participant import OUTCOMES, Participant
+from phantomdb.core.storage.sharding.participant import OUTCOMES, Fragments, Participant
 from phantomdb.core.storage.sharding.remote_intents import LOST
 from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
@@ -65,7 +65,7 @@ class ParticipantServer:
     `on_met` is called with a transaction whose intents a request has met, since its sender may now wait for it.
     `on_held` is called with a leadership that may have prepared transactions or intents, and `on_decided` with one that
     may have outcomes. `on_error` is called with a group whose store could not read or write, and returns whether
-    another node will lead that group."""
+    another node will lead that group. `fragments` is that of new participants."""
 
     def __init__(
         self,
@@ -87,6 +87,7 @@ class ParticipantServer:
         self.on_held: Callable[[Leadership], object] = lambda _leadership: None
         self.on_decided: Callable[[Leadership], object] = lambda _leadership: None
         self.on_error: Callable[[int, Exception], bool] = lambda _group, _error: False
+        self.fragments: Fragments | None = None
         leaderships.on_begin.append(lambda leadership: tasks.start(self._begin(leadership)).then(report))
         requests.serve(messages.READ, self._read)
         requests.serve(messages.VALIDATE_AND_LOCK, self._validate_and_lock)
@@ -108,7 +109,7 @@ class ParticipantServer:
             try:
                 ts = 0 if group == ROOT else (await self._grants.take(needs_range=True)).ts
                 participant = await leadership.in_store(
-                    partial(_participant, leadership, ts, hash_slots), is_large=True
+                    partial(_participant, leadership, ts, hash_slots, self.fragments), is_large=True
                 )
                 leadership.require()  # it may have ended meanwhile, as after a quick hand-over
             except PhantomError as error:
@@ -350,9 +351,11 @@ class ParticipantServer:
         return CheckedOutcome(self._stamp(leadership, commit_ts), commit_ts != 0 or snapshot >= swept)
 
 
-def _participant(leadership: Leadership, ts: int, hash_slots: int, _may_block: bool) -> Participant:
+def _participant(
+    leadership: Leadership, ts: int, hash_slots: int, fragments: Fragments | None, _may_block: bool
+) -> Participant:
     leadership.require()
-    return Participant(leadership.replica.store, leadership.group, ts, hash_slots, answer_search)
+    return Participant(leadership.replica.store, leadership.group, ts, hash_slots, answer_search, fragments)
 
 
 def _require_intents(leadership: Leadership, intents: Intents | None, part: bytes) -> None:

@@ -4,7 +4,7 @@ frontend cannot forget that. The result is cached by the plan object, the role a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
 from typing import TYPE_CHECKING, TypeVar, cast
 
 from phantomdb.core._ext.rows.statement_runs import GuardedRun
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.programs import ChangeProgram, ReadSubquery
     from phantomdb.core.query.fast.attempts import Attempt
+    from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.query_executor import Profile
     from phantomdb.core.query.result import Result, Row, RowStream
     from phantomdb.core.query.sessions.state import SessionState
@@ -235,6 +236,11 @@ class GuardedExecutor(Executor):
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], use: Callable[[RowStream], T]
     ) -> T:
         return self.unguarded.stream(*self._ready(query, rows, parameters), use)
+
+    def stream_part(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], part: Part
+    ) -> Generator[Result]:
+        return self.unguarded.stream_part(*self._ready(query, rows, parameters), part)
 
     def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> int:
         self.require_statistics(query, rows.catalog, "a profile")

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, ParamSpec, TypeVar
 from weakref import WeakValueDictionary, ref
 
-from phantomdb.core._ext.rows.statement_statistics import BackendFields
+from phantomdb.core._ext.rows.statement_statistics import BackendFields, unclaimed
 from phantomdb.core.activity.history import TEXT_MAX, History, Statement, Watched
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import FeatureNotSupported, SessionTerminated, StatementCancelled
@@ -153,6 +153,8 @@ class Backend(BackendFields):
 
     def begin(self, session: Watched, language: str, text: str) -> Statement:
         """Begins a statement, for a frontend that cannot use run(). The frontend must call finish()."""
+        if unclaimed:
+            unclaimed.pop(threading.get_ident(), None)  # the trips since the last statement are not this one's
         request = session.within
         session.within = cancellation = request or Cancellation()
         self.statement = statement = Statement(language, text, cancellation, request)
@@ -185,7 +187,7 @@ class Backend(BackendFields):
         return self.run(session, "", UNNAMED, marked)
 
     def note_in_full(self, session: Watched, language: str, text: str, duration_s: float, rows: int) -> None:
-        """Counts a fast statement that is to be logged or traced."""
+        """Counts a fast statement that is to be logged or traced, or has asked groups."""
         statement = Statement(language, text, Cancellation(), None)
         statement.started_s, statement.duration_s, statement.rows = time.time() - duration_s, duration_s, rows
         self.last, self.fast_text = statement, None

@@ -8,10 +8,10 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.rows.statement_statistics import HistoryFields, StatementStatistics
+from phantomdb.core._ext.rows.statement_statistics import HistoryFields, StatementStatistics, unclaimed
 
 if TYPE_CHECKING:
-    from phantomdb.core.activity.messages import Report
+    from phantomdb.core.activity.messages import Report, TrafficTotals
     from phantomdb.core.query.sessions.identity import Identity
     from phantomdb.core.query.sessions.settings import Settings
     from phantomdb.core.query.sessions.transaction_state import TransactionState
@@ -83,6 +83,8 @@ class History(HistoryFields):
         self._recent: dict[Key, StatementStatistics] = {}
         self._fast_count = 0
         self._normalized: dict[Key, StatementStatistics] = {}
+        self._recent_traffic: dict[Key, TrafficTotals] = {}
+        self._traffic: dict[Key, TrafficTotals] = {}  # by the keys of `_normalized`
 
     def note(self, statement: Statement, session: Watched, backend: Origin) -> None:
         key = (
@@ -95,6 +97,8 @@ class History(HistoryFields):
                 if len(self._recent) >= RECENT_MAX:
                     self._normalize()
                 statistics = self._recent[key] = StatementStatistics()
+            if unclaimed and threading.get_ident() in unclaimed:
+                self._note_traffic(key, duration_s)
             if statement.error:
                 statistics.errors += 1
                 self._failures[statement.language, statement.error] += 1
@@ -110,6 +114,17 @@ class History(HistoryFields):
         if (statement.error or statement.changes_definitions or duration_s >= self.slow_s) and "logging" in sys.modules:
             _log(statement, session, backend)
 
+    def _note_traffic(self, key: Key, duration_s: float) -> None:
+        from phantomdb.core.activity.messages import TrafficTotals
+        from phantomdb.core.support.traffic import claim
+
+        traffic = claim()
+        if traffic.last_s < time.perf_counter() - duration_s:  # of work between two statements, such as a commit
+            return
+        groups = traffic.groups.bit_count()
+        run = TrafficTotals(1, int(groups > 1), groups, traffic.trips, traffic.size)
+        self._recent_traffic.setdefault(key, TrafficTotals()).add(run)
+
     def make_room(self) -> None:
         """Limits the number of texts of fast statements. Compiled code calls it before it adds one to `_fast`."""
         with self._mutex:
@@ -124,6 +139,11 @@ class History(HistoryFields):
             self._normalize()
             return dict(self._normalized)
 
+    def traffic(self) -> dict[Key, TrafficTotals]:
+        """Returns the totals of the statements that have asked groups, as of the last call of entries()."""
+        with self._mutex:
+            return dict(self._traffic)
+
     def failures(self) -> dict[tuple[str, str], int]:
         """Returns the numbers of failed statements since the start, by language and error code."""
         with self._mutex:
@@ -132,7 +152,7 @@ class History(HistoryFields):
     def reset(self) -> None:
         with self._mutex:
             self._collect_fast()
-            self._recent, self._normalized = {}, {}
+            self._recent, self._normalized, self._recent_traffic, self._traffic = {}, {}, {}, {}
 
     def _collect_fast(self) -> None:
         self._fast_count = 0
@@ -146,11 +166,17 @@ class History(HistoryFields):
 
         recent, self._recent, totals = self._recent, {}, self._normalized
         for (source, text), statistics in recent.items():
-            totals.setdefault((source, normalized(source[-1], text)), StatementStatistics()).add(statistics)
+            key = source, normalized(source[-1], text)
+            totals.setdefault(key, StatementStatistics()).add(statistics)
+            if (traffic := self._recent_traffic.pop((source, text), None)) is not None:
+                if key in self._traffic:
+                    traffic.add(self._traffic[key])
+                self._traffic[key] = traffic
         if len(totals) > ENTRIES_MAX:
             dropped = max(len(totals) - ENTRIES_MAX, ENTRIES_MAX // 10)
             for key in sorted(totals, key=lambda key: totals[key].total_s)[:dropped]:
                 del totals[key]
+                self._traffic.pop(key, None)
 
 
 def _log(statement: Statement, session: Watched, backend: Origin) -> None:

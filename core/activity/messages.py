@@ -50,6 +50,21 @@ class LockReport(Struct):
     mode: int = 0  # a Mode. 0: from a node of release f251e1f, which tells only `is_shared`
 
 
+class TrafficTotals(Struct):
+    """Of the runs of one statement that have asked groups. `size` is in bytes."""
+
+    calls: int = 0
+    cross_group_calls: int = 0
+    most_groups: int = 0
+    trips: int = 0
+    size: int = 0
+
+    def add(self, other: TrafficTotals) -> None:
+        self.calls, self.cross_group_calls = self.calls + other.calls, self.cross_group_calls + other.cross_group_calls
+        self.most_groups = max(self.most_groups, other.most_groups)
+        self.trips, self.size = self.trips + other.trips, self.size + other.size
+
+
 class StatementReport(Struct):
     login: Login
     database: str
@@ -63,6 +78,7 @@ class StatementReport(Struct):
     min_s: float
     max_s: float
     node: int = 0
+    traffic: TrafficTotals | None = None
 
 
 class Report(Struct):

@@ -21,6 +21,7 @@ def report(engine: QueryEngine, *, of_statements: bool) -> Report:
     """This node's sessions and locks, or else its statements."""
     backends = engine.shared(Backends)
     if of_statements:
+        entries, traffic = backends.history.entries(), backends.history.traffic()
         return Report(
             statements=[
                 StatementReport(
@@ -35,8 +36,9 @@ def report(engine: QueryEngine, *, of_statements: bool) -> Report:
                     one.squares,
                     one.min_s,
                     one.max_s,
+                    traffic=traffic.get(((user, role, is_user, database, language), text)),
                 )
-                for ((user, role, is_user, database, language), text), one in backends.history.entries().items()
+                for ((user, role, is_user, database, language), text), one in entries.items()
             ]
         )
     return Report(list(filter(None, map(_session, backends.all()))), _locks(engine))

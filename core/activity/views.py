@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.access.rights import memberships
 from phantomdb.core.activity import reports, texts
-from phantomdb.core.activity.messages import LockReport, Login, Report
+from phantomdb.core.activity.messages import LockReport, Login, Report, StatementReport
 from phantomdb.core.catalog.objects import Schema
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import role_oids
@@ -166,15 +166,8 @@ class Viewer:
 
     def statements(self) -> Iterator[Row]:
         for one in self._ask(of_statements=True).statements:
-            mean_s, is_own = one.total_s / (one.calls or 1), self._sees(one.login)
-            yield {
-                "dbid": self._database(one.database),
-                "usename": one.login.user,
-                "node": one.node or None,
-                "queryid": texts.query_id(one.text) if is_own else None,
-                "query": one.text if is_own else HIDDEN,
-                "userid": self._role(one.login),
-                "language": one.language,
+            mean_s = one.total_s / (one.calls or 1)
+            yield self._identified(one) | {
                 "calls": one.calls,
                 "errors": one.errors,
                 "rows": one.rows,
@@ -184,6 +177,29 @@ class Viewer:
                 "mean_exec_time": mean_s * 1000,
                 "stddev_exec_time": math.sqrt(max(one.squares / (one.calls or 1) - mean_s**2, 0)) * 1000,
             }
+
+    def sharded_statements(self) -> Iterator[Row]:
+        for one in self._ask(of_statements=True).statements:
+            if (traffic := one.traffic) is not None:
+                yield self._identified(one) | {
+                    "calls": traffic.calls,
+                    "cross_group_calls": traffic.cross_group_calls,
+                    "max_groups": traffic.most_groups,
+                    "trips": traffic.trips,
+                    "bytes": traffic.size,
+                }
+
+    def _identified(self, one: StatementReport) -> Row:
+        is_own = self._sees(one.login)
+        return {
+            "dbid": self._database(one.database),
+            "usename": one.login.user,
+            "node": one.node or None,
+            "queryid": texts.query_id(one.text) if is_own else None,
+            "query": one.text if is_own else HIDDEN,
+            "userid": self._role(one.login),
+            "language": one.language,
+        }
 
     # ---------------------------------------------------------------- functions
 

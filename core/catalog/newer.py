@@ -34,6 +34,7 @@ _CLASSES = frozenset(
         "plan.ProjectSet",
         "plan.SetCall",
         "plan.FrameScan",
+        "plan.GivenRows",
     }
 )
 _FIELDS = {

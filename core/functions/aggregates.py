@@ -479,6 +479,7 @@ aggregate(
     AnyValue,
     "any_value({0}){tail}",
     "some value that is not NULL",
+    is_decomposable=True,
     is_not_longer=True,
 )
 aggregate(
@@ -518,15 +519,43 @@ def _folding(combine: Callable[[int, int], int]) -> Callable[[], Fold[int]]:
 
 for _name in ("bool_and", "every"):
     aggregate(
-        _name, (BOOL,), BOOL, _folding(lambda a, b: a and b), "bool_and({0}){tail}", "all are true", can_continue=True
+        _name,
+        (BOOL,),
+        BOOL,
+        _folding(lambda a, b: a and b),
+        "bool_and({0}){tail}",
+        "all are true",
+        can_continue=True,
+        is_decomposable=True,
     )
 aggregate(
-    "bool_or", (BOOL,), BOOL, _folding(lambda a, b: a or b), "bool_or({0}){tail}", "one is true", can_continue=True
+    "bool_or",
+    (BOOL,),
+    BOOL,
+    _folding(lambda a, b: a or b),
+    "bool_or({0}){tail}",
+    "one is true",
+    can_continue=True,
+    is_decomposable=True,
 )
 for _type in INTEGERS:
-    aggregate("bit_and", (_type,), _type, _folding(lambda a, b: a & b), "bit_and({0}){tail}", "bits set in all values")
     aggregate(
-        "bit_or", (_type,), _type, _folding(lambda a, b: a | b), "bit_or({0}){tail}", "bits set in at least one value"
+        "bit_and",
+        (_type,),
+        _type,
+        _folding(lambda a, b: a & b),
+        "bit_and({0}){tail}",
+        "bits set in all values",
+        is_decomposable=True,
+    )
+    aggregate(
+        "bit_or",
+        (_type,),
+        _type,
+        _folding(lambda a, b: a | b),
+        "bit_or({0}){tail}",
+        "bits set in at least one value",
+        is_decomposable=True,
     )
     aggregate(
         "bit_xor",
@@ -535,6 +564,7 @@ for _type in INTEGERS:
         _folding(lambda a, b: a ^ b),
         "bit_xor({distinct}{0}){tail}",
         "bits set in an odd number of values",
+        is_decomposable=True,
     )
 
 

@@ -126,6 +126,7 @@ class Overload(PublicStruct, frozen=True):
     searches_text: bool = False  # it looks for a part of a text, so a nondeterministic collation is refused
     sees_padding: bool = False  # a character(n) as its first argument comes with its blanks, not as a text
     keeps_nulls: bool = False  # an aggregate that collects NULLs, too
+    is_decomposable: bool = False  # an aggregate that gives the same for its results over parts of the rows: bool_or()
     can_continue: bool = False  # an aggregate that can give a result and then take further rows
 
     @property

@@ -104,6 +104,8 @@ def range_access(
     if access.is_guessed and request.is_optimistic:
         access.read_rows = min(access.read_rows, FEW_ROWS * count)
     served = [id(term.condition) for term in used]  # inexact terms are tested again, but mostly hold
+    fixed = [(term.side, term.path) for term in used if _is_one_value(term)]  # a second value is mostly the same
+    served += [id(term.condition) for term in key_terms if _is_one_value(term) and (term.side, term.path) in fixed]
     left = [condition for condition in access.rest if id(condition) not in served]
     access.estimated_rows = max(
         min(access.read_rows, 1.0), access.read_rows * fraction_of_rest(left, key_terms, statistics.column)
@@ -139,6 +141,10 @@ def skip_access(
     range_count = math.prod([len(choice.items) for choice in access.choices], start=statistics.distinct_count + 1)
     access.search_cost = SKIP_COST * range_count
     return access
+
+
+def _is_one_value(term: KeyTerm) -> bool:
+    return term.operator == "=" and not (term.is_element or isinstance(term.value, Choice))
 
 
 def _is_unknown(value: plan.Expression) -> bool:

@@ -313,6 +313,7 @@ def _of_parts(part: Any) -> Facts:
 _TRAITS = {
     plan.VirtualTable: ELSEWHERE | RECORD,
     plan.FrameScan: ELSEWHERE,
+    plan.GivenRows: ELSEWHERE | PARAMETER,
     plan.TableFunction: ELSEWHERE,
     plan.SetCall: SET_CALL,
     plan.Lock: LOCKS | RECORD,

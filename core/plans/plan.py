@@ -335,6 +335,14 @@ class FrameScan(VirtualTable, frozen=True):
         return [item.stored for item in self.columns]
 
 
+class GivenRows(VirtualTable, frozen=True):
+    """Rows that another node has computed. The value of the parameter number `parameter` has them, as a RowSet
+    (core/query/fragments/row_sets.py). `row_count` is about their number."""
+
+    parameter: int
+    row_count: int
+
+
 class Filter(Node, frozen=True):
     input: Node
     condition: Expression

@@ -73,6 +73,7 @@ class QueryEngine:
         self.parts_lock = threading.RLock()
         self.functions: ProgramFunctions | None = None  # python_functions/registration.py sets it
         self.frames: dict[str, Any] = {}  # of Database.register()
+        self.before_close: list[Callable[[], object]] = []  # of shared objects that use DuckDB in threads of their own
         self._mutex = threading.Lock()
         self._shared: dict[object, Any] = {}
         self._vector: VectorExecutor | None = None
@@ -235,6 +236,8 @@ class QueryEngine:
 
     def close(self) -> None:
         """Releases all resources, and interrupts running statements."""
+        for close in self.before_close:
+            close()
         if self.existing("live") is not None:
             self.live.close()
         if self.existing("upkeep") is not None:

@@ -6,14 +6,17 @@
 The row executor also takes queries of any size that depend on the digits of numerics (planning/digits.py) or on the
 order of a function's rows (planning/orders.py), those that the vector executor hands back because it cannot hold a
 value, and those for which DuckDB might need more than a request's budget of memory (vector/bounds.py).
+
+Of a large query of sharded tables, the fragments run first, in the groups (fragments/). The rest is then a query like
+any other.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -31,7 +34,7 @@ from phantomdb.core.errors.statements import (
     QueryError,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import LOCKS, MODIFIES, RECORD, ROUTINE, SUBQUERY, facts, has_guarded_subquery
+from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, RECORD, ROUTINE, SUBQUERY, facts, has_guarded_subquery
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.result import TO_STORE, Result, Row, RowStream, result_of
 from phantomdb.core.query.sessions.earlier_view import StatementStart, since
@@ -39,6 +42,7 @@ from phantomdb.core.support.budgets import charged_to, current_budget
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
+    from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.rows.executor import RowPlan
     from phantomdb.core.query.rows.parts import NodeSummary
     from phantomdb.core.query.sessions.state import SessionState
@@ -46,6 +50,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.results import VectorResult
     from phantomdb.core.query.vector.sources import TransactionSource, Way
     from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.values import Value
 
 T = TypeVar("T")
 _OWN_LIMITS = (NumericValueOutOfRange, DatetimeOutOfRange, FeatureNotSupported, ProgramLimitExceeded)
@@ -66,6 +71,7 @@ class Profile(Struct, frozen=True):
     summary: NodeSummary | None
     vector: VectorProfile | None
     ways: Sequence[Way] = ()  # of the vector executor's scans
+    ran: plan.Query | None = None  # the optimized query, or what was left of it after its fragments
 
     @property
     def vector_rows(self) -> int:
@@ -132,7 +138,7 @@ class QueryExecutor:
     def _run(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], tag: str
     ) -> list[Row] | Result:
-        result = self._by_rows(prepared, rows, parameters, is_stored=tag == TO_STORE)
+        prepared, parameters, result = self._begin(prepared, rows, parameters, is_stored=tag == TO_STORE)
         if result is not None:
             return result
         if self.profiles is None and (dividing := prepared.needed_division(parameters)) and self._may_delegate(rows):
@@ -141,6 +147,34 @@ class QueryExecutor:
             return self.vector(prepared.query, rows, parameters, tag)
         except PhantomError as reason:
             return self._taken_back(prepared, rows, parameters, reason)
+
+    def _begin(
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool = False
+    ) -> tuple[PreparedQuery, Sequence[object], list[Row] | None]:
+        """Runs the query's fragments if they pay, and the row executor if it suits. Returns the query that was left
+        for this node, its parameters, and its rows; or None in their place, if the vector executor has to run it."""
+        if prepared.may_have_fragments:
+            variant = prepared.variant(parameters, rows.transaction.core)
+            has_tried = not variant.is_for_vector
+            if has_tried and (result := self._by_rows(prepared, rows, parameters, is_stored=is_stored)) is not None:
+                return prepared, parameters, result
+            if variant.distributed() is not None:
+                prepared, parameters = self._after_fragments(variant, rows, parameters, is_stored=is_stored)
+            elif has_tried:
+                return prepared, parameters, None
+        return prepared, parameters, self._by_rows(prepared, rows, parameters, is_stored=is_stored)
+
+    def _after_fragments(
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool
+    ) -> tuple[PreparedQuery, Sequence[object]]:
+        """Returns what is left to run at this node, with its parameters. That is the whole query if the groups decline,
+        if the session has chosen an executor, or if a STABLE function hides some of the transaction's writes."""
+        distributed, rest = prepared.distributed(), None
+        if distributed and not (self.session.settings.only_executor or self.session.call_stack.earlier_view):
+            is_for_rows = bool(facts(prepared.query.plan).traits & (RECORD | EFFECTS))
+            is_exact = is_for_rows or prepared.is_exact(is_stored=is_stored)
+            rest = distributed.gather(rows, parameters, self.rows_of, is_exact=is_exact)
+        return rest or (prepared.without_fragments(), parameters)
 
     def _taken_back(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], reason: PhantomError
@@ -162,7 +196,7 @@ class QueryExecutor:
         if self.profiles is None:
             return self._to_the_end(row_plan, rows, parameters)
         result = self._to_the_end(row_plan, rows, parameters, is_profiled=True)
-        self.profiles.append(Profile(prepared.source, len(result), row_plan.summary, None))
+        self.profiles.append(Profile(prepared.origin, len(result), row_plan.summary, None, (), prepared.query))
         return result
 
     def _may_delegate(self, rows: RowTransaction) -> bool:
@@ -240,25 +274,24 @@ class QueryExecutor:
         except TooManyRows:
             return None
         if self.profiles is not None:
-            self.profiles.append(Profile(prepared.source, len(found or ()), row_plan.summary, None))
+            self.profiles.append(Profile(prepared.origin, len(found or ()), row_plan.summary, None, (), prepared.query))
         return found
 
-    def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> int:
+    def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> int:
         """Runs a query, adds its profile to `profiles`, and returns the number of rows."""
-        prepared = self.prepared.of(query, rows.catalog)
-        result = self._by_rows(prepared, rows, parameters)
+        prepared, parameters, result = self._begin(self.prepared.of(query, rows.catalog), rows, parameters)
         if result is not None:
             return len(result)
         source = self._tables(rows, parameters)
         try:
             with self._for_threads(prepared.query, rows):
                 profile = self.session.engine.vector.profile(
-                    prepared.query, parameters, source, cancel=self.session.cancellation
+                    prepared.query, cast("Sequence[Value]", parameters), source, cancel=self.session.cancellation
                 )
         except PhantomError as reason:
             return len(self._taken_back(prepared, rows, parameters, reason))
         assert self.profiles is not None
-        measured = Profile(query, 0, None, profile, source.ways)
+        measured = Profile(query, 0, None, profile, source.ways, prepared.query)
         self.profiles.append(measured)
         return measured.vector_rows
 
@@ -319,7 +352,7 @@ class QueryExecutor:
         prepared = self.prepared.of(query, rows.catalog)
         if has_guarded_subquery(prepared.query.plan):  # it may have to run again: see _may_be_needless()
             return use(self.query(query, rows, parameters))
-        result = self._by_rows(prepared, rows, parameters)
+        prepared, parameters, result = self._begin(prepared, rows, parameters)
         if result is not None:
             return use(result_of(query.names, [column.type for column in query.columns], result))
         try:
@@ -331,6 +364,16 @@ class QueryExecutor:
             return use(batches)
         finally:
             batches.close()
+
+    def stream_part(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], part: Part
+    ) -> Generator[Result]:
+        """Yields, in pieces, the rows that some groups give for the query: see fragments/parts.py."""
+        from phantomdb.core.query.fragments.parts import results_of
+
+        prepared, engine = self.prepared.of(query, rows.catalog), self.session.engine
+        is_exact = prepared.is_exact(is_stored=False)
+        return results_of(prepared.query, engine, rows, parameters, self.rows_of, part, is_exact=is_exact)
 
     def _rehearsed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> VectorResult:
         """A stream that will not be handed back after its first rows. If the result is long, the columns in which that

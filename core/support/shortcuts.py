@@ -27,6 +27,7 @@ Reason = Literal[
     "sql_collection_fields",
     "sql_change_in_session",
     "row_executor_gave_up",
+    "fragment_declined",
     "document_first_call",
     "document_table",
     "document_filter",

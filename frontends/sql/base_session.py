@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function
     from phantomdb.core.query.fast.statements import FastStatement
+    from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.support.shortcuts import Reason
 
@@ -106,10 +107,11 @@ class BaseSqlSession(ABC):
         use: Callable[[RowStream], T],
         parameters: Parameters = (),
         rewrite: Callable[[plan.Query], plan.Query] | None = None,
+        part: Part | None = None,
     ) -> T:
         """Runs one statement and calls `use` with its rows, which may be more than memory holds. `rewrite` may change
-        the plan of a query. Raises FeatureNotSupported if it gives no rows. Raises the errors of the statement, and
-        those of `use`."""
+        the plan of a query; for `part` see Session.stream_part(). Raises FeatureNotSupported if it gives no rows.
+        Raises the errors of the statement, and those of `use`."""
         if isinstance(statement, str):
             statements = self._plans.statements(statement, parameters)
             if len(statements) != 1:
@@ -129,6 +131,8 @@ class BaseSqlSession(ABC):
                     LOCKS | MODIFIES
                 ):
                     query = bound.statement if rewrite is None else rewrite(bound.statement)
+                    if part is not None:
+                        return self.session.stream_part(query, values, part, use, bound.version, bound.used)
                     return self.session.stream(query, values, counted, bound.version, bound.used)
                 result = self.session.execute(bound.statement, values, bound.tag, bound.used, bound.version)
                 return counted(_with_rows(result))

@@ -23,6 +23,8 @@ from typing import TypeVar
 from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE, keep_versions, oldest_snapshot
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.indexes.sharding import answer_search
+from phantomdb.core.instance import instance_of
+from phantomdb.core.query.fragments.answering import fragments_of
 from phantomdb.core.query.planning import foreign_changes
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import (
@@ -73,10 +75,10 @@ class LocalGroups:
         newest = max(group.engine.visible_timestamp for group in self.stores.values())
         self.participants = {ROOT: Participant(store, ROOT, newest)}
         self._now = 0
-        grant_ts = self._grant()
+        grant_ts, fragments = self._grant(), fragments_of(lambda: instance_of(store).queries)
         for group, its_store in self.stores.items():
             hash_slots = ALL_HASH_SLOTS >> HASH_SLOT_COUNT - size << group
-            self.participants[group] = Participant(its_store, group, grant_ts, hash_slots, answer_search)
+            self.participants[group] = Participant(its_store, group, grant_ts, hash_slots, answer_search, fragments)
         self._recover()
         self.routing = attach(store, self)
         self.routing.piece_bytes = min(self.routing.piece_bytes, 1 << 20)

@@ -34,6 +34,7 @@ from ..storage.cursors.scan cimport Row, Scan, open_scan
 from ..storage.status cimport BUSY, CORRUPTION, NO_OFFSET, fail, raise_status
 from ..storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
 from ..storage.value_log.values cimport ValuePointer, value_log_read
+from ..storage.sharding cimport Sharding
 from ..storage.tree.view cimport View, view_get, view_prefetch
 from ..storage.transactions.write_set cimport write_set_get
 from ..values.field_path cimport FIELD_OTHER, FieldPath, path_find
@@ -95,6 +96,8 @@ cdef int append_large_value(Engine engine, const char *value, size_t value_size,
 cdef inline uint32_t partition_for(Engine engine, const char *key, size_t key_size) noexcept nogil:
     if engine.partition_count == 1:
         return 0
+    if (<Sharding *> engine.sharding).is_group:              # view_get() looks through all
+        return engine.partition_count
     return engine.partition_of(prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES)))
 
 

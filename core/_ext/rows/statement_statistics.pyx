@@ -6,9 +6,15 @@
 No Python code runs between finding a statement's statistics and changing them, so the GIL is the only lock needed.
 """
 cimport cython
+from cpython.pythread cimport PyThread_get_thread_ident
 from libc.math cimport INFINITY
 
 from ..storage.platform cimport coarse_unix_ms, monotonic_ns
+
+
+# By thread: what it has asked of groups since its last statement ended (core/support/traffic.py).
+cdef dict _unclaimed = {}
+unclaimed = _unclaimed
 
 
 cdef double monotonic_s() noexcept:
@@ -57,7 +63,8 @@ cdef class BackendFields:
     cdef int note_fast(self, session, scope, str language, str text, double duration_s, long long rows) except -1:
         """Counts a statement that has succeeded on a fast path. `scope`: the session's."""
         cdef StatementStatistics statistics
-        if self.history.trace is not None or duration_s >= self.history.slow_s:
+        if (self.history.trace is not None or duration_s >= self.history.slow_s
+                or (_unclaimed and <unsigned long> PyThread_get_thread_ident() in _unclaimed)):
             self.note_in_full(session, language, text, duration_s, rows)
             return 0
         if scope is not self.scope or language is not self.fast_language:

@@ -21,7 +21,7 @@ from .keys cimport (Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, inpu
 from .platform cimport load_ptr, load_u64
 from .routed cimport routes_commit, routes_key, routes_range, routing_of
 from .cursors.scan cimport Scan, open_scan
-from .sharding cimport PLACED_PREFIX, TABLES_PREFIX
+from .sharding cimport PLACED_PREFIX, TABLES_PREFIX, Sharding
 from .status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fail, raise_status
 from .value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
 from .tree.view cimport View, view_changed_range, view_get, view_prefetch
@@ -71,6 +71,13 @@ cdef int store_value(Engine engine, const char *key, size_t key_size, const char
 cdef inline uint32_t hash_prefix_for(Engine engine, const char *key, size_t key_size) noexcept nogil:
     """The hash prefix of an internal key; keyspaces partition by the user's whole key."""
     return prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
+
+
+cdef inline uint32_t partition_to_read(Engine engine, const char *key, size_t key_size) noexcept nogil:
+    """For view_get(), which looks through all partitions of a group."""
+    if (<Sharding *> engine.sharding).is_group and key[0] == <char> TABLES_PREFIX:
+        return engine.partition_count
+    return engine.partition_of(hash_prefix_for(engine, key, key_size))
 
 
 cdef int payload_add(Engine engine, Payload *payload, uint8_t prefix, object key, object value) except -1:
@@ -194,7 +201,7 @@ cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapsho
         key_build(&internal_key, prefix, key)
     hash_value = key_hash(internal_key.data, internal_key.size)
     if engine.partition_count > 1:
-        partition = engine.partition_of(hash_prefix_for(engine, internal_key.data, internal_key.size))
+        partition = partition_to_read(engine, internal_key.data, internal_key.size)
     token = guard_enter(engine.guard)
     status = engine.check_usable()
     if status == 0:
@@ -353,8 +360,7 @@ cdef list read_keys(Engine engine, uint8_t prefix, list keys, uint64_t snapshot)
                 lookups[i].hash_value = key_hash(lookups[i].key.data, lookups[i].key.size)
                 lookups[i].partition = 0
                 if engine.partition_count > 1:
-                    lookups[i].partition = engine.partition_of(
-                        hash_prefix_for(engine, lookups[i].key.data, lookups[i].key.size))
+                    lookups[i].partition = partition_to_read(engine, lookups[i].key.data, lookups[i].key.size)
             token = guard_enter(engine.guard)
             try:
                 status = engine.check_usable()

@@ -13,14 +13,13 @@ from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core._ext.search.pieces import pieces_of
-from phantomdb.core._ext.sharding.batches import decode
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog import codec
-from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.indexes.method import IndexMethod, Part, Ranking, Search
 from phantomdb.core.indexes.sharding.messages import MOST_ROWS, Answer, Attachment, Counts, Declined, Request, Task
-from phantomdb.core.storage.sharding.searches import ShardedIndex
+from phantomdb.core.storage.sharding.messages import Read
+from phantomdb.core.storage.sharding.pushdown import ShardedRanges, add_reads
+from phantomdb.core.storage.sharding.router import again
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.index_search import EntryReader
@@ -76,7 +75,7 @@ class InGroups:
     def _begin(self, task: Task, reader: EntryReader, keys: OrderedKeys, searches: Sequence[Search]) -> _Search:
         core, method = reader.core, self._method
         common = method.common_prefix(keys)
-        if (index := ShardedIndex.of(reader.engine, core, reader.snapshot, self._index.id, common)) is None:
+        if (index := ShardedRanges.of(reader.engine, core, reader.snapshot, [self._index.id], common)) is None:
             raise Declined
         try:
             values = codec.encode(tuple([tuple(search.values) for search in searches]))
@@ -96,7 +95,7 @@ class InGroups:
 class _Search:
     """One run of a search. Its methods raise Declined, but not the rows of its Ranking."""
 
-    def __init__(self, reader: EntryReader, index: ShardedIndex, request: Request) -> None:
+    def __init__(self, reader: EntryReader, index: ShardedRanges, request: Request) -> None:
         self._core, self._index, self._request = reader.core, index, request
         self._covered: set[bytes] = set()
 
@@ -143,15 +142,19 @@ class _Search:
         if any(answer.lacks_attachment for answer in answers):
             answers = self._send(request)
         if self._core is not None:
-            space = TransactionKeySpace(self._core, ROWS_PREFIX)
             for reads in {answer.reads for answer in answers} - self._covered:
                 self._covered.add(reads)
-                for start, _, stop in decode(reads):
-                    space.cover(start[1:], (stop or start + b"\0")[1:])
+                add_reads(self._core, reads)
         return answers
 
     def _send(self, request: Request) -> list[Answer]:
-        answers = self._index.ask(lambda writes: msgpack.encode(replace(request, writes=writes)))
+        def ask() -> list[bytes]:
+            shares = self._index.shares()
+            return self._index.ask(
+                Read.SEARCH, [(share, msgpack.encode(replace(request, writes=share.writes))) for share in shares]
+            )
+
+        answers = again(ask)
         if not all(answers):
             raise Declined
         return list(map(_decode_answer, answers))

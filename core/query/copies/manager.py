@@ -66,15 +66,15 @@ class _Demand(Struct):
 
 class ColumnCopies:
     """Makes, updates and discards the column copies of one database. Any thread may use it. A copy's lock is taken
-    before `_mutex`."""
+    before `_mutex`. With `changes` of another kind, as a group has them, no copy outlasts this object."""
 
-    def __init__(self, engine: Host) -> None:
+    def __init__(self, engine: Host, changes: ChangedKeys | None = None) -> None:
         self._engine, self.store = engine, engine.store
         options = self.store.options
         self.is_allowed = options.column_cache_bytes > 0 and options.query_memory_bytes >= LEAST_MEMORY_BYTES
-        self.changes = ChangedKeys(self.store, self._most_changes_of)
+        self.changes = changes or ChangedKeys(self.store, self._most_changes_of)
         self._rows = KeySpace(self.store.engine, ROWS_PREFIX)
-        has_folder = options.file_system is None and files.suits_duckdb(self.store.home)
+        has_folder = changes is None and options.file_system is None and files.suits_duckdb(self.store.home)
         self._folder = files.CopyFolder(self.store) if has_folder else None
         self._mutex = threading.Lock()
         self._making_lock = threading.Lock()  # one copy is made at a time
@@ -389,6 +389,14 @@ class ColumnCopies:
                         self.catch_up(copy, self.store.engine.visible_timestamp)  # the log is about to go
             self.tend(saves=True)
         self.changes.close()
+
+    def discard_all(self) -> None:
+        """Ends the upkeep, and discards all copies."""
+        self.stop()
+        for copy in self.all():
+            with copy.lock:
+                self.discard(copy)
+        self._detach_discarded()
 
     def metrics(self) -> dict[str, object]:
         """Returns the part of Database.stats() about column copies."""

@@ -41,6 +41,7 @@ class ExplainedNode(Struct):
     actual_rows: int | None = None
     loops: int = 1
     time_ms: float = 0.0
+    has_fragments: bool = False  # of the root of a query
 
 
 # -------------------------------------------------------------------- the row executor
@@ -240,6 +241,8 @@ class Tree:
                 return ExplainedNode("ProjectSet", {}, [self.node(part) for part in (node.input, *node.functions)])
             case plan.FrameScan():
                 return ExplainedNode(f"Frame Scan on {node.name}")
+            case plan.GivenRows():
+                return ExplainedNode(node.name, estimated_rows=float(node.row_count))
             case plan.VirtualTable():
                 return ExplainedNode(f"Catalog Scan on {node.name}")
         raise AssertionError(type(node).__name__)

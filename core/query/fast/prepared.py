@@ -11,6 +11,8 @@ twice as many after each failure, because the parameters of one run say little a
 
 Where the best plan depends on the values of parameters, each run takes the variant for its values
 (planning/variants.py), which is a prepared query of its own.
+
+A query of sharded tables has no plan for the row executor if its fragments are better (core/query/fragments/).
 """
 
 from __future__ import annotations
@@ -20,6 +22,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.plan_runs import PreparedRun
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import BATCHES, MODIFIES, RECORD, ROUTINE, SCORES, WRITES, facts, traits_of
 from phantomdb.core.query.planning.optimizer import optimize
@@ -32,6 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.fast.statements import FastStatement
+    from phantomdb.core.query.fragments.asking import DistributedQuery
     from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.query.planning.variants import Deciding
 
@@ -54,17 +59,38 @@ def _with_indexes(statement: S, catalog: Catalog) -> S:
 
 
 class PreparedQuery(PreparedRun):
-    """A query prepared for one catalog. Any thread may run it."""
+    """A query prepared for one catalog. Any thread may run it.
 
-    def __init__(self, engine: QueryEngine, query: plan.Query, catalog: Catalog) -> None:
-        self._engine, self.catalog, self.source = engine, catalog, query
+    `origin` is the query that this one stands for at this node, after its fragments or in place of them; such a one has
+    no fragments itself. `is_exact`: see exact_plan(), which otherwise finds that out."""
+
+    def __init__(
+        self,
+        engine: QueryEngine,
+        query: plan.Query,
+        catalog: Catalog,
+        origin: plan.Query | None = None,
+        *,
+        is_exact: bool = False,
+    ) -> None:
+        self._engine, self.catalog, self.source, self.origin = engine, catalog, query, origin or query
         traits = facts(query.plan).traits
         self.query = optimize(_with_indexes(query, catalog) if traits & SCORES else query)
+        self.may_have_fragments = False
+        if engine.store.engine.has_rules:
+            from phantomdb.core.query.planning.equalities import with_carried_values
+
+            self.query = with_carried_values(self.query, catalog)
+            self.may_have_fragments = origin is None
+        self._distributed: list[DistributedQuery[PreparedQuery] | None] = []  # empty until it is planned
+        self._without_fragments: PreparedQuery | None = None
         self.writes_beside_calls = bool(traits & ROUTINE and traits & (WRITES | MODIFIES))
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self._forced: RowPlan | None = None
         self._dividing: tuple[RowPlan | None, list[object]] = None, []  # dividing_plan(), and its last parameters
-        self._needs_rows: dict[bool, bool] = {}  # by whether its rows are stored
+        self._needs_rows: dict[bool, bool] = (
+            {False: True, True: True} if is_exact else {}
+        )  # by whether its rows are stored
         self._is_planned = False
         self._limits = self._deciding = ()
         self._values: Values = ()  # for which this is a variant
@@ -91,9 +117,11 @@ class PreparedQuery(PreparedRun):
         if not self._is_planned or (self._is_stale() and not self._is_extended()):
             table_statistics: dict[int, PlannerStatistics] = {}
             deciding: set[Deciding] = set()
-            self._plan = executor.prepare(
+            row_plan = executor.prepare(
                 self.query, self.catalog, self._engine, core, table_statistics=table_statistics, deciding=deciding
             )
+            better = self._as_fragments(row_plan) if row_plan is not None and self.may_have_fragments else None
+            self._plan, self._distributed = (row_plan, []) if better is None else (None, [better])
             self._deciding = tuple(sorted(deciding))
             # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
             # table could have changed.
@@ -108,6 +136,32 @@ class PreparedQuery(PreparedRun):
             self._is_planned, self._forced, self._dividing = True, None, (None, [])
             self._passed = self._to_pass = 0
         return self._plan
+
+    def distributed(self) -> DistributedQuery[PreparedQuery] | None:
+        """The query as fragments, for a run that row_plan() does not serve. None: no part of it can run in groups."""
+        if not (planned := self._distributed):
+            planned = self._distributed = [self._as_fragments(None)]
+        return planned[0]
+
+    def _as_fragments(self, rival: RowPlan | None) -> DistributedQuery[PreparedQuery] | None:
+        from phantomdb.core.query.fragments.asking import DistributedQuery, paying_cut
+
+        try:
+            parts = paying_cut(self.query, self.catalog, self._engine, rival)
+            return None if parts is None else DistributedQuery(parts, self.catalog, self._engine, self._in_its_place)
+        except (InvalidArgument, QueryError, RecursionError):  # it cannot be sent, or is nested too deeply
+            return None
+
+    def without_fragments(self) -> PreparedQuery:
+        """The same query for a run in which all rows come to this node."""
+        if not self.may_have_fragments:
+            return self
+        if self._without_fragments is None:
+            self._without_fragments = self._in_its_place(self.source, False)
+        return self._without_fragments
+
+    def _in_its_place(self, query: plan.Query, is_exact: bool) -> PreparedQuery:
+        return PreparedQuery(self._engine, query, self.catalog, self.origin, is_exact=is_exact)
 
     def variant(self, parameters: Sequence[object], core: TransactionCore | None = None) -> PreparedQuery:
         """The prepared query that runs for these parameters, which may be this one."""
@@ -132,6 +186,7 @@ class PreparedQuery(PreparedRun):
 
         variant = PreparedQuery(self._engine, with_values(self.source, dict(own)), self.catalog)
         variant._values, variant._variants = values, self._variants
+        variant.origin, variant.may_have_fragments = self.origin, self.may_have_fragments
         self._variants[values] = variant
         return variant
 
@@ -139,13 +194,17 @@ class PreparedQuery(PreparedRun):
         """The plan for a query that the estimates leave to the vector executor, although its numerics would get other
         digits there, or the rows of a function another order. None: they would not, or the row executor cannot run it.
         `is_stored`: the rows are written to a table."""
+        return self.row_plan(is_forced=True, is_own=is_own) if self.is_exact(is_stored=is_stored) else None
+
+    def is_exact(self, *, is_stored: bool) -> bool:
+        """Whether the query needs exact_plan()."""
         if is_stored not in self._needs_rows:
             from phantomdb.core.query.planning.digits import needs_own_digits
             from phantomdb.core.query.planning.orders import needs_order_of_function
 
             needs_digits = needs_own_digits(self.query, is_stored=is_stored)
             self._needs_rows[is_stored] = needs_digits or needs_order_of_function(self.query)
-        return self.row_plan(is_forced=True, is_own=is_own) if self._needs_rows[is_stored] else None
+        return self._needs_rows[is_stored]
 
     def dividing_plan(self, parameters: Sequence[object], *, is_own: bool = False) -> RowPlan | None:
         """The plan in which the vector executor only adds the values of averages up. None: there is none."""

@@ -3,11 +3,12 @@
     SELECT name FROM item WHERE price > 5      ... AND id < 250   |   ... AND id >= 250 AND id < 500   |   ...
 
 A range is an ordinary condition, so rights, keys and column copies apply to it as to any other. A bound is a row key.
+A query of sharded tables is first divided by group, into parts (core/query/fragments/parts.py).
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from msgspec.structs import replace
 
@@ -23,6 +24,13 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import TableStore
 
 _ORDERED = COMPARED - {Kind.FLOAT}  # a NaN would be a bound that not every executor compares alike
+
+
+class Part(NamedTuple):
+    """The rows of a query that come from the groups with these hash slots. Its reader may pause for `lease_s`."""
+
+    hash_slots: int
+    lease_s: float
 
 
 def sliced_table(query: plan.Query, catalog: Catalog) -> Table | None:

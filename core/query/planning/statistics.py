@@ -15,7 +15,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
-from itertools import compress, filterfalse, repeat
+from itertools import compress, filterfalse, pairwise, repeat
 from operator import eq, is_
 from typing import TYPE_CHECKING, Any
 
@@ -42,6 +42,7 @@ MOST_COMMON = 20  # values kept, if they are more frequent than the average
 SLICES = 50  # in a histogram
 CHANGED_FRACTION = 0.1  # of the rows; statistics are stale when more than this and CHANGED_ROWS have changed
 CHANGED_ROWS = 500
+RENEWING_CHANGES = 1 << 48  # more than any plan outlasts
 KEPT_COUNTS = 7  # of stale statistics in a row that pass on their count, after updates alone
 LONGEST_CHARACTERS = 200  # of a value in the statistics
 INTERPOLATED_BYTES = 12
@@ -234,6 +235,27 @@ class StatisticsCache:
             self._seen[table] = row_count
             self.note(table, row_count)
 
+    def assume(self, table: Table, row_count: float) -> None:
+        """Takes another node's estimate of a table's rows, for a store whose changes nobody notes. Plans are made again
+        when that has doubled or halved, and a sample is taken only if a condition needs one."""
+        cached = self._cached.get(table.id)
+        if cached is None or cached[0] is not table or not 0.5 <= (row_count + 1) / (cached[1].row_count + 1) <= 2:
+            if cached is not None:
+                self.note(table.id, RENEWING_CHANGES)
+            numbers, documents = _sampled_columns(table), partial(self._documents, table)
+            self._cached[table.id] = (
+                table,
+                PlannerStatistics(
+                    row_count,
+                    self.changed[table.id],
+                    {},
+                    documents,
+                    table,
+                    numbers,
+                    partial(self._sample, table, numbers),
+                ),
+            )
+
     def analyzed(self, table: int) -> None:
         """Notes that ANALYZE has stored new statistics."""
         self._analyzed[table] = self.changed.get(table, 0)
@@ -273,31 +295,32 @@ class StatisticsCache:
         rows, sample = sample_of(self._tables, table, [ROW_RECORD, ROW_KEY])
         return rows, sum(len(record) + len(key) for record, key in sample) / max(1, len(sample))
 
+    def _sample(self, table: Table, numbers: Sequence[int]) -> Sample:
+        try:
+            return sample_of(self._tables, table, numbers)[1]
+        except GroupUnavailable:
+            return ()
+
+    def _documents(self, table: Table, number: int) -> Sequence[object]:
+        return [row[0] for row in self._sample(table, [number])]
+
     def _computed(
         self, table: Table, before: PlannerStatistics | None, core: TransactionCore | None
     ) -> PlannerStatistics:
-        def sampled(numbers: Sequence[int]) -> Sample:
-            try:
-                return sample_of(self._tables, table, numbers)[1]
-            except GroupUnavailable:
-                return ()
-
-        def documents(number: int) -> Sequence[object]:
-            return [row[0] for row in sampled([number])]
-
+        documents = partial(self._documents, table)
         changed = self.changed.get(table.id, 0)
         stored = self._tables.catalogs.statistics(table.id)
         if stored is not None:
             limit = self._analyzed.get(table.id, 0) + stored.row_count * CHANGED_FRACTION + CHANGED_ROWS
             if changed <= limit:
                 return PlannerStatistics(float(stored.row_count), limit, stored.columns, documents)
-        numbers = [column.id for column in table.columns if column.type.kind in COMPARED]
+        numbers = _sampled_columns(table)
         moved = changed - self._updated.get(table.id, 0)
         kept = before if before and moved <= before.moved_limit and before.kept_count < KEPT_COUNTS else None
         rows, sample = (
             sample_of(self._tables, table, numbers, core)
             if kept is None
-            else (kept.row_count, partial(sampled, numbers))
+            else (kept.row_count, partial(self._sample, table, numbers))
         )
         fraction = CHANGED_FRACTION
         if before is not None and abs(before.row_count - rows) <= rows * CHANGED_FRACTION:
@@ -310,6 +333,10 @@ class StatisticsCache:
         elif core is None:  # a transaction's own rows may be rolled back
             statistics.moved_limit = moved + rows * CHANGED_FRACTION
         return statistics
+
+
+def _sampled_columns(table: Table) -> list[int]:
+    return [column.id for column in table.columns if column.type.kind in COMPARED]
 
 
 def sample_of(
@@ -344,11 +371,16 @@ def _sample_of(
     size = SAMPLED_ROWS // SAMPLED_PIECES
     reader = layout.reader(tables.store.engine, [*numbers, ROW_KEY])
     rows, more = 0.0, []
-    for piece in range(1, SAMPLED_PIECES):  # of the rows that were not counted
-        begin, end = (piece - 1) / (SAMPLED_PIECES - 1), piece / (SAMPLED_PIECES - 1)
-        chunk = reader.range(
-            core, max(between.key_at(begin), reached + b"\0"), between.key_at(end) if end < 1 else stop, size
-        )
+    ends = [piece / (SAMPLED_PIECES - 1) for piece in range(SAMPLED_PIECES)]  # of the rows that were not counted
+    pieces = [
+        (max(between.key_at(begin), reached + b"\0"), between.key_at(end) if end < 1 else stop)
+        for begin, end in pairwise(ends)
+    ]
+    if (routing := tables.store.engine.routing) is not None and routing.rules.is_sharded(table.id):
+        snapshot, space = routing.present() if core is None else core.snapshot_timestamp, bytes((ROWS_PREFIX,))
+        routing.fetching.prefetch((), snapshot & ~1, [(space + low, space + high, False) for low, high in pieces])
+    for (low, high), end in zip(pieces, ends[1:], strict=True):
+        chunk = reader.range(core, low, high, size)
         more += [row[:-1] for row in chunk]
         # the rest of the piece is assumed to be as dense as its beginning
         rows += len(chunk) if len(chunk) < size else between.rows(size, chunk[0][-1], chunk[-1][-1], end)

@@ -11,6 +11,7 @@ from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
 from phantomdb.core.tables.sharding_rules import hashed_positions
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Index, Table
     from phantomdb.core.indexes.access import Access
     from phantomdb.core.storage.sharding.routing import Routing
     from phantomdb.core.tables.layout import TableLayout
@@ -27,11 +28,14 @@ class Trips:
         self._routing, self._layout = routing, layout
         self.group_count = len(set(routing.router.owners()))
 
-    def _is_in_one(self, access: Access) -> bool:
+    def is_in_one(self, access: Access) -> bool:
         positions = hashed_positions(self._layout.table, access.index)
         if not positions and access.index is not None:  # the range may go on into the row key: rows/tenants.py
             positions = tuple([len(access.index.columns) + at for at in hashed_positions(self._layout.table, None)])
         return bool(positions) and max(positions) < len(access.equal)
+
+    def needs_other_groups(self, access: Access) -> bool:
+        return access.index is not None and not is_for_one_group(self._layout.table, access.index)
 
     def cost(self, access: Access) -> float:
         rows = 0.0 if access.index is None else access.read_rows * KEY_COST
@@ -40,11 +44,11 @@ class Trips:
         starts = max(1, len(access.searched))
         for choice in access.choices:
             starts *= len(choice.items)
-        return rows + starts * RANGE_COST * (1 if self._is_in_one(access) else self.group_count)
+        return rows + starts * RANGE_COST * (1 if self.is_in_one(access) else self.group_count)
 
     def describe(self, access: Access | None = None) -> str:
         """Returns the text for EXPLAIN. Without an `access` the whole table is read."""
-        if access is None or not self._is_in_one(access):
+        if access is None or not self.is_in_one(access):
             return f"all {self.group_count}"
         values = [value.value for value in access.equal if isinstance(value, plan.Literal)]
         if len(values) < len(access.equal):
@@ -59,6 +63,12 @@ class Trips:
             text = f"1 of {self.group_count} (group {numbers})"
         is_apart = access.index is not None and hashed_positions(self._layout.table, access.index, with_row=True) == ()
         return text + (", then that of each row" if is_apart else "")
+
+
+def is_for_one_group(table: Table, index: Index) -> bool:
+    """Whether a group can find its rows by its own entries of the index. A search needs counts or centres of all
+    groups, and the entries of a unique index may lie apart from their rows."""
+    return index.is_ordered and (not index.is_unique or bool(hashed_positions(table, index, with_row=True)))
 
 
 def trips_of(routing: Routing | None, layout: TableLayout) -> Trips | None:

@@ -96,6 +96,8 @@ class RowPlan(PlanRun):
         self.estimated_rows, self.cost = root.rows, root.cost + root.once
         self._expected = OVERRUN_FACTOR * self.cost
         self.read_limit = read_limit
+        self.asks_all_groups = root.asks_all_groups
+        self.needs_other_groups = root.needs_other_groups or preparer.has_ranking
 
     def _program(self) -> tuple[RowProgram, EvaluationContext]:
         preparer = self._preparer

@@ -123,9 +123,11 @@ def _name(preparer: Preparer, function: plan.TableFunction) -> str:
 
 
 def virtual_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequence[plan.Expression]) -> PhysicalNode:
-    """The rows that meet the conditions, of a data frame, a file or a system table."""
+    """The rows that meet the conditions, of a data frame, a file, another node or a system table."""
     if isinstance(node, plan.FrameScan):
         return preparer.filtered(_frame_scan(node), conditions)
+    if isinstance(node, plan.GivenRows):
+        return preparer.filtered(_given_rows(node), conditions)
     from phantomdb.core.query.rows.system_tables import system_table
 
     return system_table(preparer, node, conditions)
@@ -140,6 +142,17 @@ def _frame_scan(node: plan.FrameScan) -> PhysicalNode:
         return FunctionRows(rows, assembly.block(columns))
 
     return PhysicalNode(f"Frame Scan on {node.name}", make, columns, count, 1.0 + count)
+
+
+def _given_rows(node: plan.GivenRows) -> PhysicalNode:
+    columns, positions = outputs(node), [item.stored for item in node.columns]
+
+    def make(assembly: Assembly) -> Operator:
+        evaluation = assembly.context
+        rows = _once(assembly, lambda _frame: evaluation.parameters[node.parameter].rows(positions))
+        return FunctionRows(rows, assembly.block(columns))
+
+    return PhysicalNode(node.name, make, columns, float(node.row_count), 1.0 + node.row_count * ROW_COST)
 
 
 def _once(assembly: Assembly, call: Call) -> Call:

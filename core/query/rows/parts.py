@@ -102,12 +102,14 @@ class PhysicalNode:
     descending, NULLs first or None if there are none); `fixed`: columns with the same value in all rows; `once`: the
     part of the cost that arises only once if the node runs for each outer row; `skips`: it can skip rows without
     reading them; `asks_groups`: see ahead.py; `rejected`: the rows that its scans drop by plain comparisons;
-    `has_locks`: asking it for a row may lock one.
+    `has_locks`: asking it for a row may lock one; `asks_all_groups`: one of its scans does; `needs_other_groups`: one
+    uses an index that a group cannot read by itself.
 
     `cost` is that of all its rows. `start_cost` is the part that arises before the first row: all of it, unless the
     node gives rows as it gets them."""
 
     __slots__ = (
+        "asks_all_groups",
         "asks_groups",
         "columns",
         "cost",
@@ -117,6 +119,7 @@ class PhysicalNode:
         "inputs",
         "make",
         "name",
+        "needs_other_groups",
         "once",
         "operator",
         "order",
@@ -147,10 +150,14 @@ class PhysicalNode:
         self.once: float = once
         self.rejected: float = 0.0
         self.has_locks: bool = False
+        self.asks_all_groups: bool = False
+        self.needs_other_groups: bool = False
         for physical in inputs:
             self.once += physical.once
             self.rejected += physical.rejected
             self.has_locks |= physical.has_locks
+            self.asks_all_groups |= physical.asks_all_groups
+            self.needs_other_groups |= physical.needs_other_groups
         self.asks_groups = False
         self.operator: Operator | None = None  # the operator created last
 

@@ -392,6 +392,9 @@ class _Scan:
             and not self.table.is_flexible
         ):
             physical.rejected = access.read_rows - rows
+        if self.trips is not None:
+            physical.asks_all_groups |= not self.trips.is_in_one(access)
+            physical.needs_other_groups |= self.trips.needs_other_groups(access)
         physical.asks_groups = self._may_rehearse() and any(
             facts(condition).columns - {column.id for column in self.columns}
             for condition in self.conditions

@@ -11,7 +11,7 @@ executors.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager, closing, suppress
 from functools import cache, partial
 from importlib import import_module
 from threading import get_ident
@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.live.hub import ChangeStream
+    from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.result import Result, Row, RowStream
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -802,6 +803,25 @@ class Session(DefiningSession):
 
         return self.run(work, writes=False, uses_rows=self._uses_rows(query))
 
+    def stream_part(
+        self,
+        query: plan.Query,
+        parameters: Sequence[object],
+        part: Part,
+        use: Callable[[RowStream], T],
+        version: int | None,
+        used: Iterable[int],
+    ) -> T:
+        """stream() for one part of a query of sharded tables, which calls `use` for each piece of its rows."""
+
+        def work(rows: RowTransaction) -> T:
+            _require_version(rows, version)
+            rows.use_tables(used)
+            with closing(self.executor.stream_part(query, rows, parameters, part)) as pieces:
+                return [use(piece) for piece in pieces][-1]
+
+        return self.run(work, writes=False)
+
     def execute_many(
         self, statement: plan.Statement | plan.Steps, parameters: Sequence[Sequence[object]], version: int | None = None
     ) -> int:
@@ -818,11 +838,12 @@ class Session(DefiningSession):
         return self.run(work)
 
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
-        """The rows of "sessions", "locks" or "statements" that the session's role may see."""
+        """The rows of "sessions", "locks", "statements" or "traffic" that the session's role may see."""
         from phantomdb.core.activity.views import Viewer
 
         viewer = Viewer(self, catalog)
-        return {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}[name]()
+        views = {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}
+        return (views | {"traffic": viewer.sharded_statements})[name]()
 
     def interrupt(self) -> None:
         """Ends the running statement with StatementCancelled at its next check. Any thread may call this. A statement

@@ -255,8 +255,8 @@ class VectorResult(ArrowRows):
         return sum(batch.num_rows for batch in self._all or ())
 
     def streams(self, size: int) -> Iterator[bytes]:
-        """All rows of a result that is not streamed, for ReceivedRows in another process."""
-        return self._streams(self._all or (), size)
+        """All rows, for ReceivedRows in another process; of a streamed result those not yet fetched."""
+        return self._streams(self._unfetched() if self._all is None else self._all, size)
 
     def arrow(self) -> pa.Table:
         """All rows as a table; of a streamed result those not yet fetched."""

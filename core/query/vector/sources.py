@@ -6,13 +6,14 @@ other rows             as table_reading.py reads them: all, or those in a range 
 AS OF SYSTEM TIME      the same, for an earlier timestamp
 a virtual table        made from the catalog
 a data frame or file   as a stream (core/files/queried.py)
+rows of other nodes    from a parameter (core/query/fragments/row_sets.py)
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.fast.prepared import PreparedQueries
+    from phantomdb.core.query.fragments.row_sets import RowSet
     from phantomdb.core.query.vector.lowering.plans import InputTable
 
 
@@ -83,6 +85,8 @@ class TransactionSource:
         """The columns of the node in their order; see connections.TableProvider."""
         if isinstance(node, plan.FrameScan):
             return _of_frame(node)
+        if isinstance(node, plan.GivenRows):
+            return cast("RowSet", self._parameters[node.parameter]).table([item.stored for item in node.columns])
         if isinstance(node, plan.VirtualTable):
             return self._virtual(node)
         rows = self.rows if node.as_of is None else self._past(node.as_of)
@@ -210,7 +214,7 @@ class TransactionSource:
         """The rows that a key or an index selects; None if there are too many."""
         from phantomdb.core.query.vector.arrow.rows import table_of
 
-        prepared = self.prepared.of(query, rows.catalog)
+        prepared = self.prepared.of(query, rows.catalog).without_fragments()
         selected = prepared.rows(rows.transaction.core, self._parameters, rows=rows, check=self._check)
         if selected is None:
             return None

@@ -9,6 +9,7 @@ core/_ext/rows/arrow/reader decodes rows without the GIL.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from threading import get_ident
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.arrow.reader import FROM_KEY, FROM_RECORD, FROM_ROW_KEY, ArrowColumn, ArrowReader
@@ -20,6 +21,7 @@ from phantomdb.core.functions.duckdb_casts import FREE_SCALE
 from phantomdb.core.indexes.keys import ByteRange
 from phantomdb.core.plans import plan
 from phantomdb.core.query.vector.connections import Stream
+from phantomdb.core.support import traffic
 from phantomdb.core.tables.indexes import scan_index
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
@@ -103,7 +105,8 @@ class TableReading:
             first = TableReading(self.layout, self.rows, free, self.range, self._check, self._row_count)
             first.measure()
             self._scales, self._least_scale = first._scales, first._least_scale
-        return Stream(self._schema(), self._row_count, self._batches)
+        thread = get_ident()
+        return Stream(self._schema(), self._row_count, lambda: traffic.for_thread(thread, self._batches()))
 
     def measure(self) -> None:
         """Reads everything, to find the scales of numerics and to check the types of fields."""

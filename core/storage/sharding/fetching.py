@@ -26,7 +26,7 @@ from phantomdb.core.storage.sharding.messages import (
     encode_many,
     encode_request,
 )
-from phantomdb.core.storage.sharding.pages import Pages, groups_of, page_request
+from phantomdb.core.storage.sharding.pages import Pages, groups_of, page_request, read
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, NOT_HERE, PREFIXES_PER_HASH_SLOT, ROOT, Router, again
 from phantomdb.core.storage.sharding.rules import AREA_BYTES, IN_ROOT, TABLES, Rules, id_of
 from phantomdb.core.support.stopping import thread
@@ -209,11 +209,12 @@ class Fetching(threading.local):
             for group, own in groups_of(hash_slots, owners).items():
                 asked.setdefault(group, []).append(((bounds, own), page_request(*bounds, own, snapshot, FIRST_ROWS)))
         answers = (
-            self._router.read(
+            read(
+                self._router,
                 [
                     (group, encode_many([request for _, request in its]) if ranges else its[0][1])
                     for group, its in asked.items()
-                ]
+                ],
             )
             if asked
             else []

@@ -61,7 +61,8 @@ class Read(IntEnum):
     CHANGES = 5  # a timestamp, a keyspace -> changes.py
     MANY = 6  # -, requests -> the answers to the first of them, as many as fit
     HOLDS = 7  # a transaction, a key -> one byte if it holds the key in any mode, else none
-    SEARCH = 8  # -, the range of an index and a search (searches.py) -> its answer; none if the group declines
+    SEARCH = 8  # -, the range of an index and a search (pushdown.py) -> its answer; none if the group declines
+    FRAGMENT = 9  # -, the ranges of tables and indexes, and a request about a fragment of a plan -> the same
 
 
 def encode_request(kind: Read, hash_slots: int, snapshot: int, number: int, batch: bytes) -> bytes:

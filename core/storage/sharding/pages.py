@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
 from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
 from phantomdb.core.storage.sharding.messages import Read, decode_page, encode_page, encode_request
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, Router, again
+from phantomdb.core.support import traffic
 
 FIRST_ROWS = 256  # of each group's first page, unless the scan has a limit
 MOST_ROWS = 65_536  # a page of that many usually ends at its limit of bytes
@@ -24,6 +25,13 @@ def groups_of(hash_slots: int, owners: bytes) -> dict[int, int]:
         if hash_slots >> hash_slot & 1:
             groups[owners[hash_slot]] = groups.get(owners[hash_slot], 0) | 1 << hash_slot
     return groups
+
+
+def read(router: Router, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
+    """Router.read(), as a trip of the calling thread's statement."""
+    answers = router.read(requests)
+    traffic.note([group for group, _ in requests], sum([len(one) for _, one in requests]) + sum(map(len, answers)))
+    return answers
 
 
 def page_request(start: bytes, stop: bytes, is_reverse: bool, hash_slots: int, snapshot: int, rows: int) -> bytes:
@@ -101,12 +109,13 @@ class Pages:
             for source in sources
         ]
         answers = iter(
-            self._router.read(
+            read(
+                self._router,
                 [
                     (group, self._request(source, hash_slots))
                     for source, its in zip(sources, shares, strict=True)
                     for group, hash_slots in its.items()
-                ]
+                ],
             )
         )
         return [self._merged([next(answers) for _ in its]) for its in shares]

@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 Search = Callable[[Engine, int, int, bytes], bytes]  # (engine, hash slots, snapshot, request) -> answer
+Fragments = Callable[["Participant", int, bytes], bytes]  # (participant, snapshot, request) -> answer
 PREPARED: Final = b"p"
 OUTCOMES: Final = b"x"
 LATE_HASH_PREFIX: Final = 1  # core/_ext/storage/late.pxd
@@ -85,8 +86,8 @@ class Participant:
 
     Create it when the term's first entry is committed, before anything else is written. That reads the prepared rows,
     so it may block. For a group, `grant_ts` is the timestamp of a grant that was taken after the election; for the
-    root, it is the bound of earlier grants. `search` answers the searches of indexes, of which the storage knows
-    nothing.
+    root, it is the bound of earlier grants. `search` answers the searches of indexes, and `fragments` runs parts of
+    plans; the storage knows nothing of either.
 
     No call waits for a majority or for another transaction. A call that appends an entry returns the entry's stamp, and
     the caller waits until that is committed in this term. Without `may_block` no call waits for the disk, either. A
@@ -99,8 +100,9 @@ class Participant:
         grant_ts: int,
         hash_slots: int = ALL_HASH_SLOTS,
         search: Search | None = None,
+        fragments: Fragments | None = None,
     ) -> None:
-        self._store, self._search = store, search
+        self.store, self._search, self._fragments = store, search, fragments
         self.engine, self.group = store.engine, group
         self.hash_slots = hash_slots  # a bit for each hash slot that the group has
         self.is_draining = False  # transactions that hold nothing here yet have to wait
@@ -124,6 +126,11 @@ class Participant:
     def last(self) -> int:
         """The stamp of the newest entry, which may lack its majority."""
         return self._leading.last
+
+    @property
+    def is_current(self) -> bool:
+        """Whether its store is still open, and in the same term."""
+        return not self.store.is_closed and not self._term.is_over
 
     def _require_hash_slots(self, hash_slots: int) -> None:
         if hash_slots & ~self.hash_slots:
@@ -168,8 +175,8 @@ class Participant:
             return leading.get(batch, snapshot, may_block)
         if kind == Read.MANY:
             return self._read_many(decode_many(batch), may_block)
-        if kind == Read.SEARCH:
-            return self._searched(decode_many(batch), hash_slots, snapshot, may_block)
+        if kind == Read.SEARCH or kind == Read.FRAGMENT:
+            return self._pushed_down(kind, decode_many(batch), hash_slots, snapshot, may_block)
         ((start, _, stop),) = decode(batch)
         if kind == Read.HOLDER:
             return leading.holder(start, number).to_bytes(8, "little")
@@ -205,21 +212,23 @@ class Participant:
             size += len(answers[-1])
         return join(answers)
 
-    def _searched(self, parts: list[bytes], hash_slots: int, snapshot: int, may_block: bool) -> bytes:
-        """Answers a search, or declines with empty bytes. A search reads all partitions of the store, so it is declined
-        from a split until the upper half is dropped."""
+    def _pushed_down(self, kind: int, parts: list[bytes], hash_slots: int, snapshot: int, may_block: bool) -> bytes:
+        """Answers a search or a fragment, or declines with empty bytes. Both read all partitions of the store, so they
+        are declined from a split until the upper half is dropped."""
         if not may_block:
             raise WouldBlock
         if len(parts) != 2:
-            raise InvalidArgument("malformed request for a search")
-        if self._search is None or hash_slots != self.hash_slots or hash_slots.bit_count() != self.hash_slot_count:
+            raise InvalidArgument("malformed request for a search or a fragment")
+        if hash_slots != self.hash_slots or hash_slots.bit_count() != self.hash_slot_count:
             return b""
         if self._split is not None:
-            with self._store.mutex:  # under which the LSM tree and the readers' view change together
-                if splits.has_upper_hash_slots(self._store.tree, self.group, self._split):
+            with self.store.mutex:  # under which the LSM tree and the readers' view change together
+                if splits.has_upper_hash_slots(self.store.tree, self.group, self._split):
                     return b""
         self._leading.close_past(parts[0], snapshot)
-        return self._search(self.engine, hash_slots, snapshot, parts[1])
+        if kind == Read.FRAGMENT:
+            return b"" if self._fragments is None else self._fragments(self, snapshot, parts[1])
+        return b"" if self._search is None else self._search(self.engine, hash_slots, snapshot, parts[1])
 
     def _changes_between(self, batch: bytes, start: bytes, after: int, until: int, may_block: bool) -> bytes:
         self._leading.close_past(batch, until)

@@ -46,6 +46,7 @@ class RemoteIntents:
         """Calls Router.validate_and_lock() for one piece of a statement, and notes where the transaction has intents
         now."""
         self.asked.update(work.parts)
+        work.count_trips(len(work.parts))
         outcome = self._router.validate_and_lock(work, Step(self.step, self._saved))
         if outcome:
             self.refusals += 1
@@ -106,6 +107,7 @@ class RemoteIntents:
         self.asked.update(work.parts)
         granted: set[int] = set()
         try:
+            work.count_trips(min(len(work.parts), 2))
             return self._router.lock(work, granted)
         finally:
             self.held |= granted

@@ -12,6 +12,7 @@ from phantomdb.core._ext.sharding.state import STATUSES
 from phantomdb.core._ext.storage.status import register_exception
 from phantomdb.core.errors import CorruptionError, DatabaseClosed, NotLeader, RetryableConflict, StorageError
 from phantomdb.core.storage.sharding.messages import Part, decode_part
+from phantomdb.core.support import traffic
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.sharding.leading import Checks
@@ -52,6 +53,10 @@ class WorkByGroup(Struct, frozen=True):
         if part is None:
             return self.unlocked.encode()
         return self.unlocked._replace(since=self.snapshot, reads=decode_part(part).reads + self.unlocked.reads).encode()
+
+    def count_trips(self, trips: int) -> None:
+        """Adds the parts to the traffic of the calling thread's statement."""
+        traffic.note(self.parts, sum(map(len, self.parts.values())), trips)
 
 
 class Step(Struct, frozen=True, array_like=True, gc=False):

@@ -258,6 +258,7 @@ class Routing:
         return self._commit(self._coordinated(core).large_commit(), core)
 
     def _commit(self, work: WorkByGroup, core: TransactionCore) -> int | None:
+        work.count_trips(min(len(work.parts.keys() - {ROOT} | {*work.written}), 2))  # a prepare, and the commit
         try:
             try:
                 return self.router.commit(self._with_unlocked_reads(work, core))

@@ -11,8 +11,8 @@
 
 EXPLAIN shows what runs: the row executor's own tree, or the optimized plan that DuckDB gets. ANALYZE runs the statement
 and adds rows, loops and time of each node; if the vector executor ran it, those of DuckDB's operators. For the whole it
-shows rows, time, and what all sessions read from the storage meanwhile. If the vector executor finds the rows of a
-change, only the whole is measured.
+shows rows, time, the trips to groups, and what all sessions read from the storage meanwhile. If the vector executor
+finds the rows of a change, only the whole is measured.
 """
 
 from __future__ import annotations
@@ -29,9 +29,11 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import only_reads
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.explain.trees import ExplainedNode, Operators, Tree, groups_of, of_rows
 from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.result import Result, result_of
+from phantomdb.core.support import traffic
 from phantomdb.core.values import JSON, TEXT
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -78,7 +80,7 @@ def _explained(
     with context.use(context.StatementContext(catalog=sql.session.catalog)):  # for the names of users' functions
         root, is_for_rows = _statement(sql, bound.statement, values, "verbose" in options, profiles)
     summary: dict[str, object] = {
-        "Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows),
+        "Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows and not root.has_fragments),
         "Executor": _EXECUTORS[is_for_rows],
         **measured,
     }
@@ -126,7 +128,7 @@ def _measured(
     values = parameter_values(bound.keys, parameters)
     statement = bound.statement
     store = session.engine.store
-    before = store.stats()
+    before, earlier = store.stats(), traffic.claim()
     started = time.perf_counter()
     profiles = session.executor.profiles = []
     try:
@@ -136,14 +138,18 @@ def _measured(
             result = session.execute(statement, values)
             count = len(result) if result.has_rows else result.row_count
     finally:
-        session.executor.profiles = None
+        session.executor.profiles, own = None, traffic.claim()
+        traffic.add(earlier)  # both stay in the totals of this statement
+        traffic.add(own)
     elapsed_ms = (time.perf_counter() - started) * 1000
     after = store.stats()
+    of_groups = {"Groups Asked": own.groups.bit_count(), "Trips": own.trips, "Bytes Transferred": own.size}
     return profiles, {
         "Execution Time": round(elapsed_ms, 3),
         "Actual Rows": count,
         "Blocks Read": after["block_reads"] - before["block_reads"],
         "Bytes Read": after["block_read_bytes"] - before["block_read_bytes"],
+        **(of_groups if store.engine.has_rules else {}),
     }
 
 
@@ -191,20 +197,35 @@ def _query(
     is_stored: bool = False,
 ) -> tuple[ExplainedNode, bool]:
     measured = next((profile for profile in profiles if profile.query is query), None)
-    if measured is not None and measured.vector is not None:
-        return Operators(sql.session.executor.prepared.of(query, tree.catalog).query, tree.catalog, measured.ways).tree(
-            measured.vector
-        ), False
-    if measured is not None and measured.summary is not None:
-        return of_rows(measured.summary, is_measured=True), True
     prepared = sql.session.executor.prepared.of(query, tree.catalog)
-    only = sql.session.settings.only_executor
-    row_plan = None if only == "vector" or profiles else prepared.variant(values).row_plan(is_forced=only == "row")
-    if row_plan is None and only is None and not profiles:
-        row_plan = prepared.exact_plan(is_stored=is_stored)
-    if row_plan is None or tree.is_verbose:
-        return tree.node(prepared.query.plan), row_plan is not None
-    return of_rows(row_plan.summary, is_measured=False), True
+    only, distributed = sql.session.settings.only_executor, None
+    if measured is not None:
+        has_fragments = any(isinstance(part, plan.GivenRows) for part in walk(measured.ran))
+        distributed = prepared.variant(values).distributed() if has_fragments else None
+    elif prepared.may_have_fragments and only is None and (variant := prepared.variant(values)).is_for_vector:
+        distributed = variant.distributed()
+    if distributed is not None:
+        prepared = distributed.rest()
+    elif only is not None:
+        prepared = prepared.without_fragments()
+    if measured is not None and measured.vector is not None:
+        shown, is_for_rows = Operators(measured.ran or query, tree.catalog, measured.ways).tree(measured.vector), False
+    elif measured is not None and measured.summary is not None:
+        shown, is_for_rows = of_rows(measured.summary, is_measured=True), True
+    else:
+        row_plan = None if only == "vector" or profiles else prepared.variant(values).row_plan(is_forced=only == "row")
+        if row_plan is None and only is None and not profiles:
+            row_plan = prepared.exact_plan(is_stored=is_stored)
+        is_for_rows = row_plan is not None
+        if row_plan is None or tree.is_verbose:
+            shown = tree.node(prepared.query.plan)
+        else:
+            shown = of_rows(row_plan.summary, is_measured=False)
+    if distributed is not None:
+        from phantomdb.core.query.explain.fragments import add_fragments
+
+        add_fragments(shown, distributed, tree)
+    return shown, is_for_rows
 
 
 # -------------------------------------------------------------------- formats

@@ -39,6 +39,7 @@ from phantomdb.core.activity.backends import Backends
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
+from phantomdb.core.query.fragments.answering import fragments_of
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_REPLICATED
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
@@ -108,6 +109,7 @@ class Member:
         self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
         self.transactions = Transactions(self.groups)
+        self.transactions.agent.serving.fragments = fragments_of(lambda: served.database.queries)
         self.router = ClusterRouter(self.transactions, self.groups, self.gossip.has_older_nodes)
         self.router.attach(served.database.store)
         served.database.store.allowed_format = self._allowed_format

@@ -15,6 +15,7 @@ import msgspec
 import pyarrow as pa
 from pyarrow import flight
 
+from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import GroupUnavailable, InvalidArgument, NotLeader, PhantomError
 from phantomdb.core.errors.sqlstates import sqlstate_of
 from phantomdb.core.errors.statements import (
@@ -31,7 +32,7 @@ from phantomdb.server.flight import changes, metadata, prepared, queries
 from phantomdb.server.flight.calls import Call, Service
 from phantomdb.server.flight.leases import LOOK_S
 from phantomdb.server.flight.prepared import Request
-from phantomdb.server.flight.tickets import Slice
+from phantomdb.server.flight.tickets import GroupSlice, Held, Slice
 from phantomdb.server.flight.tokens import Token, key_of
 from phantomdb.server.listening import listen
 
@@ -166,12 +167,8 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
                 request = _request(call, name, command, "Query")
                 answer = run("query", lambda: queries.answer(call, request), Kind.STATEMENT, request.transaction)
             nodes, seal = _nodes(call.service.host), call.service.seal
-            # Each partition has another node first, and all others in case that one is lost.
             endpoints = [
-                flight.FlightEndpoint(
-                    seal.close(ticket),
-                    [nodes[(at + step) % len(nodes)] for step in range(len(nodes)) if isinstance(ticket, Slice)],
-                )
+                flight.FlightEndpoint(seal.close(ticket), _locations(call.service.host, nodes, ticket, at))
                 for at, ticket in enumerate(answer.tickets)
             ]
             return flight.FlightInfo(answer.schema, descriptor, endpoints, answer.row_count, -1)
@@ -314,14 +311,28 @@ def _batches(context: Context, reader: flight.MetadataRecordBatchReader) -> Iter
         raise StatementCancelled("the client is gone")
 
 
-def _nodes(host: DatabaseHost | None) -> list[str]:
-    """Where the nodes of the cluster speak Flight SQL, this one first; nothing if there is no other."""
-    if host is None or (member := host.member) is None:
+def _locations(host: DatabaseHost | None, nodes: dict[int, str], ticket: Held | Slice, position: int) -> list[str]:
+    """A group's partition has that group's leader first, and any other partition another node than the one before it.
+    All other nodes follow, in case the first is lost."""
+    if not isinstance(ticket, Slice) or not nodes:
         return []
+    urls, first = list(nodes.values()), position % len(nodes)
+    if isinstance(ticket, GroupSlice) and host is not None and host.member is not None:
+        group = (ticket.hash_slots & -ticket.hash_slots).bit_length() - 1  # it has the number of its first hash slot
+        if (leader := nodes.get(host.member.groups.leader(group))) is not None:
+            first = urls.index(leader)
+    return urls[first:] + urls[:first]
+
+
+def _nodes(host: DatabaseHost | None) -> dict[int, str]:
+    """Where the nodes of the cluster speak Flight SQL, by their numbers and this one first; nothing if there is no
+    other."""
+    if host is None or (member := host.member) is None:
+        return {}
     there = {*member.node.connected, member.replica} & {*member.node.raft.members.all}
     found = sorted(
-        (location.replica != member.replica, location.flight)
+        (location.replica != member.replica, location.flight, node_of(location.replica))
         for location in list(member.identity.locations.values())
         if location.flight and location.replica in there
     )
-    return [url for _, url in found] if len(found) > 1 else []
+    return {node: url for _, url, node in found} if len(found) > 1 else {}

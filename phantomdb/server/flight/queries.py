@@ -1,6 +1,7 @@
 """From a statement to tickets, and from a ticket to rows.
 
 a plain scan                          a Slice for each range of its key, all at one snapshot
+what each group can run by itself     a GroupSlice for each group; for a plain scan, also for each range
 another query without effects         one Slice; it runs when it is read, on any node, and may be read again
 anything else, or in a transaction    runs at once; its result is Held until it is read
 """
@@ -22,6 +23,8 @@ from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidCursorState
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import LOCKS, VOLATILE, traits_of
+from phantomdb.core.query.fast.prepared import PreparedQuery
+from phantomdb.core.query.fragments.parts import groups_with_parts
 from phantomdb.core.query.planning import slices
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.values.parameters import own_values
@@ -30,7 +33,7 @@ from phantomdb.server.flight.batches import batches_of, pieces_of, schema_of
 from phantomdb.server.flight.calls import Call
 from phantomdb.server.flight.leases import NAME_BYTES, Lease
 from phantomdb.server.flight.prepared import Request, only_statement, row_of
-from phantomdb.server.flight.tickets import Held, Slice
+from phantomdb.server.flight.tickets import GroupSlice, Held, Slice
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
@@ -101,16 +104,18 @@ def _sliced(call: Call, session: Session, request: Request, statement: Statement
     asked = call.number(flight_sql.PARTITIONS, 1, SLICES_MAX)
     with _reading(session, 0, None) as (snapshot, now):
         query, catalog = session.frontend("sql").bind(statement, parameters).statement, session.catalog
-        session.guarded(query, catalog)  # a refusal comes now, and not with each ticket
+        guarded = session.guarded(query, catalog)  # a refusal comes now, and not with each ticket
+        most = TICKETS_BYTES // (len(request.text.encode()) + len(request.parameters))
+        parts = _parts(session, query if guarded is None else guarded.statement, int(asked or 0), most)
         table, rights, bounds = slices.sliced_table(query, catalog), session.identity.limited_rights(catalog), []
         if table is not None and (rights is None or rights.sees_all(table)):  # bounds tell of all rows
             count = asked or min(math.ceil(session.engine.statistics.of(table).row_count / SLICE_ROWS), SLICES)
-            count = min(int(count), TICKETS_BYTES // (len(request.text.encode()) + len(request.parameters)))
+            count = min(int(count), most) // max(1, len(parts))
             bounds = slices.bounds_of(session.engine.tables, table, count) if count > 1 else []
         whole = Slice(
             secrets.token_bytes(NAME_BYTES),
             lease_s,
-            not bounds and call.lease_s is None,
+            not (bounds or parts) and call.lease_s is None,
             _holder(call),
             call.database,
             request.text,
@@ -119,10 +124,28 @@ def _sliced(call: Call, session: Session, request: Request, statement: Statement
             now,
         )
         _keep(call, whole)
-    return Answer(
-        schema_of(query.names, [column.type for column in query.columns]),
-        [msgspec.structs.replace(whole, start=start, stop=stop) for start, stop in pairwise([None, *bounds, None])],
-    )
+    tickets = [
+        msgspec.structs.replace(whole, start=start, stop=stop) for start, stop in pairwise([None, *bounds, None])
+    ]
+    if parts:
+        tickets = [
+            GroupSlice(**msgspec.structs.asdict(ticket), hash_slots=part) for ticket in tickets for part in parts
+        ]
+    return Answer(schema_of(query.names, [column.type for column in query.columns]), tickets)
+
+
+def _parts(session: Session, query: plan.Query, asked: int, most: int) -> list[int]:
+    """The hash slots of each part: those of a group, or of several if fewer parts are asked for. A query that reads few
+    rows has parts only on request."""
+    engine, catalog = session.engine, session.catalog
+    if not engine.store.engine.has_rules:
+        return []
+    prepared = PreparedQuery(engine, query, catalog)
+    if not asked and prepared.row_plan() is not None:
+        return []
+    groups = list(groups_with_parts(prepared.query, catalog, engine).values())
+    count = min(len(groups), asked or most, most)
+    return [sum(groups[first::count]) for first in range(count)] if count > 1 else []
 
 
 def _holder(call: Call) -> str:
@@ -194,18 +217,23 @@ def _read_slice(session: Session, ticket: Slice, give: Give) -> None:
     parameters = own_values(row_of(ticket.parameters, statement))
     _require_rights(session, statement, parameters, ticket.snapshot)
 
+    schema: pa.Schema | None = None
+    part = slices.Part(ticket.hash_slots, ticket.lease_s) if isinstance(ticket, GroupSlice) else None
+
     def narrowed(query: plan.Query) -> plan.Query:
         table = slices.sliced_table(query, session.catalog)
         assert table is not None
         return slices.slice_of(query, session.engine.tables.layouts.of(table), ticket.start, ticket.stop)
 
     def use(rows: RowStream) -> None:
-        give(schema := schema_of(rows.names, rows.types))
+        nonlocal schema
+        if schema is None:
+            give(schema := schema_of(rows.names, rows.types))
         for batch in batches_of(rows, schema):
             give(batch)
 
     with _reading(session, ticket.snapshot, ticket.now):
-        sql.stream(statement, use, parameters, None if ticket.start is None and ticket.stop is None else narrowed)
+        sql.stream(statement, use, parameters, None if ticket.start is None and ticket.stop is None else narrowed, part)
 
 
 def _require_rights(session: Session, statement: Statement, parameters: Parameters, snapshot: int) -> None:

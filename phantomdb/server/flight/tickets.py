@@ -36,6 +36,13 @@ class Slice(msgspec.Struct, tag=True, frozen=True):
     stop: bytes | None = None
 
 
+class GroupSlice(Slice, frozen=True):
+    """The rows of a Slice that the groups with these hash slots give. It has a tag of its own, so that a node of an
+    earlier version refuses it rather than give all rows."""
+
+    hash_slots: int = 0
+
+
 class Seal:
     def __init__(self, secret: bytes) -> None:
         self._box = SecretBox(blake2b(secret, digest_size=SecretBox.KEY_SIZE, person=b"flight ticket 1").digest())
@@ -49,7 +56,7 @@ class Seal:
         _, message = flight_sql.unpack(data)
         try:
             ticket: Held | Slice = msgspec.msgpack.decode(
-                self._box.decrypt(getattr(message, "statement_handle", b"")), type=Held | Slice
+                self._box.decrypt(getattr(message, "statement_handle", b"")), type=Held | Slice | GroupSlice
             )
         except (CryptoError, msgspec.DecodeError):
             raise InvalidArgument("this ticket was changed, or is of another server or cluster") from None

@@ -56,8 +56,9 @@ def test_a_read_restarts_when_its_node_is_killed(nodes: dict[str, Server], monke
             cursor.adbc_ingest("account", pa.table({"id": [0], "balance": [0]}), "append")
         with transfers(db) as go_on:
             tickets = eventually(lambda: [one for one in client.tickets(query) if len(one[1]) == 3])
-            assert len(tickets) == 3 and {first for _, (first, *_) in tickets} == set(urls)
-            assert tickets[0][1][0] == urls[0]
+            assert len(tickets) == 3
+            assert all(set(locations) == set(urls) for _, locations in tickets)
+            tickets[0] = tickets[0][0], urls  # the node that is killed serves the first
             monkeypatch.setattr(spark_client, "_spool", spool_and_kill)
             rows = []
             for ticket in tickets:
@@ -68,6 +69,22 @@ def test_a_read_restarts_when_its_node_is_killed(nodes: dict[str, Server], monke
     assert sum(row["balance"] for row in rows) == TOTAL
     with adbc(urls[1], "none", partitions=3) as (_, cursor):
         assert sum(balance for (balance,) in cursor.execute("SELECT balance FROM account").fetchall()) == TOTAL
+
+
+def test_a_groups_partition_names_its_leader_first(nodes: dict[str, Server]) -> None:
+    first = next(iter(nodes.values()))
+    client = spark_client.Client.of({"url": ",".join(nodes), "partitions": "4"}, 600)
+    urls = {node.address: url for url, node in nodes.items()}
+
+    def has_leaders_first() -> bool:
+        report = status(first)
+        addresses = {node["node"]: node["address"] for node in report["nodes"]}
+        leaders = [urls.get(addresses.get(group["leader"])) for group in report["spread"]["groups"]]
+        return [locations[0] for _, locations in client.tickets("TABLE account")] == leaders
+
+    with phantomdb.connect(first.url) as db:
+        db.sql(BANK)
+    eventually(has_leaders_first)
 
 
 def test_spark_reads_and_writes_spread_tables(nodes: dict[str, Server]) -> None:

@@ -223,6 +223,8 @@ cdef void view_prefetch(View *view, uint32_t partition_index, const char *key, s
     cdef Partition *partition = &view.partitions[partition_index]
     cdef Table *table
     cdef uint32_t i
+    if partition_index == view.partition_count:
+        return
     if step == 0:
         for i in range(partition.memtable_count):
             memtable_prefetch(partition.memtables[i], hash_value)
@@ -264,8 +266,17 @@ cdef inline bint _has_tombstones(View *view, Partition *partition) noexcept nogi
 
 cdef int view_get(View *view, uint32_t partition_index, const char *key, size_t key_size, uint64_t hash_value,
                   uint64_t snapshot, bint may_block, VersionRef *out) noexcept nogil:
+    """The `partition_index` after the last stands for any partition: the store of a group does not know the rules by
+    which its rows were placed."""
     cdef Partition *partition = &view.partitions[partition_index]
-    cdef int status = _find_version(partition, key, key_size, hash_value, snapshot, may_block, out)
+    cdef uint32_t i
+    cdef int status = 0
+    if partition_index == view.partition_count:
+        for i in range(view.partition_count):
+            if (status := view_get(view, i, key, key_size, hash_value, snapshot, may_block, out)) != 0:
+                break
+        return status
+    status = _find_version(partition, key, key_size, hash_value, snapshot, may_block, out)
     if status <= 0:
         return status
     if out.kind == KIND_DELETE:

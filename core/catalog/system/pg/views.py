@@ -160,6 +160,11 @@ table(
     bigint, temp_blks_written bigint, blk_read_time double, blk_write_time double, temp_blk_read_time double,
     temp_blk_write_time double, wal_records bigint, wal_fpi bigint, wal_bytes bigint""",
 )(partial(_of_activity, "statements"))
+table(
+    "pg_catalog.pg_stat_sharded_statements",
+    """userid oid, dbid oid, queryid bigint, query text, usename name, language text, node bigint, calls bigint,
+    cross_group_calls bigint, max_groups int, trips bigint, bytes bigint""",
+)(partial(_of_activity, "traffic"))
 
 
 @table(

@@ -129,6 +129,7 @@ _OF_NODE: dict[type, Callable[[Any, Read], plan.Node]] = {
     plan.Scan: _scan,
     plan.VirtualTable: _scan,
     plan.FrameScan: _scan,
+    plan.GivenRows: _scan,
     plan.Filter: _filter,
     plan.Sort: _sort,
     plan.Limit: _limit,

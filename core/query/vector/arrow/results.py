@@ -110,6 +110,11 @@ class ReceivedRows(ArrowRows):
         except (pa.ArrowException, OSError, ValueError) as error:
             raise CorruptionError(f"a result cannot be read: {error}") from None
 
+    @property
+    def raw_batches(self) -> Sequence[pa.RecordBatch]:
+        """The rows in the form in which the vector executor reads them."""
+        return self._batches
+
     def fetchall(self) -> list[Row]:
         return [row for batch in self._batches for row in self._rows_of(batch)]
 

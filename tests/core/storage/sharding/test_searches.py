@@ -13,7 +13,7 @@ import phantomdb
 from phantomdb.core._ext.sharding.batches import encode_range
 from phantomdb.core.indexes.sharding import answering, asking
 from phantomdb.core.indexes.sharding.messages import Attachment, Request, Task
-from phantomdb.core.storage.sharding import searches
+from phantomdb.core.storage.sharding import pushdown
 from phantomdb.core.storage.sharding.messages import Read, encode_request, join
 from phantomdb.core.storage.sharding.router import MustWait
 from phantomdb.errors import InvalidArgument, RetryableConflict
@@ -125,7 +125,7 @@ def test_a_search_waits_for_a_prepared_writer(
 def test_a_transaction_that_rewrites_the_index(
     db: phantomdb.Database, calls: list[str], monkeypatch: pytest.MonkeyPatch, statement: str
 ) -> None:
-    monkeypatch.setattr(searches, "OWN_BYTES", 50_000)
+    monkeypatch.setattr(pushdown, "OWN_BYTES", 50_000)
     rng = Random(1)
     with db.session() as session:
         for text in ("BEGIN", statement, "COMMIT", "BEGIN; ALTER TABLE doc PARTITION BY HASH (id)", "COMMIT"):

@@ -1,0 +1,35 @@
+"""The fragments of a query in EXPLAIN: each stands below the node that gathers its rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from phantomdb.core.query.explain.trees import ExplainedNode, Tree
+from phantomdb.core.query.fragments.planning import gather_name
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.fast.prepared import PreparedQuery
+    from phantomdb.core.query.fragments.asking import DistributedQuery
+
+
+def add_fragments(root: ExplainedNode, query: DistributedQuery[PreparedQuery], tree: Tree) -> None:
+    """Adds the fragments to the tree of the rest of their query."""
+    root.has_fragments = True
+    by_name = {node.name.rpartition(": ")[2]: node for node in _nodes(root)}  # after "SubPlan 1: "
+    for position, fragment in enumerate(query.fragments):
+        if (gather := by_name.get(name := gather_name(position))) is None:  # DuckDB's profile has other names
+            root.inputs.append(gather := ExplainedNode(name))
+        count, group_count = fragment.value_count, query.group_count
+        each = "" if count == 1 else " for each value"
+        gather.details["Groups"] = f"all {group_count}" if count is None else f"1 of {group_count}{each}"
+        gather.inputs = [tree.node(fragment.node)]
+        for node in _nodes(gather.inputs[0]):
+            for detail in ("Access", "Groups"):  # each group chooses its own access
+                node.details.pop(detail, None)
+
+
+def _nodes(root: ExplainedNode) -> Iterator[ExplainedNode]:
+    yield root
+    for node in root.inputs:
+        yield from _nodes(node)

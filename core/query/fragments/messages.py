@@ -1,0 +1,60 @@
+"""The requests about one group's run of a fragment, and their answers, as MessagePack.
+
+    Start  ->  Answer with the first piece of rows, or none yet
+    Next   ->  Answer with the next piece, or none yet           until one is the last
+    Stop
+
+docs/internals/formats-sharding.md describes them. Each may come twice, and then does no more than once.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from msgspec import Struct
+
+from phantomdb.core.values.styles import Styles
+
+
+class Session(Struct, frozen=True, array_like=True):
+    """What a portable plan may read of its statement's context."""
+
+    now: datetime
+    timezone: str
+    styles: Styles | None
+
+
+class Start(Struct, frozen=True, array_like=True, tag=0):
+    run: bytes  # a random name
+    definition: bytes  # (the query, its tables, the types of each parameter) in the catalog's codec
+    row_counts: list[float]  # the estimated rows of each table in this group
+    parameters: list[bytes]  # each as rows of a RowCodec; a value is one row
+    session: Session
+    writes: bytes  # a batch: the transaction's own, to the group's rows and entries
+    tracks_reads: bool
+    is_exact: bool  # it needs the row executor's digits
+    lease_s: float  # it is the query of a slow reader, and is kept so long between two requests; 0: it is gathered
+    budget_bytes: int = 0  # the memory that is left to its request; 0: that has no budget
+
+
+class Next(Struct, frozen=True, array_like=True, tag=1):
+    run: bytes
+    piece: int
+
+
+class Stop(Struct, frozen=True, array_like=True, tag=2):
+    run: bytes
+
+
+class Answer(Struct, frozen=True, array_like=True):
+    rows: list[bytes] | None = None  # Arrow streams, or rows of a RowCodec; None: the fragment is still running
+    is_arrow: bool = False
+    is_last: bool = False
+    reads: bytes = b""  # with the last piece, a batch: the ranges that the transaction has to validate
+
+
+Request = Start | Next | Stop
+
+
+class Declined(Exception):
+    """The groups cannot run a fragment."""

@@ -1,0 +1,235 @@
+"""Where the rows of a plan lie, and so which parts of it need only one group at a time.
+
+The plans here are portable (portable.py): each of their scans is of a sharded table.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
+
+from msgspec import Struct
+
+from phantomdb.core._ext.sharding.placement import Rule, rule_bytes
+from phantomdb.core._ext.values.key_tuple import KeyCodec
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts
+from phantomdb.core.plans.facts import SUBQUERY, facts
+from phantomdb.core.plans.rewrite import reading_names, walk
+from phantomdb.core.query.planning.equalities import Pair, equal_pairs, hashed_columns, same_kinds, unconverted
+from phantomdb.core.query.planning.links import is_hashed
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
+from phantomdb.core.storage.sharding.rules import AREA_BYTES
+from phantomdb.core.values import Kind
+
+MOST_VALUES = 256  # of lists after IN; so many have keys in nearly all hash slots
+Hashed = tuple[frozenset[plan.Expression], ...]  # for each hashed column, the expressions that have its value
+Choices = Sequence[tuple[Kind, Sequence[plan.Expression]]]  # for each hashed column, its values or arrays of them
+
+
+class Placement(Struct, frozen=True):
+    """Says of a node that its rows are those that it gives in each group, taken together. A row comes from the group
+    to which its values of `hashed` belong. The columns in `nullable` may be NULL instead, after an outer join."""
+
+    hashed: Hashed
+    nullable: frozenset[plan.Expression] = frozenset()
+
+    def is_kept_together_by(self, keys: Iterable[plan.Expression]) -> bool:
+        """Whether rows that are equal in these keys lie in one group."""
+        certain = set(map(unconverted, keys)) - self.nullable
+        return all(columns & certain for columns in self.hashed)
+
+    def meets(self, other: Placement, pairs: Sequence[Pair]) -> bool:
+        """Whether rows of the two lie in one group if they are equal in these pairs of columns."""
+        return len(self.hashed) == len(other.hashed) and all(
+            any(one in ours and another in theirs for one, another in pairs)
+            for ours, theirs in zip(self.hashed, other.hashed, strict=True)
+        )
+
+    def through(self, items: Sequence[plan.Item]) -> Placement:
+        """The placement in terms of the columns that the items compute."""
+
+        def renamed(columns: frozenset[plan.Expression]) -> frozenset[plan.Expression]:
+            return frozenset([item.column for item in items if unconverted(item.expression) in columns])
+
+        return Placement(tuple(map(renamed, self.hashed)), renamed(self.nullable))
+
+
+ANYWHERE = Placement((frozenset(),))
+
+
+def reads_tables(part: plan.Part) -> bool:
+    return any(isinstance(inner, plan.Scan) for inner in walk(part))
+
+
+def placement_of(node: plan.Node, catalog: Catalog) -> Placement | None:
+    """Returns None if the node needs the rows of several groups at once, or of none."""
+    if isinstance(node, plan.Scan):
+        return Placement(_own(node, catalog))
+    if isinstance(node, plan.Join):
+        return _of_join(node, catalog)
+    if isinstance(node, plan.SetOperation):
+        is_appended = node.kind is plan.SetKind.UNION and node.is_all
+        return (
+            ANYWHERE if is_appended and placement_of(node.left, catalog) and placement_of(node.right, catalog) else None
+        )
+    source = getattr(node, "input", None)
+    if source is None or (below := placement_of(source, catalog)) is None:
+        return None
+    if isinstance(node, plan.Filter):
+        is_local = all(_is_local_condition(condition, below, catalog) for condition in conjuncts(node.condition))
+        return below if is_local else None
+    own = [getattr(node, name) for name in reading_names(node.__class__) if name != "input"]
+    if not all(is_in_group(inner, below.hashed, catalog) for inner in _subplans(tuple(own))):
+        return None
+    match node:
+        case plan.Project():
+            return below.through(node.items)
+        case plan.ProjectSet() | plan.Limit(is_barrier=True):
+            return below
+        case plan.Aggregate(sets=None) if below.is_kept_together_by(item.expression for item in node.keys):
+            return below.through(node.keys)
+        case plan.Distinct() if below.is_kept_together_by(node.columns if node.on is None else node.on):
+            return below
+        case plan.Window() if all(
+            isinstance(item.expression, plan.WindowCall) and below.is_kept_together_by(item.expression.partition_by)
+            for item in node.items
+        ):
+            return below
+    return None
+
+
+def _of_join(node: plan.Join, catalog: Catalog) -> Placement | None:
+    """A side that reads no table is the same in all groups, so it may not keep its rows without a partner."""
+    keeps_left = node.kind in (plan.JoinKind.LEFT, plan.JoinKind.FULL)
+    keeps_right = node.kind in (plan.JoinKind.RIGHT, plan.JoinKind.FULL)
+    left = placement_of(node.left, catalog)
+    if node.is_lateral or not reads_tables(node.right):
+        placement = left if left and not keeps_right and is_in_group(node.right, left.hashed, catalog) else None
+    elif not reads_tables(node.left):
+        placement = None if keeps_left else placement_of(node.right, catalog)
+    else:
+        right = placement_of(node.right, catalog)
+        if left is None or right is None or not left.meets(right, list(equal_pairs(conjuncts(node.condition)))):
+            return None
+        optional = (*(right.hashed if keeps_left else ()), *(left.hashed if keeps_right else ()))
+        placement = Placement(
+            tuple(map(frozenset.union, left.hashed, right.hashed)), left.nullable.union(right.nullable, *optional)
+        )
+    return None if node.condition is not None and reads_tables(node.condition) else placement
+
+
+def _is_local_condition(condition: plan.Expression, rows: Placement, catalog: Catalog) -> bool:
+    """Whether a group can tell by itself for which of its rows the condition is true."""
+    if (
+        isinstance(condition, plan.Subquery)
+        and condition.kind is plan.SubqueryKind.ANY
+        and condition.operator == "="
+        and not any(map(reads_tables, condition.left))
+        and (inner := placement_of(condition.plan, catalog)) is not None
+        and rows.meets(inner, list(same_kinds(zip(condition.left, condition.outputs, strict=True))))
+    ):
+        return True
+    return all(is_in_group(inner, rows.hashed, catalog) for inner in _subplans(condition))
+
+
+def _subplans(part: object) -> Iterator[plan.Node]:
+    """Yields the plans of the outermost subqueries in expressions."""
+    if isinstance(part, plan.Subquery):
+        yield part.plan
+        yield from _subplans(part.left)
+    elif isinstance(part, tuple):
+        for item in part:
+            yield from _subplans(item)
+    elif not isinstance(part, plan.Expression) or facts(part).traits & SUBQUERY:
+        for name in reading_names(part.__class__):
+            yield from _subplans(getattr(part, name))
+
+
+# -------------------------------------------------------------------- rows of one value
+
+
+def _scans(node: plan.Node) -> list[tuple[plan.Scan, list[plan.Expression]]]:
+    """Returns all scans from the top down, each with its own conditions."""
+    parts = list(walk(node))
+    conditions = {id(part.input): conjuncts(part.condition) for part in parts if isinstance(part, plan.Filter)}
+    return [(part, conditions.get(id(part), [])) for part in parts if isinstance(part, plan.Scan)]
+
+
+def _equal_to_hashed(scan: plan.Scan, conditions: Sequence[plan.Expression], catalog: Catalog) -> Hashed:
+    pairs = list(equal_pairs(conditions))
+    return tuple(
+        [frozenset([other for one, other in pairs if one == column]) for column in hashed_columns(scan, catalog)]
+    )
+
+
+def is_in_group(node: plan.Node, hashed: Hashed, catalog: Catalog) -> bool:
+    """Whether the node reads only rows whose hashed columns are equal to `hashed`, which are constants or columns of
+    an outer row."""
+    for scan, conditions in _scans(node):
+        equal = _equal_to_hashed(scan, conditions, catalog)
+        if len(equal) != len(hashed) or not all(map(frozenset.intersection, equal, hashed)):
+            return False
+        hashed = tuple(map(frozenset.union, hashed, _own(scan, catalog)))
+    return True
+
+
+def _own(scan: plan.Scan, catalog: Catalog) -> Hashed:
+    return tuple([frozenset(filter(None, [column])) for column in hashed_columns(scan, catalog)])
+
+
+def only_group(node: plan.Node, catalog: Catalog) -> Choices | None:
+    """Returns the constants that all rows of the node's scans have in their hashed columns, or None."""
+    for scan, conditions in _scans(node)[:1]:
+        constants = [
+            [value for value in values if _is_constant(value)] for values in _equal_to_hashed(scan, conditions, catalog)
+        ]
+        for values in product(*constants):
+            if is_in_group(node, tuple([frozenset([value]) for value in values]), catalog):
+                return [(value.type.kind, [value]) for value in values]
+    return None
+
+
+def _is_constant(expression: plan.Expression) -> bool:
+    return not facts(expression).columns and not facts(expression).traits & SUBQUERY
+
+
+# -------------------------------------------------------------------- the groups to ask
+
+
+def choices_of(node: plan.Node, catalog: Catalog) -> list[Choices] | None:
+    """Returns the values that the hashed columns of each scan may have, or None if those of some scan are open."""
+    found: list[Choices] = []
+    for scan, conditions in _scans(node):
+        choices = []
+        for column in hashed_columns(scan, catalog):
+            if column is None or (values := min(_listed(column, conditions), key=len, default=None)) is None:
+                return None
+            choices.append((column.type.kind, values))
+        found.append(choices)
+    return found
+
+
+def _listed(column: plan.Column, conditions: Sequence[plan.Expression]) -> Iterator[Sequence[plan.Expression]]:
+    yield from ([other] for one, other in equal_pairs(conditions) if one == column and _is_constant(other))
+    for condition in conditions:
+        if isinstance(condition, plan.Call) and condition.operation in (Operation.IN, Operation.EQUAL_ANY):
+            first, *values = condition.arguments
+            types = [value.type.element or value.type for value in values]
+            is_same_kind = all(type_.kind is column.type.kind and is_hashed(type_) for type_ in types)
+            if unconverted(first) == column and is_same_kind and all(map(_is_constant, values)):
+                yield values
+
+
+def hash_slots_of(kinds: Sequence[Kind], values: Sequence[Sequence[object]]) -> int:
+    """Returns a bit for the hash slot of each combination of these values of the hashed columns."""
+    columns = [(int(kind), False, False) for kind in kinds]
+    keys, rule = KeyCodec(columns), Rule(rule_bytes([(*column, place) for place, column in enumerate(columns, 1)]))
+    hash_slots = 0
+    for count, combination in enumerate(product(*values)):
+        if count == MOST_VALUES:
+            return ALL_HASH_SLOTS
+        hash_slots |= 1 << rule.hash_slot_of(bytes(AREA_BYTES) + keys.encode(combination))
+    return hash_slots

@@ -1,0 +1,52 @@
+"""Random queries have the same answers as fragments and on tables that are not sharded."""
+
+from __future__ import annotations
+
+import random
+import re
+
+import pytest
+
+from phantomdb.core.query.rows import executor
+from phantomdb.core.storage.sharding.messages import Read
+from tests.support.postgresql import answers, sample_tables
+from tests.support.postgresql.random_statements import Queries
+from tests.support.query.fragments import TenantQueries, Twins, twins_of
+
+pytestmark = pytest.mark.usefixtures("eager")
+SEEDS = [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 5)]]
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_joins_and_subqueries_by_the_tenant_and_beside_it(shop: Twins, seed: int) -> None:
+    queries, in_groups = TenantQueries(random.Random(seed)), 0
+    for _ in range(400 if seed else 60):
+        text = queries.query()
+        shop.clear()
+        found, expected = (sorted(database.sql(text).fetchall(), key=repr) for database in (shop.sharded, shop.whole))
+        assert found == expected, text
+        assert not shop.declined, text
+        in_groups += Read.FRAGMENT in shop.kinds
+    assert in_groups > 40
+
+
+@pytest.mark.parametrize("is_for_vector", [False, True])
+@pytest.mark.parametrize("seed", SEEDS)
+def test_values_of_all_types_and_errors(seed: int, is_for_vector: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    if is_for_vector:
+        monkeypatch.setattr(executor, "MOST_COST", 0.0)
+    choose = random.Random(seed)
+    definitions = [
+        re.sub(r"^(CREATE TABLE \w+ \((\w+) .*)", r"\1 PARTITION BY HASH (\2)", text)
+        for text in sample_tables.definitions(choose)
+    ]
+    queries, in_groups, count = Queries(choose), 0, (15 if is_for_vector else 60) * (5 if seed else 1)
+    with twins_of(*definitions) as twins:
+        sharded, whole = (database.session().frontend("sql") for database in (twins.sharded, twins.whole))
+        for _ in range(count):
+            query = queries.query()
+            twins.clear()
+            found, expected = answers.ours(sharded, query.sql), answers.ours(whole, query.sql)
+            assert not answers.complaint(expected, found, query.is_ordered), query.sql
+            in_groups += Read.FRAGMENT in twins.kinds and not twins.declined
+    assert in_groups > count // 4

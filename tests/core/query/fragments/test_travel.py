@@ -1,0 +1,176 @@
+"""Which groups a query asks, and how much travels."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+import pytest
+
+from phantomdb.core.errors import GroupUnavailable
+from phantomdb.core.query.fragments import group
+from phantomdb.core.storage.sharding.messages import Read
+from tests.support.query.fragments import Twins, twins_of
+
+OF_ONE_TENANT = [
+    "SELECT count(*) FROM item i JOIN org o ON o.id = i.org WHERE i.org = $1",
+    "SELECT count(*) FROM item JOIN note USING (org) WHERE org = $1",
+    "SELECT count(n.id) FROM org o LEFT JOIN item i ON i.org = o.id LEFT JOIN note n ON n.org = i.org WHERE o.id = $1",
+    "SELECT id FROM item i WHERE org = $1 AND EXISTS (SELECT FROM note n WHERE n.org = i.org AND n.item > i.id)",
+    "SELECT name, (SELECT max(id) FROM note WHERE org = o.id) FROM org o WHERE id = $1",
+    "SELECT name FROM org WHERE id = $1 AND id IN (SELECT org FROM note)",
+    "SELECT * FROM (SELECT org, sum(price) FROM item GROUP BY org) s JOIN org ON org.id = s.org WHERE org.id = $1",
+    "SELECT * FROM org o, LATERAL (SELECT id FROM item WHERE org = o.id ORDER BY id DESC LIMIT 2) i WHERE o.id = $1",
+    "SELECT label, count(*) FROM item JOIN kind ON kind.id = kind JOIN org ON org.id = org WHERE org = $1 GROUP BY 1",
+    "SELECT id FROM item WHERE org = $1 AND price = 10.75",  # by an index without the tenant
+]
+
+
+@pytest.mark.parametrize("text", OF_ONE_TENANT)
+def test_a_tenants_query_goes_on_while_the_other_groups_are_down(
+    shop: Twins, text: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert shop.compare(text.replace("$1", "3"))
+    (own,), read = shop.asked_groups, shop.groups.read
+
+    def only_own(requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
+        if any(number != own for number, _ in requests):
+            raise GroupUnavailable("it is down")
+        return read(requests)
+
+    monkeypatch.setattr(shop.groups, "read", only_own)
+    assert shop.compare(text, [3])
+    assert not re.search(r"Groups: all", "".join(line for (line,) in shop.sharded.sql(f"EXPLAIN {text}", [3])))
+
+
+def test_a_value_is_carried_to_tables_that_are_sharded_by_texts_and_by_two_columns() -> None:
+    with twins_of(
+        """CREATE TABLE a (x varchar(9), y int, z int, PRIMARY KEY (x, y, z)) PARTITION BY HASH (x, y);
+           CREATE TABLE b (z int, y bigint, x text, PRIMARY KEY (z, y, x)) PARTITION BY HASH (x, y);
+           CREATE TABLE c (y int, x text, PRIMARY KEY (y, x)) PARTITION BY HASH (y, x);
+           INSERT INTO a SELECT 't' || n % 7, n % 5, n FROM generate_series(1, 3000) n;
+           INSERT INTO b SELECT z, y, x FROM a; INSERT INTO c SELECT DISTINCT y, x FROM a"""
+    ) as twins:
+        assert twins.compare("SELECT count(*) FROM a JOIN b USING (x, y, z) WHERE a.x = 't1' AND b.y = 2") == [(86,)]
+        assert len(twins.asked_groups) == 1
+        assert twins.compare("SELECT count(*) FROM a JOIN b USING (x, y, z)") == [(3000,)]
+        assert twins.answered_bytes < 4000
+        assert twins.compare("SELECT count(*) FROM a JOIN c USING (x, y)") == [(3000,)], "these lie apart"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT kind, count(*), sum(price), round(avg(price), 4), sum(weight), max(sold) FROM item GROUP BY kind",
+        "SELECT bool_or(is_new), bit_xor(id), count(DISTINCT kind), avg(weight) FROM item",
+        "SELECT id FROM item WHERE id % 1000 = 7",
+        "SELECT id, weight FROM item ORDER BY weight DESC, id LIMIT 5 OFFSET 3",
+        "SELECT DISTINCT kind FROM item",
+        "SELECT org, array_agg(id ORDER BY id) FROM item WHERE id % 500 = 0 GROUP BY org",
+        "SELECT name, count(*) FROM item JOIN org ON org.id = org GROUP BY name",
+        "SELECT label, count(*) FROM item JOIN kind ON kind.id = kind GROUP BY label",
+        "SELECT count(*) FROM item i WHERE NOT EXISTS (SELECT FROM note n WHERE (n.org, n.item) = (i.org, i.id))",
+        "SELECT count(*) FROM item WHERE sold < now() AND share::text LIKE '%.50'",
+    ],
+)
+def test_only_the_result_travels_in_one_trip(shop: Twins, text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("phantomdb.core.query.fragments.answering.WAIT_S", 60.0)
+    shop.compare(text)
+    assert shop.asked == {(number, Read.FRAGMENT): 1 for number in shop.groups.stores}
+    assert shop.answered_bytes < 10_000
+
+
+def test_a_list_of_tenants_asks_only_their_groups(shop: Twins) -> None:
+    tenants = list(range(40))
+    homes = {}
+    for tenant in tenants:
+        shop.compare("SELECT name FROM org WHERE id = $1", [tenant])
+        (homes[tenant],) = shop.asked_groups
+    some = [tenant for tenant in tenants if homes[tenant] in (0, 8)]
+    shop.compare(f"SELECT count(*) FROM item WHERE weight > 1 AND org IN ({', '.join(map(str, some * 2))})")
+    assert shop.asked_groups == {0, 8}
+
+
+def test_a_large_result_comes_in_pieces(shop: Twins, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(group, "PIECE_BYTES", 2000)
+    for text in ("SELECT id, sold FROM item WHERE id % 2 = 0", "SELECT id, share::text FROM item WHERE id % 2 = 0"):
+        assert len(shop.compare(text)) == 4000
+        assert shop.kinds == {Read.FRAGMENT}
+        assert shop.asked.total() > 8
+
+
+def test_a_unique_index_whose_entries_lie_apart_is_read_as_before(shop: Twins, eager: None) -> None:
+    assert shop.compare("SELECT id FROM org WHERE email IN ('e7', 'e8') AND name <> ''") != []
+    assert Read.FRAGMENT not in shop.kinds
+
+
+def test_pipelines_and_graphql_run_in_the_groups_too() -> None:
+    with twins_of(
+        """CREATE COLLECTION events PARTITION BY HASH (_id);
+           CREATE TABLE author (id int PRIMARY KEY, born int) PARTITION BY HASH (id);
+           CREATE TABLE book (author_id int REFERENCES author, id int, PRIMARY KEY (author_id, id))
+               PARTITION BY HASH (author_id);
+           INSERT INTO author SELECT n, n * 37 % 5003 FROM generate_series(1, 5000) n;
+           INSERT INTO book SELECT n % 5000 + 1, n FROM generate_series(1, 6000) n"""
+    ) as twins:
+        both = twins.sharded, twins.whole
+        for database in both:
+            _ = database.queries.vector
+            database.collection("events").insert_many([{"_id": n, "k": n % 4, "v": n} for n in range(5000)])
+        pipeline = [
+            {"$match": {"v": {"$gt": 9}}},
+            {"$group": {"_id": "$k", "n": {"$avg": "$v"}}},
+            {"$sort": {"_id": 1}},
+        ]
+        query = "{ author(orderBy: {born: DESC}, limit: 3) { id book { id } } }"
+        for ask in (
+            lambda one: list(one.collection("events").aggregate(pipeline)),
+            lambda one: one.graphql(query).data,
+        ):
+            ask(twins.sharded)
+            twins.clear()
+            found, expected = map(ask, both)
+            assert found == expected
+            assert found
+            assert Read.FRAGMENT in twins.kinds
+            assert twins.answered_bytes < 10_000
+        for database in both:
+            database.collection("events").insert_one({"_id": -1, "k": 1, "v": "of another type"})
+        found, expected = (list(database.collection("events").aggregate(pipeline)) for database in both)
+        assert found == expected
+
+
+def test_explain_shows_the_fragment_and_what_has_travelled(shop: Twins) -> None:
+    text = "SELECT kind, count(*) FROM item GROUP BY kind"
+    plan = "\n".join(line for (line,) in shop.sharded.sql(f"EXPLAIN {text}"))
+    assert re.search(r"Aggregate.*Gather 1.*Groups: all 4.*Aggregate.*count\(\*\).*Scan on item", plan, re.DOTALL)
+    assert "Fast Path: none" in plan
+    shop.compare(text)
+    shop.clear()
+    ((report,),) = shop.sharded.sql(f"EXPLAIN (ANALYZE, FORMAT JSON) {text}").fetchone()
+    assert (report["Groups Asked"], report["Trips"]) == (4, max(shop.asked.values()))
+    assert shop.answered_bytes < report["Bytes Transferred"] < 20_000
+    assert "Trips" not in str(shop.whole.sql(f"EXPLAIN ANALYZE {text}").fetchall())
+
+
+def test_the_view_shows_which_statements_cross_groups(shop: Twins) -> None:
+    texts = [
+        "SELECT name FROM org WHERE id = $1",
+        "SELECT id FROM item WHERE price = $1",
+        "SELECT label FROM kind WHERE id = $1",
+        "UPDATE org SET name = name WHERE id = $1",
+    ]
+    for is_counted in (False, True):
+        shop.sharded.sql("SELECT pg_stat_statements_reset()")
+        for text in texts * (5 if is_counted else 2):
+            shop.clear()
+            shop.sharded.sql(text, [3])
+    rows = shop.sharded.sql(
+        "SELECT query, calls, cross_group_calls, max_groups, trips >= calls, bytes > 0 FROM pg_stat_sharded_statements"
+    )
+    assert set(rows) == {
+        (texts[0], 5, 0, 1, True, True),
+        (texts[1], 5, 5, 4, True, True),
+        (texts[3], 5, 0, 1, True, True),
+    }
+    assert not shop.whole.sql("SELECT * FROM pg_stat_sharded_statements").fetchall()
