@@ -24,6 +24,7 @@ from phantomdb.frontends.document.values import MISSING, Document
 
 if TYPE_CHECKING:
     from phantomdb.core.frontends.documents import CollationArgument, Hint, UpdateArgument
+    from phantomdb.core.tables.layout import TableLayout
 
 FilterArgument = Mapping[str, object]
 Projection = Mapping[str, object] | Sequence[str] | None
@@ -114,6 +115,15 @@ class _OfMatches:
         return documents.find(self.filter, self.sort, 0 if self.is_many else 1, self.hint)
 
 
+def _each_once(matches: Iterator[Match], layout: TableLayout) -> Iterator[Match]:
+    """Leaves out the documents that come again under another row key, since an update has changed their shard key."""
+    seen: set[bytes] = set()
+    for match in matches:
+        if (identity := layout.without_shard_prefix(layout.key_of(match.row_key))) not in seen:
+            seen.add(identity)
+            yield match
+
+
 class Update(_OfMatches):
     """update_one, update_many, replace_one, find_one_and_update, find_one_and_replace."""
 
@@ -155,7 +165,10 @@ class Update(_OfMatches):
     def _run(self, documents: Documents, among: Sequence[bytes] | None) -> Outcome:
         outcome = Outcome()
         documents.aim("update", self.source[1])
-        for match in self._matches(documents, among):
+        matches = self._matches(documents, among)
+        if self.is_many and documents.table.table.shard_prefix is not None:
+            matches = _each_once(matches, documents.table.layout)
+        for match in matches:
             changed = self.update.apply(match.document, match.position)
             if self.update.gives_all:
                 changed = documents.table.with_key_of(match.document, changed)

@@ -107,6 +107,14 @@ def test_tasks_of_asyncio_are_routed(cluster: list[Nearby], db: Any, trips: list
         runner.run(client.__aexit__(None, None, None))
 
 
+def test_a_table_of_tenants_is_routed_by_the_tenant_or_by_a_placed_id(db: Any, trips: list[object]) -> None:
+    db.sql("CREATE TABLE item (id bigint GENERATED ALWAYS AS IDENTITY (CACHE 9) PRIMARY KEY, tenant int)")
+    db.sql("ALTER TABLE item PARTITION BY HASH (tenant)")
+    ids = [row[0] for row in db.sql("INSERT INTO item (tenant) SELECT generate_series(0, 49) RETURNING id").fetchall()]
+    until_routed(trips, lambda n: db.sql("SELECT * FROM item WHERE tenant = ? AND id = ?", [n % 50, ids[n % 50]]))
+    until_routed(trips, lambda n: db.sql("SELECT * FROM item WHERE id = ?", [ids[n % 50]]))
+
+
 def test_a_routed_statement_has_its_errors_and_needs_no_coordinator(
     db: Any, trips: list[object], monkeypatch: pytest.MonkeyPatch
 ) -> None:

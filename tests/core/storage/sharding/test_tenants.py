@@ -302,6 +302,9 @@ def test_concurrent_writers_keep_keys_unique_and_children_with_parents(db: phant
     verify(db)
 
 
+UPSERT = "mutation { upsertTask(rows: [{id: 7, tenant: 5}, {id: 900, tenant: 5}]) { id tenant name } }"
+
+
 def test_the_declared_key_is_what_programs_see(db: phantomdb.Database, reference: phantomdb.Database) -> None:
     create(db)
     create(reference, "")
@@ -321,6 +324,8 @@ def test_the_declared_key_is_what_programs_see(db: phantomdb.Database, reference
         lambda each: each.collection("task").update_one({"_id": 7}, {"$set": {"tenant": 3}}).modified_count,
         lambda each: list(each.collection("task").list_indexes()),
         lambda each: each.collection("log").count_documents({"_id": {"$lt": 9}}),
+        lambda each: each.graphql(UPSERT).data["upsertTask"],
+        lambda each: each.graphql("mutation { deleteTaskById(id: 8) { tenant } }").data["deleteTaskById"],
         lambda each: each.graphql("{ task(where: {id: {eq: 7}}) { id tenant name } }").data["task"],
     ):
         assert call(db) == call(reference)
@@ -555,3 +560,18 @@ def test_a_collection_is_sharded_by_a_field(db: phantomdb.Database, groups: Loca
     db.sql("CREATE COLLECTION more PARTITION BY HASH (tenant); INSERT INTO more (tenant) SELECT generate_series(1, 50)")
     assert is_sharded(counts(db, groups, "more"), 50)
     verify(db)
+
+
+@pytest.mark.parametrize("definition", ["COLLECTION t", "TABLE t (_id int PRIMARY KEY, tenant int, n int, kind int)"])
+def test_an_update_changes_a_row_once_although_it_moves_ahead(plain: phantomdb.Database, definition: str) -> None:
+    plain.sql(f"CREATE {definition}{BY_TENANT}")
+    rows = plain.collection("t")
+    rows.create_index("kind")
+    rows.insert_many([{"_id": i, "tenant": i % 3, "n": 0, "kind": i % 3} for i in range(1500)])
+    several = {"$in": [*range(12)]}
+    filters = [{}, {"tenant": several}, {"kind": several}, {"$or": [{"_id": {"$lt": 900}}, {"kind": several}]}]
+    for found, hint in zip(filters, [None, "_id_", "kind_1", None], strict=True):
+        assert rows.update_many(found, {"$inc": {"tenant": 1, "kind": 1, "n": 1}}, hint=hint).matched_count == 1500
+    for condition in ("true", "tenant IN (4, 5, 6, 7, 8)", "kind IN (6, 7, 8, 9)"):
+        plain.sql(f"UPDATE t SET tenant = tenant + 1, kind = kind + 1, n = n + 1 WHERE {condition}")
+    assert rows.distinct("n") == [7]
