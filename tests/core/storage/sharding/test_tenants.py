@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 
@@ -207,7 +208,7 @@ ACTIONS = [
 EVERYTHING = ["TABLE task", "TABLE remark", "TABLE log"]
 
 
-@pytest.mark.parametrize("seed", [*range(5), *[pytest.param(seed, marks=pytest.mark.long) for seed in range(5, 45)]])
+@pytest.mark.parametrize("seed", [*range(3), *[pytest.param(seed, marks=pytest.mark.long) for seed in range(3, 45)]])
 def test_random_statements_answer_as_on_tables_that_are_not_sharded(
     db: phantomdb.Database, reference: phantomdb.Database, seed: int
 ) -> None:
@@ -575,3 +576,20 @@ def test_an_update_changes_a_row_once_although_it_moves_ahead(plain: phantomdb.D
     for condition in ("true", "tenant IN (4, 5, 6, 7, 8)", "kind IN (6, 7, 8, 9)"):
         plain.sql(f"UPDATE t SET tenant = tenant + 1, kind = kind + 1, n = n + 1 WHERE {condition}")
     assert rows.distinct("n") == [7]
+
+
+def test_searches_and_expiry_follow_rows_to_their_new_keys(db: phantomdb.Database) -> None:
+    db.sql("""CREATE EXTENSION vector; CREATE TABLE t (id int PRIMARY KEY, tenant int, body text, v vector(2));
+        CREATE INDEX ON t USING gin (to_tsvector('english', body)); CREATE INDEX ON t USING hnsw (v vector_l2_ops);
+        INSERT INTO t SELECT i, i % 9, 'word' || i, ARRAY[i, 0] FROM generate_series(1, 300) i""")
+    db.sql(f"ALTER TABLE t{BY_TENANT}; UPDATE t SET tenant = 50 WHERE id = 7")
+    for ending in ("WHERE to_tsvector('english', body) @@ 'word7'", "ORDER BY v <-> '[7,0]' LIMIT 1"):
+        assert db.sql(f"SELECT id, tenant FROM t {ending}").fetchall() == [(7, 50)]
+    notes = db.create_collection("notes", shard_key={"tenant": 1}, collation={"locale": "en", "strength": 2})
+    notes.create_index([("body", "text")])
+    notes.create_index("at", expireAfterSeconds=1)
+    notes.insert_many([{"_id": 1, "tenant": "A", "body": "tea"}, {"_id": 2, "tenant": "a", "at": datetime(2001, 1, 1)}])
+    notes.insert_one({"_id": 2, "tenant": "b"})
+    assert notes.update_many({"tenant": "a"}, {"$set": {"tenant": "c"}}).modified_count == 1
+    assert notes.find_one({"$text": {"$search": "tea"}}) == {"_id": 1, "tenant": "c", "body": "tea"}
+    verify(db)
