@@ -34,7 +34,6 @@ class LocalIntents:
             tokens[group] = leadership.intents.setdefault(holder, (self._node, next(self._tokens)))[1]
         elif leadership.intents.get(holder) != (self._node, tokens[group]):
             return None
-        leadership.replica.requests += 1
         return leadership.ready.value
 
     def release(self, holder: int, groups: Sequence[int]) -> Leadership | None:

@@ -207,4 +207,4 @@ def _prefetch(core: TransactionCore, keys: Iterable[bytes], starts: Iterable[byt
     """Asks the groups at once for these keys, and for those that begin with one of `starts`."""
     if core.engine.has_rules and (routing := core.engine.routing) is not None:
         ranges = [(_ROWS + start, _ROWS + after(start), False) for start in starts]
-        routing.fetching.prefetch([_ROWS + key for key in keys], core.snapshot_timestamp, ranges)
+        routing.prefetch([_ROWS + key for key in keys], core.snapshot_timestamp, ranges)

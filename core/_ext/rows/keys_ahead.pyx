@@ -114,13 +114,13 @@ cdef bint fetch_for(RowWriter real, Operation operation, list rows) except -1:
     """Returns whether they need anything of groups."""
     cdef RowWriter writer = RowWriter.__new__(RowWriter)
     cdef list keys = [], ranges = []
-    cdef object fetching = routing_of(real.core.engine).fetching
+    cdef object routing = routing_of(real.core.engine)
     cdef Py_ssize_t width = operation.width
     cdef Work work
     writer.start(real.rules, real.core, real.rows, real.numbers)
     if operation.event != "INSERT" and is_sharded(writer):
-        fetching.prefetch([writer.format.prefix + row[width] for row in rows if row[width + 1] is None],
-                          real.core.snapshot_ts)
+        routing.prefetch([writer.format.prefix + row[width] for row in rows if row[width + 1] is None],
+                         real.core.snapshot_ts)
     try:
         writer.begin(&work, False)
         for row in rows if needs_keys(operation) else ():
@@ -130,7 +130,7 @@ cdef bint fetch_for(RowWriter real, Operation operation, list rows) except -1:
                 continue
     finally:
         writer.end(&work)
-    fetching.prefetch(keys, real.core.snapshot_ts, ranges)
+    routing.prefetch(keys, real.core.snapshot_ts, ranges)
     for reference in operation.parents:
         if (<ReferenceRule> reference).asks_python:
             reference.fetch_further(real.core, keys)

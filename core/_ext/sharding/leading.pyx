@@ -380,15 +380,18 @@ cdef class LeadingEngine:
         """Makes sure that these keys and ranges get no more versions at or below `snapshot`. Raises MustWait if they
         may yet get some."""
         cdef const char *p = reads
-        cdef int status
         has_large_values(self.engine, reads)
+        self.close_batch(p, p + len(reads), snapshot)
+
+    cdef int close_batch(self, const char *p, const char *end, uint64_t snapshot) except -1:
+        cdef int status
         lock(self.engine)
         status = self.engine.check_usable() or self.engine.check_term(self.term)
         self.sharding.floor_ts = max(self.sharding.floor_ts, (snapshot | 1) + 1)
-        status = status or self.is_prepared(p, p + len(reads), snapshot)
+        status = status or self.is_prepared(p, end, snapshot)
         mutex_unlock(&self.engine.commit_mutex)
-        status = status or self.lacks_majority(self.engine, p, p + len(reads), snapshot)
-        checked(MUST_WAIT if status == 1 else status)
+        status = status or self.lacks_majority(self.engine, p, end, snapshot)
+        return checked(MUST_WAIT if status == 1 else status)
 
     cdef uint64_t open_snapshot(self, uint64_t snapshot) except 0:
         if snapshot == 0:
@@ -416,16 +419,21 @@ cdef class LeadingEngine:
     def row(self, bytes key not None, uint32_t hash_prefix, uint64_t snapshot):
         """close_past() and get() of one key: its value, or None."""
         cdef Buffer out = Buffer(NULL, 0, 0)
-        cdef bytes batch = take_bytes(&out, add_operation(&out, KIND_DELETE, hash_prefix, key, len(key), NULL, 0))
-        cdef const char *p
+        cdef Operation wanted = Operation(KIND_DELETE, hash_prefix, key, len(key), NULL, 0)
         cdef Operation found
-        self.close_past(batch, snapshot)
-        batch = self.get(batch, snapshot, True)
-        if not batch:
-            return None
-        p = batch
-        operation_get(p, p + len(batch), &found)
-        return found.value[:found.value_size]
+        cdef uint64_t opened = self.open_snapshot(snapshot)
+        try:
+            checked(add_operation(&out, KIND_DELETE, hash_prefix, key, len(key), NULL, 0))
+            self.close_batch(out.data, out.data + out.size, snapshot)
+            out.size = 0
+            self.add_row(&wanted, opened, True, &out)
+            if not out.size:
+                return None
+            operation_get(out.data, out.data + out.size, &found)
+            return found.value[:found.value_size]
+        finally:
+            buffer_free(&out)
+            self.engine.close_snapshot(opened)
 
     cdef int add_row(self, const Operation *key, uint64_t snapshot, bint may_block, Buffer *out) except -1:
         cdef Engine engine = self.engine

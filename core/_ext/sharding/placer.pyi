@@ -63,6 +63,8 @@ class Placer:
     def __new__(cls, engine: Engine, rules: _Rules) -> Self: ...
     def hash_prefix_of(self, key: bytes, snapshot: int) -> int:
         """The hash prefix of an internal key in its group; 0: it lies in the root."""
+    def hash_slot_of_range(self, start: bytes, stop: bytes, snapshot: int) -> int:
+        """The hash slot that has all keys of [start, stop); -1: there is none."""
     def written_hash_slot(self, core: TransactionCore) -> int:
         """As TransactionCore.written_hash_slot(), by the writes that are in memory."""
     def small_statement(self, core: TransactionCore, owners: bytes) -> SmallStatement | None:

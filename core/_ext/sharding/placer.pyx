@@ -77,8 +77,8 @@ cdef void free_divided(Divided *divided) noexcept:
 
 
 cdef bint needs_no_intents(Buffer *root_reads, list definitions, list fences) except -1:
-    """Whether these reads of the root are only those of parents, definitions and the fences of sessions. A key that must
-    stay as it is was read as a range. It becomes a read of the key, and joins `definitions` by number, or `fences`."""
+    """Whether these reads of the root are only those of parents, definitions and the fences of sessions. A key that
+    must stay as it is was read as a range. It becomes a read of the key, and joins `definitions` or `fences`."""
     cdef Buffer out = Buffer(NULL, 0, 0)
     cdef const char *p = root_reads.data
     cdef const char *end = p + root_reads.size
@@ -174,6 +174,15 @@ cdef class Placer:
         """The hash prefix of an internal key in its group; 0: it lies in the root."""
         cdef Operation operation = Operation(KIND_DELETE, 0, key, len(key), NULL, 0)
         return 0 if not key or self.place(&operation, snapshot) == IN_ROOT else operation.hash_prefix
+
+    def hash_slot_of_range(self, bytes start not None, bytes stop not None, uint64_t snapshot):
+        """The hash slot that has all keys of [start, stop); -1: there is none."""
+        cdef const char *key = start
+        cdef Rule rule
+        if len(start) <= AREA_BYTES or key[0] != <char> TABLES_PREFIX or start >= stop:
+            return -1
+        rule = self.rule_of(id_of(key), snapshot)
+        return -1 if rule is None else rule.hash_slot_of_range(start, stop)
 
     def written_hash_slot(self, TransactionCore core not None):
         """As TransactionCore.written_hash_slot(), by the writes that are in memory."""

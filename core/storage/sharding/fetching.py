@@ -18,16 +18,16 @@ from typing import Literal, TypeVar
 
 from phantomdb.core._ext.sharding.batches import decode, encode
 from phantomdb.core._ext.sharding.placement import divide
-from phantomdb.core._ext.sharding.placer import Placer
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.messages import (
     Read,
     decode_many,
     encode_many,
+    encode_page,
     encode_request,
 )
 from phantomdb.core.storage.sharding.pages import Pages, groups_of, page_request, read
-from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, NOT_HERE, PREFIXES_PER_HASH_SLOT, ROOT, Router, again
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, ROOT, Router, again
 from phantomdb.core.storage.sharding.rules import AREA_BYTES, IN_ROOT, TABLES, Rules, id_of
 from phantomdb.core.support.stopping import thread
 
@@ -38,6 +38,7 @@ KEPT_BYTES = 16 << 20
 ROW_BYTES = 150  # beside a row's key and value
 FIRST_ROWS = 64  # of a range that is fetched ahead, from each group
 ROUNDS = 2  # of a rehearsal: entries of an index, then their rows
+SAMPLE = 3  # the steps from the first item of a rehearsal to the last
 SINGLE_TRIPS = 16  # to one table before it may be fetched whole; then four times as many
 ROWS_PER_TRIP = 250  # how many rows cost as much as a trip
 LARGE_FOR_S = 10.0  # how long a table that had too many rows is not tried again
@@ -61,8 +62,9 @@ class _Table:
 class Fetching(threading.local):
     """Each thread has its own state. All keys are internal keys, and snapshots are even."""
 
-    def __init__(self, router: Router, rules: Rules, placer: Placer, large: dict[bytes, tuple[int, float]]) -> None:
-        self._router, self._rules, self._placer = router, rules, placer
+    def __init__(self, router: Router, rules: Rules, large: dict[bytes, tuple[int, float]]) -> None:
+        self._router, self._rules = router, rules
+        self.local_hash_slots = 0  # a bit for each that LocalReads has read without this object
         self._large = large  # of all threads: table -> (more rows than this, until)
         self._wanted: tuple[list[bytes], list[Range]] | None = None  # in a rehearsal
         self._forget(0)
@@ -84,17 +86,11 @@ class Fetching(threading.local):
     # ---------------------------------------------------------------- reads
 
     def read(self, key: bytes, snapshot: int) -> bytes | Literal[False] | None:
-        """Returns the key's value, None if it has none, or False if the key lies in the root."""
+        """Returns the value of a key that has a rule, None if it has none, or False if there are no groups."""
         if self._snapshot == snapshot and key in self._rows:
             return self._rows[key]
-        router, hash_prefix = self._router, self._placer.hash_prefix_of(key, snapshot)
-        if not (hash_prefix and (owners := router.owners())):
+        if not self._router.owners():
             return False
-        if participant := router.led(owners[hash_prefix // PREFIXES_PER_HASH_SLOT]):
-            try:
-                return participant.row(key, hash_prefix, snapshot)
-            except NOT_HERE:
-                pass
         self._use(snapshot)
         if self._is_whole(key):
             return self._rows.get(key)
@@ -107,10 +103,17 @@ class Fetching(threading.local):
         return self._snapshot == snapshot and (key in self._rows or self._is_whole(key))
 
     def scan(
-        self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
+        self,
+        start: bytes,
+        stop: bytes,
+        is_reverse: bool,
+        limit: int | None,
+        snapshot: int,
+        local: tuple[bytes, bytes] | None = None,
     ) -> tuple[Fetchers | None, bool]:
         """Returns a function for each group that may have rows of the range, which fetches that group's pages, or None
-        if no group may; and whether the root may have rows of the range."""
+        if no group may; and whether the root may have rows of the range. `local` is the first page with its last key,
+        if this node has read that in a group of its own."""
         hash_slots = self.hash_slots_of(start, stop, snapshot)
         if hash_slots == IN_ROOT or start >= stop:
             return None, True
@@ -119,7 +122,7 @@ class Fetching(threading.local):
             keys = table.keys[bisect_left(table.keys, start) : bisect_left(table.keys, stop)]
             page = encode([(key, self._rows[key]) for key in (keys[::-1] if is_reverse else keys)[:limit]], 0)
             return [partial(next, iter([page]), b"")], False
-        first = self._pages.get((start, stop, is_reverse))
+        first = {hash_slots: encode_page(*local)} if local else self._pages.get((start, stop, is_reverse))
         if first is None:
             self._miss([], [(start, stop, is_reverse)])
         pages = Pages(
@@ -141,8 +144,6 @@ class Fetching(threading.local):
 
     def prefetch(self, keys: Iterable[bytes], snapshot: int, ranges: Iterable[Range] = ()) -> None:
         """Fetches these rows, and the first rows of these ranges, in one trip. Those of the root are left out."""
-        if not thread.may_wait:  # it can read only the groups that this node leads
-            return
         self._use(snapshot)
         rows, pages, is_whole = self._rows, self._pages, self._is_whole
         keys = [key for key in dict.fromkeys(keys) if key not in rows and not (self._tables and is_whole(key))]
@@ -154,6 +155,8 @@ class Fetching(threading.local):
     def rehearse(self, read: Callable[[T], object], items: Sequence[T], snapshot: int) -> None:
         """Fetches ahead what read(item) needs first, for all items. `read` must have no effect but reads."""
         outer = self._wanted
+        if not items or not thread.may_wait or (outer is None and self._is_at_home(read, items, snapshot)):
+            return
         for _ in range(ROUNDS):
             wanted = self._wanted = outer or ([], [])
             try:
@@ -165,6 +168,18 @@ class Fetching(threading.local):
             if outer is not None:
                 raise Missed
             self.prefetch(wanted[0], snapshot, wanted[1])
+
+    def _is_at_home(self, read: Callable[[T], object], items: Sequence[T], snapshot: int) -> bool:
+        """Returns whether the items seem to be those of one tenant, whose group this node leads: the thread has made no
+        trip, and a sample of them reads one hash slot here. A rehearsal would then only read everything twice."""
+        if self._snapshot == snapshot & ~1 and self._bytes:
+            return False
+        self._wanted, self.local_hash_slots = ([], []), 0
+        try:
+            is_missed = any(self._misses(read, items[(len(items) - 1) * n // SAMPLE]) for n in range(SAMPLE + 1))
+        finally:
+            self._wanted = None
+        return not is_missed and self.local_hash_slots.bit_count() == 1
 
     @staticmethod
     def _misses(read: Callable[[T], object], item: T) -> bool:

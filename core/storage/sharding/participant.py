@@ -111,6 +111,7 @@ class Participant:
         self._hash_prefix = -1 if group == ROOT else group * PREFIXES_PER_HASH_SLOT | 1
         self._holdings: dict[int, HeldIntents] = {}  # by the number of their transaction
         self._late_ts = grant_ts  # the newest commit that this node's snapshots may have learned of late
+        self.has_lease: Callable[[], object] = _always if store.replica is None else store.replica.strict_ts
         self._changes, self._term = Changes(store), store.term
         self._split = None if group == ROOT else splits.last_split(store, group)
         self.hash_slot_count = (
@@ -200,6 +201,15 @@ class Participant:
         value = self._leading.row(key, hash_prefix, snapshot)
         self._require_current(1 << hash_prefix // PREFIXES_PER_HASH_SLOT, snapshot)
         return value
+
+    def page(
+        self, start: bytes, stop: bytes, is_reverse: bool, snapshot: int, hash_slot: int, rows_max: int
+    ) -> tuple[bytes, bytes | None]:
+        """Reads the first rows of a range within one hash slot, as row() reads a key; see LeadingEngine.page()."""
+        self._leading.close_past(encode_range(start, stop), snapshot)
+        page = self._leading.page(start, stop, is_reverse, snapshot, 1 << hash_slot, rows_max, PAGE_BYTES)
+        self._require_current(1 << hash_slot, snapshot)
+        return page
 
     def _read_many(self, requests: list[bytes], may_block: bool) -> bytes:
         if len(requests) > FAST_REQUESTS and not may_block:
@@ -315,12 +325,15 @@ class Participant:
             held.note(step)
         return self._leading.validate_and_lock(checks, _to_lock(part) if part.flags & BY_RANGES else checks, fresh)
 
-    def validate_and_lock_small(self, statement: LocalStatement, step: Step, is_first: bool, root: Engine) -> int:
+    def validate_and_lock_small(
+        self, statement: LocalStatement, step: Step | None, is_first: bool, root: Engine
+    ) -> int:
         """Does what validate_and_lock() does, for a statement of this node. Its reads of the root are validated in the
-        engine `root`. `is_first`: the transaction has no intents here yet."""
+        engine `root`. `is_first`: the transaction has no intents here yet. The statement needs no `step` if the last
+        one was here too, and no savepoint lies between them."""
         self._require_hash_slots(statement.hash_slots)
         fresh = self._fresh(statement.holder, False) if is_first else None
-        if (held := self._holdings.get(statement.holder)) is not None:
+        if step is not None and (held := self._holdings.get(statement.holder)) is not None:
             held.note(step)
         return self._leading.validate_and_lock(statement.checks, statement.checks, fresh, root, statement.root_checks)
 
@@ -568,6 +581,10 @@ class Participant:
 def prepared_stamps(rows: Iterable[tuple[bytes, bytes]]) -> list[int]:
     """Returns the Prepared.stamp of each transaction in a scan of the keyspace PREPARED."""
     return [_HEADER.unpack_from(value)[0] for key, value in rows if len(key) == 1 + key[0]]
+
+
+def _always() -> bool:
+    return True
 
 
 def _prepared_key(transaction: bytes) -> bytes:

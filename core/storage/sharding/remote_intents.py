@@ -10,7 +10,7 @@ from phantomdb.core._ext.sharding.batches import encode_locks, encode_range, sel
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import NotLeader, RetryableConflict
 from phantomdb.core.storage.sharding.messages import decode_part
-from phantomdb.core.storage.sharding.router import NOT_HERE, ROOT, Return, Router, Step, WorkByGroup
+from phantomdb.core.storage.sharding.router import NOT_HERE, ROOT, LedGroup, Return, Router, Step, WorkByGroup
 from phantomdb.core.storage.sharding.rules import TABLES
 
 if TYPE_CHECKING:
@@ -32,6 +32,7 @@ class RemoteIntents:
         self._router, self._holder, self._term = router, holder, term
         self._unlocked: dict[bytes, int] = {}  # batches that it has read in the root, each with its first step
         self._fences: dict[bytes, int] = {}  # the keys among them that no lock keeps, each with its snapshot
+        self._home: tuple[int, LedGroup] | None = None  # of its last small statement, unless a savepoint has followed
         self.asked: set[int] = set()  # the groups that may have intents
         self.held: set[int] = set()  # the groups that must have some
         self.step = 0  # how many statements it has validated through the router
@@ -58,20 +59,23 @@ class RemoteIntents:
     def validate_and_lock_small(self, statement: SmallStatement, root: Engine) -> int | None:
         """Validates and locks a whole statement in this thread, without intents in the root. Returns None if that is
         not possible, and nothing is locked then."""
-        group = statement.group
-        if (participant := self._router.local(group, self._holder)) is None:
-            return None
-        self.asked.add(group)
+        group, step = statement.group, None
+        if self._home is None or self._home[0] != group:
+            if (participant := self._router.local(group, self._holder)) is None:
+                return None
+            step = Step(self.step, self._saved)
+            self.asked.add(group)
+        else:
+            participant = self._home[1]
         try:
-            outcome = participant.validate_and_lock_small(
-                statement, Step(self.step, self._saved), group not in self.held, root
-            )
+            outcome = participant.validate_and_lock_small(statement, step, group not in self.held, root)
         except NOT_HERE:
             return None
         if outcome:
             self.refusals += 1
         else:
             self.held.add(group)
+            self._home = group, participant
             self._unlocked.setdefault(statement.root_reads, self.step)
             for key in statement.fences:
                 self._fences.setdefault(key, statement.snapshot)
@@ -114,7 +118,7 @@ class RemoteIntents:
 
     def note_savepoint(self) -> int:
         """Notes a savepoint, and returns its step for give_back()."""
-        self._saved = self.step
+        self._saved, self._home = self.step, None
         return self.step
 
     def has_intents_since(self, step: int) -> bool:
@@ -132,6 +136,7 @@ class RemoteIntents:
         locks = encode_locks(keys) + b"".join([encode_range(start, stop) for start, stop in ranges])
         given, self._holder = Return(self._holder, successor, step, locks), successor
         self.unchanged.difference_update(keys)
+        self._home = None
         if step is not None:
             self.is_partial, self.marks_here = False, None
             self._unlocked = {reads: first for reads, first in self._unlocked.items() if first < step}

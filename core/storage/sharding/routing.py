@@ -9,7 +9,7 @@ from __future__ import annotations
 import weakref
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -22,18 +22,20 @@ from phantomdb.core._ext.sharding.batches import (
     marks_here,
     state_of,
 )
+from phantomdb.core._ext.sharding.local_reads import LocalReads
 from phantomdb.core._ext.sharding.placer import Placer, SmallCommit, SmallStatement
 from phantomdb.core._ext.sharding.state import leads, note_conflict, set_routing
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import InvalidArgument, RetryableConflict
 from phantomdb.core.storage.locks.modes import Mode, definition_of
 from phantomdb.core.storage.sharding.commits import Coordinated, Division, blind_work
-from phantomdb.core.storage.sharding.fetching import Fetchers, Fetching
+from phantomdb.core.storage.sharding.fetching import Fetching, Range
 from phantomdb.core.storage.sharding.messages import Part, Read, encode_request
 from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.remote_intents import RemoteIntents
 from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
+    NOT_HERE,
     ROOT,
     HashSlotsMoved,
     OlderLeader,
@@ -70,7 +72,9 @@ class Routing:
         self.piece_bytes = store.transaction_bytes // PIECES
         self._engine, self._store = store.engine, weakref.proxy(store)
         self._placer = Placer(store.engine, self.rules)
-        self.fetching = Fetching(router, self.rules, self._placer, {})
+        self.fetching = Fetching(router, self.rules, {})
+        self._local_reads = LocalReads(router, self._placer, self.fetching, self.present, NOT_HERE)
+        self.read, self.scan = self._local_reads.read, self._local_reads.scan
         store.engine.installer = weakref.WeakMethod(self._commit_large)
 
     def present(self) -> int:
@@ -82,20 +86,13 @@ class Routing:
 
     # ---------------------------------------------------------------- reading
 
-    def read(self, key: bytes, snapshot: int) -> bytes | Literal[False] | None:
-        """Returns the key's value, None if it has none, or False if the key lies in the root."""
-        return self.fetching.read(key, snapshot or self.present())
-
-    def prefetch(self, keys: Iterable[bytes], snapshot: int) -> None:
-        """Fetches these rows in one trip, for reads by this thread that follow."""
-        self.fetching.prefetch(keys, snapshot & ~1)
-
-    def scan(
-        self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
-    ) -> tuple[int, Fetchers | None, bool]:
-        """Returns the snapshot, followed by what Fetching.scan() returns."""
-        snapshot = snapshot or self.present()
-        return snapshot, *self.fetching.scan(start, stop, is_reverse, limit, snapshot & ~1)
+    def prefetch(self, keys: Iterable[bytes], snapshot: int, ranges: Iterable[Range] = ()) -> None:
+        """Fetches these rows, and the first rows of these ranges, in one trip, for reads by this thread that follow. It
+        leaves out what lies in the root, or in a group that this node leads."""
+        if thread.may_wait:  # else it cannot ask other nodes
+            keys, ranges = self._local_reads.elsewhere(keys, ranges, snapshot & ~1)
+            if keys or ranges:
+                self.fetching.prefetch(keys, snapshot & ~1, ranges)
 
     def changed_since(self, timestamp: int, start: bytes, stop: bytes) -> bool:
         """Whether the range has changed outside the root, or may yet change for a snapshot that this node has."""
@@ -216,7 +213,7 @@ class Routing:
     def _validate_and_lock_small(self, core: TransactionCore) -> int | None:
         """Ends a statement without a message, if its rows lie in one group that this node leads. Returns None if they
         do not, or if the transaction has intents in the root: it may have changed where keys lie."""
-        if (core.routed is not None and ROOT in core.routed.asked) or self.router.has_older_nodes():
+        if self.router.has_older_nodes() if core.routed is None else ROOT in core.routed.asked:
             return None
         statement = self._placer.small_statement(core, self.router.owners())
         if statement is None or (statement.definitions and not self._lock_definitions(statement)):
