@@ -3,6 +3,7 @@
 Reads and writes are batches (batches.pyi). The exceptions are those of core/storage/sharding/router.py.
 """
 
+from collections.abc import Callable
 from typing import Self, final
 
 from phantomdb.core._ext.storage.engine import Engine
@@ -41,9 +42,12 @@ class Holding:
 @final
 class LeadingEngine:
     """An engine in one term as leader. `lane`: the number of its group; -1 for the root. NotLeader, unless
-    `leads` is False: the term is about to begin, and only adopt() and get() may be called."""
+    `leads` is False: the term is about to begin, and only adopt() and get() may be called. `is_leased`
+    says whether the calling thread's snapshot may lack a timestamp grant."""
 
-    def __new__(cls, engine: Engine, lane: int, *, leads: bool = True) -> Self: ...
+    late_ts: int  # the newest commit that another primary, or an earlier leader, may have acknowledged
+
+    def __new__(cls, engine: Engine, lane: int, *, leads: bool = True, is_leased: Callable[[], bool] = ...) -> Self: ...
     def adopt(self, grant_ts: int) -> None:
         """Makes all later stamps lie above `grant_ts`, and those of a group within the range of its newest grant."""
     def reserve_range(self, bound: int) -> tuple[int, int | None]:
@@ -62,7 +66,17 @@ class LeadingEngine:
     def get(self, keys: bytes, snapshot: int, may_block: bool) -> bytes:
         """A batch of the rows that these keys have at `snapshot`; 0: in the newest entry, with a majority or not."""
     def row(self, key: bytes, hash_prefix: int, snapshot: int) -> bytes | None:
-        """close_past() and get() of one key: its value, or None. It may block."""
+        """close_past() and get() of one key: its value, or None. It may block, and ends with require_current()."""
+    def first_rows(
+        self, start: bytes, stop: bytes, is_reverse: bool, snapshot: int, hash_slot: int, rows_max: int, bytes_max: int
+    ) -> tuple[bytes, bytes | None]:
+        """close_past() and page() of a range within one hash slot. It ends with require_current()."""
+    def require_current(self, hash_slots: int, snapshot: int) -> None:
+        """Called after a read that may have blocked. Raises NotLeader if the term is over, and MustWait if a split has
+        taken one of the hash slots.
+
+        A snapshot without a timestamp grant has all that this leader had committed when it began. But it may lack
+        commits up to `late_ts`, and then this raises WouldBlock."""
     def page(
         self, start: bytes, stop: bytes, is_reverse: bool, snapshot: int, hash_slots: int, rows_max: int, bytes_max: int
     ) -> tuple[bytes, bytes | None]:

@@ -281,8 +281,11 @@ cdef class LeadingEngine:
     cdef Sharding *sharding
     cdef uint64_t term
     cdef uint64_t closed             # what no entry or intent may touch, as Checks.touched; under the commit lock
+    cdef public uint64_t late_ts
+    cdef object is_leased
 
-    def __cinit__(self, Engine engine not None, int lane, *, bint leads=True):
+    def __cinit__(self, Engine engine not None, int lane, *, bint leads=True, is_leased=bool):
+        self.is_leased = is_leased
         self.engine, self.sharding = engine, <Sharding *> engine.sharding
         self.term = load_u64(&engine.quorum.term) if engine.quorum != NULL else 0
         checked(engine.check_usable() or (engine.check_term(self.term) if leads else 0))
@@ -427,6 +430,7 @@ cdef class LeadingEngine:
             self.close_batch(out.data, out.data + out.size, snapshot)
             out.size = 0
             self.add_row(&wanted, opened, True, &out)
+            self.require_current(<uint32_t> 1 << hash_prefix // PREFIXES_PER_HASH_SLOT, snapshot)
             if not out.size:
                 return None
             operation_get(out.data, out.data + out.size, &found)
@@ -434,6 +438,26 @@ cdef class LeadingEngine:
         finally:
             buffer_free(&out)
             self.engine.close_snapshot(opened)
+
+    def first_rows(self, bytes start not None, bytes stop not None, bint is_reverse, uint64_t snapshot,
+                   uint32_t hash_slot, uint64_t rows_max, size_t bytes_max):
+        """close_past() and page() of a range within one hash slot."""
+        cdef Buffer bounds = Buffer(NULL, 0, 0)
+        cdef uint32_t hash_slots = <uint32_t> 1 << hash_slot % HASH_SLOT_COUNT
+        try:
+            checked(add_operation(&bounds, KIND_RANGE_DELETE, 0, start, len(start), stop, len(stop)))
+            self.close_batch(bounds.data, bounds.data + bounds.size, snapshot)
+        finally:
+            buffer_free(&bounds)
+        page = self.page(start, stop, is_reverse, snapshot, hash_slots, rows_max, bytes_max)
+        self.require_current(hash_slots, snapshot)
+        return page
+
+    cpdef require_current(self, uint32_t hash_slots, uint64_t snapshot):
+        """Called after a read that may have blocked; see the stub."""
+        checked(self.engine.check_term(self.term) or (MUST_WAIT if hash_slots & self.closed else 0))
+        if snapshot < self.late_ts and self.is_leased():
+            checked(BUSY)
 
     cdef int add_row(self, const Operation *key, uint64_t snapshot, bint may_block, Buffer *out) except -1:
         cdef Engine engine = self.engine

@@ -17,13 +17,7 @@ class _Fetching(Protocol):
 
     def read(self, key: bytes, snapshot: int) -> bytes | Literal[False] | None: ...
     def scan(
-        self,
-        start: bytes,
-        stop: bytes,
-        is_reverse: bool,
-        limit: int | None,
-        snapshot: int,
-        local: tuple[bytes, bytes] | None,
+        self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
     ) -> tuple[_Fetchers | None, bool]: ...
 
 @final

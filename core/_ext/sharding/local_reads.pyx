@@ -14,17 +14,10 @@ from ..storage.sharding cimport HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
 
 cdef enum:
     READS_PER_REQUEST = 32           # so many local reads count as one request in the load of their group
-    FIRST_ROWS = 256                 # as in core/storage/sharding/pages.py
-
-
-@cython.final
-cdef class _OnePage:
-    """Gives its page, and then the empty one that ends a scan."""
-    cdef bytes page
-
-    def __call__(self):
-        page, self.page = self.page, b""
-        return page
+    FIRST_ROWS = 32                  # of a scan's first page, unless it has a limit
+    MOST_ROWS = 4096
+    GROWTH = 4
+    PAGE_BYTES = 1 << 20
 
 
 @cython.final
@@ -70,26 +63,17 @@ cdef class LocalReads:
         return self.fetching.read(key, snapshot)
 
     def scan(self, bytes start not None, bytes stop not None, bint is_reverse, limit, uint64_t snapshot):
-        cdef uint64_t rows_max = FIRST_ROWS if limit is None else max(1, min(limit + is_reverse, FIRST_ROWS))
-        cdef _OnePage only
-        cdef int hash_slot
+        cdef _LocalPages pages = _LocalPages.__new__(_LocalPages)
         snapshot = snapshot or self.present()
-        even = snapshot & ~<uint64_t> 1
-        hash_slot = self.placer.hash_slot_of_range(start, stop, even)
-        first = None
-        if hash_slot >= 0 and (participant := self.leader_of(hash_slot)) is not None:
-            try:
-                rows, last_key = participant.page(start, stop, is_reverse, even, hash_slot, rows_max)
-            except self.refusals:
-                self.reads_left[hash_slot] = 0
-            else:
-                self.fetching.local_hash_slots |= <uint64_t> 1 << hash_slot
-                if last_key is None:
-                    only = _OnePage.__new__(_OnePage)
-                    only.page = rows
-                    return snapshot, [only], False
-                first = rows, last_key
-        return snapshot, *self.fetching.scan(start, stop, is_reverse, limit, even, first)
+        pages.snapshot = snapshot & ~<uint64_t> 1
+        pages.hash_slot = self.placer.hash_slot_of_range(start, stop, pages.snapshot)
+        if pages.hash_slot >= 0:
+            pages.reads, pages.start, pages.stop, pages.is_reverse = self, start, stop, is_reverse
+            pages.rows = FIRST_ROWS if limit is None else min(limit + 1 + is_reverse, MOST_ROWS)
+            pages.first = pages.read_here()
+            if pages.first is not None:
+                return snapshot, [pages], False
+        return snapshot, *self.fetching.scan(start, stop, is_reverse, limit, pages.snapshot)
 
     def elsewhere(self, keys, ranges, uint64_t snapshot):
         cdef uint64_t asked = 0, led = 0
@@ -112,3 +96,45 @@ cdef class LocalReads:
             asked[0] |= <uint64_t> 1 << hash_slot
             led[0] |= <uint64_t> (self.leader_of(hash_slot) is not None) << hash_slot
         return led[0] >> hash_slot & 1
+
+
+@cython.final
+cdef class _LocalPages:
+    """Gives the next page of a range within one hash slot at each call, and an empty one at its end. If this node can
+    no longer read the group, the rest comes from wherever its leader is."""
+    cdef LocalReads reads
+    cdef bytes start, stop           # of the rest; None: there is none
+    cdef bytes first                 # the page that was read when the scan began, until it is taken
+    cdef object fetch                # gives the pages from another node
+    cdef uint64_t snapshot, rows
+    cdef int hash_slot
+    cdef bint is_reverse
+
+    cdef bytes read_here(self):
+        """The next page, or None."""
+        if (participant := self.reads.leader_of(self.hash_slot)) is None:
+            return None
+        try:
+            page, last_key = participant.first_rows(self.start, self.stop, self.is_reverse, self.snapshot,
+                                                    self.hash_slot, self.rows, PAGE_BYTES)
+        except self.reads.refusals:
+            self.reads.reads_left[self.hash_slot] = 0
+            return None
+        self.reads.fetching.local_hash_slots |= <uint64_t> 1 << self.hash_slot
+        self.rows = min(GROWTH * self.rows, <uint64_t> MOST_ROWS)
+        if last_key is None:
+            self.start = None
+        elif self.is_reverse:
+            self.stop = last_key
+        else:
+            self.start = last_key + b"\0"
+        return page
+
+    def __call__(self):
+        page, self.first = self.first, None
+        if page is None and self.fetch is None:
+            if self.start is None or self.start >= self.stop:
+                return b""
+            if (page := self.read_here()) is None:
+                (self.fetch,), _ = self.reads.fetching.scan(self.start, self.stop, self.is_reverse, None, self.snapshot)
+        return self.fetch() if page is None else page

@@ -378,7 +378,7 @@ def _sample_of(
     ]
     if (routing := tables.store.engine.routing) is not None and routing.rules.is_sharded(table.id):
         snapshot, space = routing.present() if core is None else core.snapshot_timestamp, bytes((ROWS_PREFIX,))
-        routing.fetching.prefetch((), snapshot & ~1, [(space + low, space + high, False) for low, high in pieces])
+        routing.prefetch((), snapshot, [(space + low, space + high, False) for low, high in pieces])
     for (low, high), end in zip(pieces, ends[1:], strict=True):
         chunk = reader.range(core, low, high, size)
         more += [row[:-1] for row in chunk]

@@ -29,15 +29,23 @@ class Trips:
         self.group_count = len(set(routing.router.owners()))
 
     def is_in_one(self, access: Access) -> bool:
+        return bool(self._hashed_values(access))
+
+    def _hashed_values(self, access: Access) -> list[plan.Expression]:
+        """Returns the values that the access has for the hashed columns; none unless it has one for each."""
         positions = hashed_positions(self._layout.table, access.index)
         if not positions and access.index is not None:  # the range may go on into the row key: rows/tenants.py
             positions = tuple([len(access.index.columns) + at for at in hashed_positions(self._layout.table, None)])
-        return bool(positions) and max(positions) < len(access.equal)
+        return [access.equal[at] for at in positions] if max(positions, default=0) < len(access.equal) else []
 
     def needs_other_groups(self, access: Access) -> bool:
         return access.index is not None and not is_for_one_group(self._layout.table, access.index)
 
     def cost(self, access: Access) -> float:
+        """A statement that names its tenant mostly runs at the leader of those rows, and so gets the plan of one
+        server."""
+        if (values := self._hashed_values(access)) and not access.choices and all(map(_is_given, values)):
+            return 0.0
         rows = 0.0 if access.index is None else access.read_rows * KEY_COST
         if access.is_unique:
             return rows + access.read_rows * KEY_COST
@@ -63,6 +71,13 @@ class Trips:
             text = f"1 of {self.group_count} (group {numbers})"
         is_apart = access.index is not None and hashed_positions(self._layout.table, access.index, with_row=True) == ()
         return text + (", then that of each row" if is_apart else "")
+
+
+def _is_given(value: plan.Expression) -> bool:
+    """Whether the value is the same in the whole statement."""
+    return (
+        _is_given(value.argument) if isinstance(value, plan.Cast) else isinstance(value, plan.Literal | plan.Parameter)
+    )
 
 
 def is_for_one_group(table: Table, index: Index) -> bool:

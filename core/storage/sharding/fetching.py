@@ -23,7 +23,6 @@ from phantomdb.core.storage.sharding.messages import (
     Read,
     decode_many,
     encode_many,
-    encode_page,
     encode_request,
 )
 from phantomdb.core.storage.sharding.pages import Pages, groups_of, page_request, read
@@ -103,17 +102,10 @@ class Fetching(threading.local):
         return self._snapshot == snapshot and (key in self._rows or self._is_whole(key))
 
     def scan(
-        self,
-        start: bytes,
-        stop: bytes,
-        is_reverse: bool,
-        limit: int | None,
-        snapshot: int,
-        local: tuple[bytes, bytes] | None = None,
+        self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
     ) -> tuple[Fetchers | None, bool]:
         """Returns a function for each group that may have rows of the range, which fetches that group's pages, or None
-        if no group may; and whether the root may have rows of the range. `local` is the first page with its last key,
-        if this node has read that in a group of its own."""
+        if no group may; and whether the root may have rows of the range."""
         hash_slots = self.hash_slots_of(start, stop, snapshot)
         if hash_slots == IN_ROOT or start >= stop:
             return None, True
@@ -122,7 +114,7 @@ class Fetching(threading.local):
             keys = table.keys[bisect_left(table.keys, start) : bisect_left(table.keys, stop)]
             page = encode([(key, self._rows[key]) for key in (keys[::-1] if is_reverse else keys)[:limit]], 0)
             return [partial(next, iter([page]), b"")], False
-        first = {hash_slots: encode_page(*local)} if local else self._pages.get((start, stop, is_reverse))
+        first = self._pages.get((start, stop, is_reverse))
         if first is None:
             self._miss([], [(start, stop, is_reverse)])
         pages = Pages(

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -67,6 +68,7 @@ FAST_BYTES = 32 << 10
 FAST_REQUESTS = 16
 MANY_BYTES = 2 << 20
 _HEADER = struct.Struct("<Qb")  # of a prepared transaction: stamp, primary; then the gates that it has closed
+_ALWAYS = partial(bool, True)
 _END_OF_LATE = encode_range(b"\xff", b"", LATE_HASH_PREFIX)
 
 
@@ -107,11 +109,12 @@ class Participant:
         self.hash_slots = hash_slots  # a bit for each hash slot that the group has
         self.is_draining = False  # transactions that hold nothing here yet have to wait
         self.prepared: dict[bytes, Prepared] = {}  # by transaction
-        self._leading = leading = LeadingEngine(store.engine, group)
+        self._leading = leading = LeadingEngine(store.engine, group, is_leased=_is_leased)
         self._hash_prefix = -1 if group == ROOT else group * PREFIXES_PER_HASH_SLOT | 1
         self._holdings: dict[int, HeldIntents] = {}  # by the number of their transaction
-        self._late_ts = grant_ts  # the newest commit that this node's snapshots may have learned of late
-        self.has_lease: Callable[[], object] = _always if store.replica is None else store.replica.strict_ts
+        leading.late_ts = grant_ts
+        self.row, self.first_rows = leading.row, leading.first_rows  # for the threads of this node
+        self.has_lease: Callable[[], object] = _ALWAYS if store.replica is None else store.replica.strict_ts
         self._changes, self._term = Changes(store), store.term
         self._split = None if group == ROOT else splits.last_split(store, group)
         self.hash_slot_count = (
@@ -153,19 +156,10 @@ class Participant:
         self._require_hash_slots(hash_slots)
         answer = self._read(kind, hash_slots, snapshot, number, batch, may_block)
         if may_block:  # a split may have dropped the hash slots meanwhile
-            self._require_current(hash_slots, snapshot)
+            self._require_hash_slots(hash_slots)
+            self._term.require()
+            self._leading.require_current(hash_slots, snapshot)
         return answer
-
-    def _require_current(self, hash_slots: int, snapshot: int) -> None:
-        """Called after a read that may have blocked.
-
-        A thread that must not wait may have a snapshot without a timestamp grant. That snapshot has all that this
-        leader had committed, but may lack what another primary or an earlier leader had acknowledged by then."""
-        if hash_slots & ~self.hash_slots:
-            raise HashSlotsMoved
-        if snapshot < self._late_ts and not thread.may_wait:
-            raise WouldBlock
-        self._term.require()
 
     def _read(self, kind: int, hash_slots: int, snapshot: int, number: int, batch: bytes, may_block: bool) -> bytes:
         leading = self._leading
@@ -195,21 +189,6 @@ class Participant:
         return encode_page(
             *leading.page(start, stop, kind == Read.PAGE_BACKWARDS, snapshot, hash_slots, number, PAGE_BYTES)
         )
-
-    def row(self, key: bytes, hash_prefix: int, snapshot: int) -> bytes | None:
-        """Reads one key as read() does, for a thread of this node. It may block."""
-        value = self._leading.row(key, hash_prefix, snapshot)
-        self._require_current(1 << hash_prefix // PREFIXES_PER_HASH_SLOT, snapshot)
-        return value
-
-    def page(
-        self, start: bytes, stop: bytes, is_reverse: bool, snapshot: int, hash_slot: int, rows_max: int
-    ) -> tuple[bytes, bytes | None]:
-        """Reads the first rows of a range within one hash slot, as row() reads a key; see LeadingEngine.page()."""
-        self._leading.close_past(encode_range(start, stop), snapshot)
-        page = self._leading.page(start, stop, is_reverse, snapshot, 1 << hash_slot, rows_max, PAGE_BYTES)
-        self._require_current(1 << hash_slot, snapshot)
-        return page
 
     def _read_many(self, requests: list[bytes], may_block: bool) -> bytes:
         if len(requests) > FAST_REQUESTS and not may_block:
@@ -526,7 +505,7 @@ class Participant:
             raise MustWait
         prepared.is_busy = True
         try:
-            key, self._late_ts = _prepared_key(transaction), max(self._late_ts, commit_ts)
+            key, self._leading.late_ts = _prepared_key(transaction), max(self._leading.late_ts, commit_ts)
             count = 1 if commit_ts else len(prepared.pieces)
             keys = [key + number.to_bytes(4, "big") for number in prepared.pieces[:count]]
             late = self._late_versions(keys[0], commit_ts, may_block) if commit_ts else b""
@@ -583,8 +562,9 @@ def prepared_stamps(rows: Iterable[tuple[bytes, bytes]]) -> list[int]:
     return [_HEADER.unpack_from(value)[0] for key, value in rows if len(key) == 1 + key[0]]
 
 
-def _always() -> bool:
-    return True
+def _is_leased() -> bool:
+    """Only a thread that must not wait reads without a timestamp grant."""
+    return not thread.may_wait
 
 
 def _prepared_key(transaction: bytes) -> bytes:

@@ -170,7 +170,7 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         test_a_leased_snapshot_has_what_the_nodes_group_has_committed_for_others,
     ),
     "a leased statement ignores late versions": (
-        Mutant(Participant, "_require_current", "snapshot < self._late_ts", "False", "real time"),
+        Mutant(Participant, "resolve_intents", "max(self._leading.late_ts, commit_ts)", "0", "real time"),
         test_a_leased_statement_gives_up_if_another_primary_has_decided_before_it,
     ),
 }

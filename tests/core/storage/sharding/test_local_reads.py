@@ -1,0 +1,71 @@
+"""A node reads the groups that it leads by itself, and gets the same rows as by a request."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
+
+import phantomdb
+from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT
+from phantomdb.core.tables.sharding import shard_tables
+from phantomdb.testing.local_groups import LocalGroups
+from tests.support.tables.placement import requests_of
+
+TABLES = """CREATE TABLE member (org int, id int, name text, PRIMARY KEY (org, id)) PARTITION BY HASH (org);
+    CREATE TABLE task (org int, id int, member int, PRIMARY KEY (org, id),
+        FOREIGN KEY (org, member) REFERENCES member ON DELETE CASCADE) PARTITION BY HASH (org);
+    CREATE INDEX ON task (org, member);
+    INSERT INTO member SELECT org, n, 'm' || n FROM generate_series(1, 8) org, generate_series(0, 49) n;
+    INSERT INTO task SELECT org, n, n % 50 FROM generate_series(1, 8) org, generate_series(0, 699) n; ANALYZE"""
+PAGE = """SELECT t.id, m.name FROM task t JOIN member m ON (m.org, m.id) = (t.org, t.member)
+    WHERE t.org = 3 ORDER BY t.id DESC LIMIT 20"""
+
+
+@pytest.fixture
+def led() -> set[int]:
+    return set(range(HASH_SLOT_COUNT))
+
+
+@pytest.fixture
+def groups(plain: phantomdb.Database, led: set[int]) -> Iterator[LocalGroups]:
+    with closing(LocalGroups(plain.store, 4, led)) as made:
+        shard_tables(plain.queries.tables)
+        plain.sql(TABLES)
+        yield made
+
+
+def test_a_tenants_statements_make_no_trip(plain: phantomdb.Database, groups: LocalGroups) -> None:
+    def work(member: int) -> None:
+        assert len(plain.sql(PAGE).fetchall()) == 20
+        plain.sql("BEGIN ISOLATION LEVEL READ COMMITTED")
+        plain.sql("DELETE FROM member WHERE org = 3 AND id = ?", [member])
+        plain.sql("INSERT INTO task SELECT 3, 1000 * ? + n, 0 FROM generate_series(1, 40) n", [member])
+        plain.sql("COMMIT")
+
+    assert plain.sql(PAGE).fetchall() == [(n, f"m{n % 50}") for n in range(699, 679, -1)]
+    work(7)  # the planner looks at all groups
+    assert requests_of(groups, lambda: work(8)) == {"commit": 1}
+    assert plain.sql("SELECT count(*) FROM task WHERE org = 3").fetchone() == (700 + 2 * (40 - 14),)
+
+
+@pytest.mark.parametrize("order", ["ASC", "DESC"])
+@pytest.mark.parametrize("taken", [1, 32, 33, 160, 690])
+def test_a_scan_goes_on_at_the_next_leader(
+    plain: phantomdb.Database, groups: LocalGroups, led: set[int], order: str, taken: int
+) -> None:
+    layout = plain.queries.tables.layouts.of(
+        next(item for item in plain.queries.tables.catalogs.as_of(0).objects.values() if item.name == "task")
+    )
+    with plain.transaction() as transaction:
+        space = plain.queries.tables.rows(transaction).space
+        whole = list(space.scan(*layout.keys.range([3]), reverse=order == "DESC"))
+        scan = space.scan(*layout.keys.range([3]), reverse=order == "DESC")
+        rows = [next(scan) for _ in range(taken)]
+        led.clear()
+        for participant in groups.participants.values():
+            participant.has_lease = bool
+        requests = requests_of(groups, lambda: rows.extend(scan))
+    assert rows == whole and len(whole) == 700
+    assert taken > 160 or requests["read"]
