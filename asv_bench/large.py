@@ -17,27 +17,51 @@ import re
 import subprocess
 import tempfile
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from scaling import Cluster, processor_time, started
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
 
+T = TypeVar("T")
 GROUP_BY = "SELECT region, count(*), sum(amount) FROM sale GROUP BY region"
 ROWS_A_STATEMENT = 2000
 ROWS_A_COMMIT = 20_000
-REST_S = 5.0
+REST_S = 2.5
+REST_SHARE = 0.03  # of a core, for a node at rest
 
 
 def used_s(cluster: Cluster) -> float:
     return sum(map(processor_time, cluster.processes))
 
 
-def first_group_by(folder: Path, nodes: int, rows: int) -> tuple[float, float]:
-    """The processor time of all nodes for it, and what they use in as much time without it."""
+def measured(cluster: Cluster, work: Callable[[], T]) -> tuple[T, float, float]:
+    """Its result, the processor time of all nodes for it, and what they use in as much time without it."""
+    before, began = used_s(cluster), time.monotonic()
+    result = work()
+    after = used_s(cluster)
+    time.sleep(time.monotonic() - began)
+    return result, after - before, used_s(cluster) - after
+
+
+def await_rest(cluster: Cluster) -> None:
+    """Waits for the flushes and compactions that follow a load."""
+    while measured(cluster, lambda: time.sleep(REST_S))[1] > REST_SHARE * REST_S * len(cluster.processes):
+        pass
+
+
+def start_duckdb(address: str) -> None:
+    """A node does that once, for its first large query."""
+    with phantomdb.connect(f"phantomdb://{address}?read=nearest") as db:
+        db.sql("SET phantomdb.executor = vector; SELECT 1")
+
+
+def first_group_by(folder: Path, nodes: int, rows: int) -> tuple[float, float, float]:
+    """The processor time of all nodes to start DuckDB, and for the query; and their use at rest in the query's time."""
     with (
         started(folder, nodes, is_sharded=nodes > 1) as cluster,
         phantomdb.connect(f"phantomdb://{cluster.leader}") as db,
@@ -48,14 +72,11 @@ def first_group_by(folder: Path, nodes: int, rows: int) -> tuple[float, float]:
                 "INSERT INTO sale SELECT n, n % 50, n FROM generate_series(?, ?) n",
                 [first, min(rows, first + ROWS_A_COMMIT - 1)],
             )
-        time.sleep(REST_S)
-        before, began = used_s(cluster), time.monotonic()
-        groups = db.sql(GROUP_BY).fetchall()
-        after, took_s = used_s(cluster), time.monotonic() - began
-        time.sleep(took_s)
+        _, start_s, _ = measured(cluster, lambda: [start_duckdb(address) for address in cluster.addresses])
+        groups, first_s, at_rest_s = measured(cluster, lambda: db.sql(GROUP_BY).fetchall())
         if sum(total for _, _, total in groups) != rows * (rows + 1) // 2:
             raise RuntimeError("the sums are wrong")
-        return after - before, used_s(cluster) - after
+        return start_s, first_s, at_rest_s
 
 
 def figure_of(process: subprocess.Popen[str], file: str, name: str) -> int:
@@ -115,11 +136,11 @@ def main() -> None:
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
     options = parser.parse_args()
     if options.what == "group-by":
-        print("| nodes | processor time | as long at rest |\n|---|---|---|")
+        print("| nodes | start of DuckDB | the query | as long at rest |\n|---|---|---|---|")
         for nodes in (1, options.nodes):
             with tempfile.TemporaryDirectory(dir=options.folder) as folder:
-                used, at_rest = first_group_by(Path(folder, "nodes"), nodes, options.rows)
-            print(f"| {nodes} | {used:.2f} s | {at_rest:.2f} s |", flush=True)
+                start, used, at_rest = first_group_by(Path(folder, "nodes"), nodes, options.rows)
+            print(f"| {nodes} | {start:.2f} s | {used:.2f} s | {at_rest:.2f} s |", flush=True)
         return
     print("| killed | rows afterwards | memory of the coordinator | of the fullest other node |\n|---|---|---|---|")
     for when, is_decided in (("while it sends its pieces", False), ("after the decision", True)):

@@ -63,6 +63,8 @@ class _Part(Generic[T]):
 class QueryEngine:
     """What all sessions of a database share. It is created on first use, and all threads may use it."""
 
+    is_of_group = False  # it runs fragments on the store of a group: fragments/group.py
+
     def __init__(
         self, store: LocalStore, shortcuts: Shortcuts, open_session: Callable[[str], CallingSession] | None = None
     ) -> None:

@@ -1,10 +1,15 @@
 """What one store has itself, whatever lies in other groups: its changes, by its log, and its rows."""
 
+from collections.abc import Iterator
+
 from phantomdb.core._ext.storage.cursors.scan import Scan
 from phantomdb.core._ext.storage.engine import Engine
 
 def own_rows(engine: Engine, prefix: int, start: bytes, snapshot: int, partitions: range | None = None) -> Scan:
     """(key, value) of a keyspace from `start` on, at a snapshot that the caller keeps open; None: in all partitions."""
+
+def rows_by_partition(engine: Engine, prefix: int, start: bytes, stop: bytes, snapshot: int) -> Iterator[Scan]:
+    """Yields a scan of the range for each partition, at a snapshot that the caller keeps open."""
 
 def logged_changes(
     engine: Engine,

@@ -11,7 +11,7 @@ from ..storage.late cimport LATE_HASH_PREFIX, late_timestamp
 from ..storage.log.writer cimport log_oldest_segment
 from ..storage.log.reader cimport LogCursor, LogRecord, log_cursor_close, log_cursor_open
 from ..storage.replicas.replica_log cimport replica_find, replica_next
-from ..storage.cursors.scan cimport open_local_scan
+from ..storage.cursors.scan cimport Scan, open_local_scan
 from ..storage.status cimport raise_status
 
 cdef enum:
@@ -27,6 +27,17 @@ def own_rows(Engine engine not None, uint8_t prefix, bytes start not None, uint6
         raise ValueError("the store has no such partitions")
     return open_local_scan(engine, bytes((prefix,)) + start, bytes((prefix + 1,)), False, snapshot, partitions.start,
                            len(partitions), False)
+
+
+def rows_by_partition(Engine engine not None, uint8_t prefix, bytes start not None, bytes stop not None,
+                      uint64_t snapshot):
+    """Yields a scan of the range for each partition, at a snapshot that the caller keeps open."""
+    cdef Scan scan
+    for partition in range(engine.partition_count):
+        scan = open_local_scan(engine, bytes((prefix,)) + start, bytes((prefix,)) + stop, False, snapshot, partition, 1,
+                               False)
+        scan.pages = []                                     # so it learns no gaps: other partitions have rows there
+        yield scan
 
 
 cdef bint is_late(const Operation *operation) noexcept nogil:

@@ -90,6 +90,8 @@ class _Definition:
 class GroupQueries(QueryEngine):
     """Runs fragments for one participant. Each table has one definition here, the first that has come."""
 
+    is_of_group = True
+
     def __init__(self, root: QueryEngine, participant: Participant) -> None:
         super().__init__(participant.store, root.shortcuts)
         self._root, self._participant, self._is_closed = root, participant, False

@@ -125,6 +125,7 @@ class TransactionSource:
             self._check,
             row_count,
             partial(statistics.seen, node.table) if is_present and not key_range else None,
+            in_any_order=self.engine.is_of_group,
         )
         if key_range is not None and (table := reading.table()) is not None:
             return table  # a small part is no reason to copy the whole

@@ -8,13 +8,14 @@ core/_ext/rows/arrow/reader decodes rows without the GIL.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import chain
 from threading import get_ident
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.arrow.reader import FROM_KEY, FROM_RECORD, FROM_ROW_KEY, ArrowColumn, ArrowReader
 from phantomdb.core._ext.values.field_path import FieldPath
-from phantomdb.core.catalog.keys import ID_BYTES
+from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.functions.duckdb_casts import FREE_SCALE
@@ -30,6 +31,9 @@ from phantomdb.core.values.field_values import field_reader
 
 if TYPE_CHECKING:
     import pyarrow as pa
+
+    from phantomdb.core._ext.storage.cursors.scan import Scan
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionScan
 
 DECIMAL_DIGITS = 38
 EAGER_BYTES = 8 << 20  # of a table, or a part of it
@@ -58,7 +62,8 @@ def expired_keys(layout: TableLayout, rows: RowTransaction) -> list[bytes]:
 
 class TableReading:
     """Columns of a table between two keys. They can be read any number of times. `check` is called for each batch;
-    `seen` with the number of rows, once they are all read."""
+    `seen` with the number of rows, once they are all read. With `in_any_order`, which is for the store of a group, its
+    partitions are read one after the other, which spares merging them by key."""
 
     def __init__(
         self,
@@ -69,9 +74,12 @@ class TableReading:
         check: Callable[[], None],
         row_count: int,
         seen: Callable[[int], None] | None = None,
+        *,
+        in_any_order: bool = False,
     ) -> None:
         self.layout, self.rows, self.projection, self.range = layout, rows, projection, range_
         self._check, self._row_count, self._seen = check, row_count, seen
+        self._in_any_order = in_any_order and not rows.transaction.core.write_count
         # of numerics without a declared scale: DuckDB rounds to the smaller scale when it combines two
         self._scales: dict[plan.Source, int] = {}
         self._least_scale = FREE_SCALE
@@ -121,7 +129,7 @@ class TableReading:
     def _schema(self) -> pa.Schema:
         import pyarrow as pa
 
-        reader = self._reader(self._columns())
+        reader = self._reader(self.rows.space.scan(*self.range), self._columns())
         reader.close()
         return pa.schema(reader)
 
@@ -131,10 +139,17 @@ class TableReading:
             for source, type_ in self.projection
         ]
 
-    def _reader(self, columns: Sequence[ArrowColumn]) -> ArrowReader:
-        return ArrowReader(
-            self.rows.space.scan(*self.range), ID_BYTES, self.layout.keys.codec, self.layout.record_codec, columns
-        )
+    def _reader(self, scan: Scan | TransactionScan, columns: Sequence[ArrowColumn]) -> ArrowReader:
+        return ArrowReader(scan, ID_BYTES, self.layout.keys.codec, self.layout.record_codec, columns)
+
+    def _scans(self) -> Iterable[Scan | TransactionScan]:
+        if not self._in_any_order:
+            return [self.rows.space.scan(*self.range)]
+        from phantomdb.core._ext.sharding.own_data import rows_by_partition
+
+        core = self.rows.transaction.core
+        self.rows.space.cover(*self.range)
+        return rows_by_partition(core.engine, ROWS_PREFIX, *self.range, core.snapshot_timestamp)
 
     def _batches(self) -> Iterator[pa.RecordBatch]:
         """Yields the rows in batches. Raises _OtherScale if they must be read again with other scales."""
@@ -145,7 +160,7 @@ class TableReading:
         row_key = [ArrowColumn("row key", FROM_ROW_KEY, 0, int(Kind.BYTES))] if expired else []
         count = 0
         try:
-            for batch in self._reader([*columns, *row_key]):
+            for batch in chain.from_iterable(self._reader(scan, [*columns, *row_key]) for scan in self._scans()):
                 self._check()
                 count += len(batch)
                 record_batch = pa.record_batch(batch)

@@ -174,3 +174,27 @@ def test_the_view_shows_which_statements_cross_groups(shop: Twins) -> None:
         (texts[3], 5, 0, 1, True, True),
     }
     assert not shop.whole.sql("SELECT * FROM pg_stat_sharded_statements").fetchall()
+
+
+def test_tables_whose_tenant_is_outside_their_key_run_in_the_groups(eager: None) -> None:
+    with twins_of(
+        """CREATE TABLE post (id bigint PRIMARY KEY, tenant bigint NOT NULL, kind int) PARTITION BY HASH (tenant);
+           CREATE TABLE reply (id bigint PRIMARY KEY, tenant bigint NOT NULL, post bigint REFERENCES post)
+               PARTITION BY HASH (tenant);
+           CREATE INDEX ON reply (post);
+           INSERT INTO post SELECT n, n % 20, n % 3 FROM generate_series(1, 200) n;
+           INSERT INTO reply SELECT n, n % 20, n % 200 + 1 - n % 2 FROM generate_series(1, 600) n"""
+    ) as twins:
+        together = "FROM post p JOIN reply r ON r.tenant = p.tenant AND r.post = p.id"
+        assert twins.compare(f"SELECT kind, count(*) {together} GROUP BY kind")
+        assert (twins.kinds, twins.declined) == ({Read.FRAGMENT}, 0)
+        assert twins.compare(f"SELECT p.id, r.id {together} WHERE p.tenant = 3")
+        assert len(twins.asked_groups) == 1
+        for text in (
+            "SELECT count(*) FROM post p JOIN reply r ON r.post = p.id",
+            "SELECT sum(kind) FROM post WHERE id IN (4, 5, 6, 77)",
+            "SELECT sum(kind) FROM post WHERE id > 50 AND kind > 0",
+            "SELECT id FROM post WHERE kind = 1 ORDER BY id LIMIT 3",
+            f"SELECT count(*) {together} WHERE r.post = 21",
+        ):
+            twins.compare(text)
