@@ -13,7 +13,7 @@ from collections.abc import Callable
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import Table
+from phantomdb.core.catalog.objects import ShardPrefix, Table
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
@@ -123,6 +123,7 @@ def table_for_groups(table: Table) -> Table:
         table,
         name=str(table.id),
         primary_key_name="",
+        shard_prefix=None if table.shard_prefix is None else ShardPrefix(table.shard_prefix.places),  # without an index
         indexes=tuple([replace(index, name=str(index.id), comment="") for index in indexes]),
         checks=(),
         foreign_keys=(),

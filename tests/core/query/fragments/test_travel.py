@@ -140,6 +140,17 @@ def test_pipelines_and_graphql_run_in_the_groups_too() -> None:
         assert found == expected
 
 
+def test_a_collection_that_is_sharded_by_a_field_runs_in_the_groups(eager: None) -> None:
+    with twins_of("CREATE COLLECTION visits PARTITION BY HASH (site)") as twins:
+        for database in (twins.sharded, twins.whole):
+            database.collection("visits").insert_many([{"_id": n, "site": n % 9, "v": n % 4} for n in range(300)])
+        assert twins.compare("SELECT v, count(*), max(_id) FROM visits WHERE _id > 230 OR v = 1 GROUP BY v")
+        assert (twins.kinds, twins.declined) == ({Read.FRAGMENT}, 0)
+        for condition in ("_id > 240", "site = 3", "_id IN (4, 5, 77)"):
+            assert twins.compare(f"SELECT site, count(*) FROM visits WHERE {condition} GROUP BY site")
+        twins.compare("SELECT count(*) FROM visits a JOIN visits b ON a.v = b.site")
+
+
 def test_explain_shows_the_fragment_and_what_has_travelled(shop: Twins) -> None:
     text = "SELECT kind, count(*) FROM item GROUP BY kind"
     plan = "\n".join(line for (line,) in shop.sharded.sql(f"EXPLAIN {text}"))
@@ -193,8 +204,11 @@ def test_tables_whose_tenant_is_outside_their_key_run_in_the_groups(eager: None)
         for text in (
             "SELECT count(*) FROM post p JOIN reply r ON r.post = p.id",
             "SELECT sum(kind) FROM post WHERE id IN (4, 5, 6, 77)",
-            "SELECT sum(kind) FROM post WHERE id > 50 AND kind > 0",
+            # A group must not choose the index of the primary key: its entries lie apart from their rows.
+            *[f"SELECT count(*), sum(kind) FROM post WHERE id > {least}" for least in (150, 160, 170, 180)],
             "SELECT id FROM post WHERE kind = 1 ORDER BY id LIMIT 3",
             f"SELECT count(*) {together} WHERE r.post = 21",
         ):
-            twins.compare(text)
+            twins.clear()
+            assert twins.sharded.sql(text).fetchall() == twins.whole.sql(text).fetchall()
+            assert not twins.declined, text
