@@ -56,9 +56,9 @@ cdef class FreeKeys:
                                                                                 self.next_taken.size) >= 0):
                 if self.has_looked_up and self.served < ROWS_BEFORE_LOOKUP:
                     self.in_order, self.has_looked_up = 0, False         # old and new rows alternate
-                elif routes_key(core.engine, key, key_size) and routing_of(core.engine).fetching.has(
+                elif routes_key(core.engine, key, key_size) and routing_of(core.engine).is_at_hand(
                         key[:key_size], core.snapshot_ts):
-                    self.in_order, self.has_looked_up = 0, False         # it was fetched ahead: a scan is a trip
+                    self.in_order, self.has_looked_up = 0, False         # a scan would ask all groups
                 else:
                     self.look_up(core, key, key_size)
             is_free = self.has_looked_up and (self.next_taken.size == 0 or compare_keys(

@@ -94,6 +94,13 @@ class Routing:
             if keys or ranges:
                 self.fetching.prefetch(keys, snapshot & ~1, ranges)
 
+    def is_at_hand(self, key: bytes, snapshot: int) -> bool:
+        """Whether the key lies in a group, and read() needs no trip for it: it was fetched ahead, or this node leads
+        that group."""
+        return self.fetching.has(key, snapshot) or (
+            self._placer.hash_prefix_of(key, snapshot) != 0 and not self._local_reads.elsewhere([key], (), snapshot)[0]
+        )
+
     def changed_since(self, timestamp: int, start: bytes, stop: bytes) -> bool:
         """Whether the range has changed outside the root, or may yet change for a snapshot that this node has."""
 
