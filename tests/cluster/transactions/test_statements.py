@@ -14,7 +14,6 @@ import pytest
 
 import phantomdb
 from phantomdb.cluster.transactions import messages, router
-from phantomdb.cluster.transactions.local_intents import LocalIntents
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import CommitUnknown, ForkedProcess, GroupUnavailable, PhantomError, RetryableConflict
@@ -127,7 +126,7 @@ def test_a_statement_whose_intents_could_not_be_asked_for_leaves_no_write(
     cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The server's loop tries a statement without waiting, and then has a thread run it again."""
-    monkeypatch.setattr(LocalIntents, "participant", lambda *_: None)  # whichever node leads the row's group
+    monkeypatch.setattr(cluster[1].host.member.router, "local", lambda *_: None)  # even if it leads the row's group
     db = inside(cluster[1])
     for _ in range(3):  # it is compiled by then
         db.sql(ADD, [1, 1])
