@@ -163,6 +163,13 @@ class GroupUnavailable(PhantomError):
     advice = "a group of spread tables has no majority; see phantomdb cluster status"
 
 
+class OwnSessionNeeded(PhantomError):
+    """A statement in a borrowed session has asked for currval() or lastval(); nothing was done. Clients handle it."""
+
+    code, sqlstate = "own_session_needed", "55000"
+    advice = "a borrowed session does not know the last values of sequences; run the statement in the client's own"
+
+
 class NodeFolder(StorageError):
     code = "node_folder"
     advice = (

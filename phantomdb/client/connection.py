@@ -11,7 +11,7 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 from phantomdb.client.dialing import Dialer, Watch
@@ -59,10 +59,18 @@ _READING = frozenset(
         "written",
         "route",
         "collection_route",
+        "lend",
     )
 )
 _CONTROL = (Effect.BEGINS, Effect.COMMITS, Effect.ROLLS_BACK)
 _ISOLATION = "default_transaction_isolation"
+# The attributes of a Connection that belong to its session at one server.
+_OF_THE_SESSION = (
+    *("identity", "transport", "_patience", "_welcome", "version", "statements", "results", "_forgotten", "number"),
+    *("_interrupted", "_abandoned", "_is_in_doubt", "is_borrowed", "can_lend"),
+)
+
+Beginning = tuple[object, ...]  # the call that has begun a transaction
 
 
 class Statement(NamedTuple):
@@ -84,7 +92,7 @@ class Routing(Protocol):
         operation: Callable[..., Awaitable[T]],
         home: Connection,
         subject: str | tuple[str],
-        values: Sequence[Any],
+        values: Sequence[Any] | Mapping[str, Any],
         *arguments: Any,
     ) -> T: ...
 
@@ -97,6 +105,11 @@ class Connection:
         """`is_routed`: calls come to this connection by their route, and are not routed again."""
         self._routes, self.routes = routes, None if is_routed else routes
         self.delegate: Connection | None = None  # runs this session's call at another node
+        self.lender: Connection | None = None  # has this one's own session, while its transaction is at another node
+        self.is_borrowed = is_routed  # the session runs statements for others, and keeps no values of sequences
+        self.can_lend = False  # the server knows such sessions
+        self.snapshot_timestamp = 0  # of the transaction of the call "begin"
+        self._beginning: tuple[int, Beginning] = -1, ()  # with the number of that call
         self._dialer, self.driver, self.turn = dialer, driver, driver.new_turn()
         self.state, self.session = IDLE, SessionState()
         self.identity = os.urandom(SESSION_BYTES)
@@ -121,6 +134,11 @@ class Connection:
     def is_plain(self) -> bool:
         """Whether it is idle and holds nothing, so that another thread or task may have it."""
         return self.state is IDLE and not (self._abandoned or self.results) and self.session.is_plain
+
+    @property
+    def is_idle(self) -> bool:
+        """is_plain, except that it may have settings."""
+        return self.state is IDLE and not (self._abandoned or self.results) and self.session.holds_nothing
 
     @property
     def has_unanswered(self) -> bool:
@@ -152,6 +170,33 @@ class Connection:
             self.transport.use(driver)
             self._patience = Watch(self._dialer, driver, self._welcome).wait
 
+    # ---------------------------------------------------------------- for routes.py
+
+    def note_beginning(self, *call: object) -> None:
+        """The last call has begun a transaction, which may begin again at another node until the next call."""
+        self._beginning = self.number, call
+
+    def take_beginning(self) -> Beginning:
+        """Returns that call once; an empty one if the transaction has to stay."""
+        (number, call), self._beginning = self._beginning, (-1, ())
+        return call if number == self.number else ()
+
+    def exchange(self, other: Connection) -> None:
+        """Gives each of two idle connections the session of the other. The objects stay with their users."""
+        for name in _OF_THE_SESSION:
+            own = getattr(self, name)
+            setattr(self, name, getattr(other, name))
+            setattr(other, name, own)
+        self.session.__dict__, other.session.__dict__ = other.session.__dict__, self.session.__dict__
+        for connection in (self, other):
+            if not connection.is_open:  # another thread has closed it meanwhile
+                connection.close()
+
+    def give_up(self) -> None:
+        """Ends the session at its server, as if that had been lost."""
+        self._disconnect()
+        self.session.lose()
+
     # ---------------------------------------------------------------- the socket
 
     async def open(self, *, resumes: bool = False) -> Transport:
@@ -170,9 +215,10 @@ class Connection:
                 "arrow": True,
                 "json_text": True,
                 "resumes": resumes,
+                "borrowed": self.is_borrowed,
             },
         )
-        self.transport, self.version = transport, self._welcome.version
+        self.transport, self.version, self.can_lend = transport, self._welcome.version, self._welcome.can_lend
         self._patience = Watch(self._dialer, self.driver, self._welcome).wait
         session.reported = 0
         if self._welcome.is_spread and not self._routes.are_used:
@@ -256,6 +302,9 @@ class Connection:
         try:
             while self._forgotten:
                 transport.send([0, "forget", self._forgotten.pop()])  # nobody reads the answer
+            if (taken := self.session.taken_values) is not None and not self.is_borrowed:
+                transport.send([0, "keep", list(taken.items())])
+                self.session.taken_values = None
             if self._abandoned:
                 transport.send([number, *call])
                 await self._catch_up(transport, self._patience)
@@ -297,6 +346,8 @@ class Connection:
             self._routes.renew()
         if rows.settings is not None:
             self.session.settings = rows.settings
+        if rows.taken_values is not None:
+            self.session.taken_values = dict(rows.taken_values)
 
     # ---------------------------------------------------------------- when the caller stops waiting
 

@@ -68,11 +68,18 @@ class RemoteTransaction(api.TransactionMethods, _Collections):
     """An atomic, isolated unit of work. One thread at a time may use it."""
 
     def __init__(
-        self, pool: Pool, threads: Threads, isolation: Isolation, turn: int | None = None, holds: bool = False
+        self,
+        pool: Pool,
+        threads: Threads,
+        isolation: Isolation,
+        turn: int | None = None,
+        holds: bool = False,
+        *,
+        is_repeated: bool = False,
     ) -> None:
         self._pool, self.isolation = pool, isolation
         self._source = Transaction(pool.take_idle() or BLOCKING.finish(pool.take()), pool.give_back)
-        BLOCKING.finish(self._source.begin(isolation, turn, holds, threads.current))
+        BLOCKING.finish(self._source.begin(isolation, turn, holds, threads.current, is_repeated=is_repeated))
 
     def _connection(self) -> Connection:
         return self._source.own()
@@ -151,7 +158,12 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         function take turns across all programs, and other transactions wait for them unless they are slow."""
         attempts = Attempts(self._pool.turns, function, timeout_s)
         while True:
-            with attempts, RemoteTransaction(self._pool, self._source, isolation, *attempts.turn()) as transaction:
+            with (
+                attempts,
+                RemoteTransaction(
+                    self._pool, self._source, isolation, *attempts.turn(), is_repeated=True
+                ) as transaction,
+            ):
                 attempts.note_begun()
                 return function(transaction)
 

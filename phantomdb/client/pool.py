@@ -86,9 +86,11 @@ class Pool:
 
     def give_back(self, connection: Connection) -> None:
         """The next caller gets the connection if it holds nothing. Otherwise it ends, after its unread results."""
-        if connection.is_plain and len(self._idle) < IDLE_MAX:
+        if connection.lender is not None:
+            self._routes.end_transaction(connection)
+        if (connection.is_idle if self._is_routed else connection.is_plain) and len(self._idle) < IDLE_MAX:
             self._idle.append(connection)
-        elif not (connection.results and connection.session.is_plain):
+        elif not (connection.results and connection.session.holds_nothing):
             connection.close()
 
     def connections(self) -> list[Connection]:

@@ -1,21 +1,29 @@
-"""In a cluster with sharded tables, a statement about one row goes straight to the node that leads the row's group.
+"""In a cluster with sharded tables, statements and transactions go straight to the node that leads their rows' group.
 
     "route" --> which parameters are hashed, and the node of each hash slot
     parameters --> key --> MurmurHash3 --> hash slot --> a connection of that node's pool
 
-Only a session that holds nothing is served so, and only with statements that leave nothing in it. Any node gives the
-same answer, so what is known here may be outdated.
+    a statement on its own      runs on the borrowed connection, which reports the values that it takes of sequences
+    db.run(), db.transaction()  at their first statement they begin again on the borrowed socket, and keep it to the end
+    BEGIN                       likewise, but the session stays there
+
+Only a session that holds nothing is served so. Any node gives the same answer, so what is known here may be outdated.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Protocol, TypeVar
 
-from phantomdb.client.connection import Connection
-from phantomdb.core.errors import PhantomError
-from phantomdb.protocol.answers import Done
+from msgspec.structs import replace
+
+from phantomdb.client import pages
+from phantomdb.client.connection import Beginning, Connection
+from phantomdb.client.states import BEGUN, BLOCK, NONE
+from phantomdb.core.errors import OwnSessionNeeded, PhantomError
+from phantomdb.protocol.answers import Done, Rows
 from phantomdb.protocol.errors import NotSendable
 from phantomdb.protocol.servers import Server, Servers, Target, host_of
 
@@ -28,6 +36,7 @@ AVOIDED_S = 10.0  # for a node that could not be reached
 ROUTES_MAX = 1000
 
 Subject = str | tuple[str]  # the text of a statement, or the name of a collection
+Values = Sequence[Any] | Mapping[str, Any]
 
 
 class Pool(Protocol):
@@ -46,7 +55,7 @@ class _Route:
 
     __slots__ = ("hash_slot", "lasts_s", "until_s")
 
-    def __init__(self, hash_slot: Callable[[Sequence[Any]], int] | None, lasts_s: float) -> None:
+    def __init__(self, hash_slot: Callable[[Values], int] | None, lasts_s: float) -> None:
         self.hash_slot, self.lasts_s, self.until_s = hash_slot, lasts_s, time.monotonic() + lasts_s
 
 
@@ -71,39 +80,127 @@ class Routes:
         operation: Callable[..., Awaitable[T]],
         home: Connection,
         subject: Subject,
-        values: Sequence[Any],
+        values: Values,
         *arguments: Any,
     ) -> T:
         """Runs the operation on the connection that is best for these values: `home`, unless another is known."""
-        address = await self._node_for(home, subject, values)
-        if address is None:
-            return await operation(home, *arguments)
-        pool = self._pool_of(address)
-        try:
-            connection = pool.take_idle() or await pool.take()
-        except PhantomError:  # as from a node that has too many connections
-            self._avoid(address)
-            return await operation(home, *arguments)
-        home.delegate = connection
-        try:
-            return await operation(connection, *arguments)
-        finally:
-            home.delegate, home.notices = None, connection.notices
-            if connection.address == address:
-                pool.give_back(connection)
-            else:  # it has gone on at another node, or is lost
-                self._avoid(address)
-                if not connection.results:
-                    connection.close()
+        session = home.session
+        beginning, is_alone = home.take_beginning(), session.transaction is NONE
+        if (is_alone or beginning) and not (session.holds_state or session.is_lost or home.has_unanswered):
+            address = await self._node_for(home, subject, values)
+            if is_alone and address == home.address and session.taken_values is None:  # else a call must bring them
+                address = None
+            if address is not None and is_alone:
+                return await self._run_alone(operation, home, address, arguments)
+            if beginning and address is not None and address != home.address and not home.results:
+                await self._move_transaction(home, address, beginning)
+        return await operation(home, *arguments)
 
-    async def _node_for(self, home: Connection, subject: Subject, values: Sequence[object]) -> str | None:
-        """Returns the address of the best node for these values; None if no node is better than that of `home`."""
-        if not (home.session.is_plain and home.is_open) or home.has_unanswered:
+    # ---------------------------------------------------------------- statements on their own
+
+    async def _run_alone(
+        self, operation: Callable[..., Awaitable[T]], home: Connection, address: str, arguments: Sequence[object]
+    ) -> T:
+        if (connection := await self._borrow(address, home)) is not None:
+            home.delegate = connection
+            try:
+                return await operation(connection, *arguments)
+            except OwnSessionNeeded:  # it has called currval(), and has had no effect
+                pass
+            finally:
+                home.delegate, home.notices = None, connection.notices
+                await self._end_alone(home, connection, address)
+        return await operation(home, *arguments)
+
+    async def _end_alone(self, home: Connection, connection: Connection, address: str) -> None:
+        """Passes on to `home` what a statement has left in a borrowed session."""
+        session = connection.session
+        if session.taken_values is not None:
+            home.session.taken_values, session.taken_values = (
+                (home.session.taken_values or {}) | session.taken_values,
+                None,
+            )
+        if connection.address != address:  # it has gone on at another node, or is lost
+            self._avoid(address)
+        try:
+            if (session.holds_state or session.settings != home.session.settings) and not connection.has_unanswered:
+                await pages.fetch_unread(connection)
+                await pages.fetch_unread(home)
+                await self._exchange(home, connection)
+        finally:
+            self._give_back(connection)
+
+    @staticmethod
+    async def _exchange(home: Connection, connection: Connection) -> None:
+        """Gives `home` the session of `connection`, with all values of sequences. Its old one may be borrowed then."""
+        try:
+            taken = dict(Done.value_of(await home.call("lend", home.session.settings, home.session.isolation)))
+        except PhantomError:  # its values are lost, as after any loss of its server
+            taken = {}
+            home.give_up()
+        home.session.end_transaction()
+        home.session.report(0)
+        home.is_borrowed, connection.is_borrowed, connection.session.taken_values = True, False, taken
+        home.exchange(connection)
+
+    # ---------------------------------------------------------------- transactions
+
+    async def _move_transaction(self, home: Connection, address: str, beginning: Beginning) -> None:
+        """Begins the transaction of `home` anew at another node, by the call that has begun it."""
+        if not home.can_lend or (connection := await self._borrow(address, home)) is None:
+            return
+        kind = home.session.transaction
+        try:
+            await (self._move_begun if kind is BEGUN else self._move_block)(home, connection, beginning)
+        except BaseException:  # the program's next statement must not run outside of its transaction
+            connection.close()
+            home.session.transaction = kind
+            home.give_up()
+            raise
+
+    async def _move_block(self, home: Connection, connection: Connection, beginning: Beginning) -> None:
+        with suppress(PhantomError):  # as from a node that has too many transactions
+            connection.learn(Rows.of(await connection.call(*beginning)))
+        if connection.session.transaction is BLOCK and home.session.transaction is BLOCK:
+            await self._exchange(home, connection)
+            self._give_back(connection)
+        else:
+            connection.close()
+
+    async def _move_begun(self, home: Connection, connection: Connection, beginning: Beginning) -> None:
+        """The transaction may have a turn (turns.py), so it has to end here before it can begin there."""
+        await home.call("rollback")
+        home.session.end_transaction()
+        try:
+            answer = await connection.call(*beginning)
+        except PhantomError:
+            self._give_back(connection)
+            answer = await home.call(*beginning)
+        else:
+            home.exchange(connection)
+            home.lender = connection
+        home.session.transaction, home.snapshot_timestamp = BEGUN, Done.value_of(answer)
+
+    def end_transaction(self, home: Connection) -> None:
+        """Gives back the socket that a transaction has borrowed."""
+        lender, home.lender = home.lender, None
+        if lender is not None and home.is_idle:
+            home.exchange(lender)
+            self._give_back(lender)
+        elif lender is not None:
+            lender.close()
+
+    # ---------------------------------------------------------------- routes
+
+    async def _node_for(self, home: Connection, subject: Subject, values: Values) -> str | None:
+        """Returns the address of the best node for these values, or None if there is none."""
+        if not (home.is_open and (home.can_lend or home.session.is_plain)):
             return None
         route, leaders, now_s = self._routes.get(subject), self._leaders, time.monotonic()
-        if route is None or now_s > route.until_s or (route.hash_slot is not None and not leaders):
-            if isinstance(subject, str) and subject not in home.statements:
-                return None  # a server has the route once it has run the text
+        if route is None and isinstance(subject, str):  # many texts never come again
+            self._note(subject, _Route(None, 0.0))
+            return None
+        if route is None or now_s >= route.until_s or (route.hash_slot is not None and not leaders):
             route, leaders = await self._ask(home, subject, values, route)
         if route.hash_slot is None or not leaders:
             return None
@@ -111,24 +208,58 @@ class Routes:
             address = leaders[route.hash_slot(values)]
         except (TypeError, ValueError, LookupError, OverflowError):  # the server converts it, or says what is wrong
             return None
-        return None if address in (None, home.address) or self._avoided_until.get(address or "", 0) > now_s else address
+        return None if self._avoided_until.get(address or "", 0) > now_s else address
 
     async def _ask(
-        self, home: Connection, subject: Subject, values: Sequence[object], before: _Route | None
+        self, home: Connection, subject: Subject, values: Values, before: _Route | None
     ) -> tuple[_Route, Sequence[str | None]]:
         call = ("route", subject, values) if isinstance(subject, str) else ("collection_route", *subject)
-        try:
-            columns, leaders = Done.value_of(await home.call(*call))
-        except NotSendable:
-            columns, leaders = None, self._leaders
-        if columns is None:  # a statement may need a few runs to become fast
-            route = _Route(None, FIRST_S if before is None else min(2 * before.lasts_s, FRESH_S))
+        columns, leaders = None, self._leaders
+        if home.can_lend or isinstance(values, list | tuple):
+            with suppress(NotSendable):
+                columns, leaders = Done.value_of(await home.call(*call, *[True] * home.can_lend))
+        if columns is None:  # a function has a route once it has run
+            route = _Route(None, FIRST_S if before is None else min(max(2 * before.lasts_s, FIRST_S), FRESH_S))
         else:
             route = _Route(hash_slot_function(columns), FRESH_S if all(leaders) else ELECTION_S)
+        self._note(subject, route)
+        self._leaders = leaders
+        return route, leaders
+
+    def _note(self, subject: Subject, route: _Route) -> None:
         if len(self._routes) >= ROUTES_MAX:
             self._routes.clear()
-        self._routes[subject], self._leaders = route, leaders
-        return route, leaders
+        self._routes[subject] = route
+
+    # ---------------------------------------------------------------- connections
+
+    async def _borrow(self, address: str, home: Connection) -> Connection | None:
+        """Returns a connection to that node with the settings of `home`, or None if there is none to be had."""
+        pool, connection, wanted = self._pool_of(address), None, home.session
+        try:
+            connection = pool.take_idle() or await pool.take()
+            if connection.can_lend or not home.can_lend:  # an older node would keep what a statement leaves
+                session = connection.session
+                if (session.settings, session.isolation) != (wanted.settings, wanted.isolation):
+                    await connection.call("lend", wanted.settings, wanted.isolation)
+                    session.settings, session.isolation = wanted.settings, wanted.isolation
+                return connection
+        except PhantomError:  # as from a node that has too many connections
+            pass
+        except BaseException:
+            if connection is not None:
+                connection.close()
+            raise
+        if connection is not None:
+            connection.close()
+        self._avoid(address)
+        return None
+
+    def _give_back(self, connection: Connection) -> None:
+        if connection.address is not None and connection.is_open:
+            self._pool_of(connection.address).give_back(connection)
+        elif not connection.results:
+            connection.close()
 
     def _pool_of(self, address: str) -> Pool:
         if (pool := self.pools.get(address)) is None:
@@ -139,9 +270,7 @@ class Routes:
                     *(server for server in in_order if server.address != host_of(address)),
                 ]
             )
-            pool = self.pools.setdefault(
-                address, self._new_pool(Target(servers, target.name, target.key, target.database), self)
-            )
+            pool = self.pools.setdefault(address, self._new_pool(replace(target, servers=servers), self))
         return pool
 
     def _avoid(self, address: str) -> None:
@@ -149,10 +278,11 @@ class Routes:
         self.pools[address].target.servers.go_to(address)
 
 
-def hash_slot_function(columns: Sequence[Sequence[int]]) -> Callable[[Sequence[Any]], int]:
+def hash_slot_function(columns: Sequence[Sequence[Any]]) -> Callable[[Any], int]:
+    """`columns` are those of the answer to "route": the index or name of a parameter, and its kind."""
     from mmh3 import hash64
 
     from phantomdb.core._ext.values.key_tuple import KeyCodec
 
-    encode, indexes = KeyCodec([(kind, False, False) for _, kind in columns]).encode, [index for index, _ in columns]
-    return lambda values: hash64(encode([values[index] for index in indexes]), signed=False)[0] >> 64 - TREE_BITS
+    encode, keys = KeyCodec([(kind, False, False) for _, kind in columns]).encode, [key for key, _ in columns]
+    return lambda values: hash64(encode([values[key] for key in keys]), signed=False)[0] >> 64 - TREE_BITS

@@ -24,18 +24,20 @@ if TYPE_CHECKING:
 
 Parameters = Sequence[object] | Mapping[str, object]
 _CHANGES = ("INSERT", "UPDATE", "DELETE", "MERGE")  # tags
+_ROUTED = (list, tuple, dict)  # parameters that are sent as they are
 
 
 async def sql(connection: Connection, text: str, parameters: Parameters = ()) -> Result:
     """Runs SQL, like Database.sql()."""
-    if (
-        (routes := connection.routes) is not None
-        and routes.are_used
-        and parameters
-        and (isinstance(parameters, list | tuple))
-    ):
+    if (routes := connection.routes) is None or not routes.are_used:
+        return await _sql(connection, text, parameters)
+    if isinstance(parameters, _ROUTED) and parameters:
         return await routes.run(_sql, connection, text, parameters, text, parameters)
-    return await _sql(connection, text, parameters)
+    was_outside = connection.session.transaction is NONE
+    result = await _sql(connection, text, parameters)
+    if was_outside and result.tag == "BEGIN" and ";" not in text:
+        connection.note_beginning("sql", text, ())
+    return result
 
 
 async def _sql(connection: Connection, text: str, parameters: Parameters) -> Result:
@@ -48,7 +50,7 @@ async def _sql(connection: Connection, text: str, parameters: Parameters) -> Res
     except NotSendable as error:
         raise FeatureNotSupported(str(error)) from None
     connection.notices = answer.notices
-    if answer.state != connection.session.reported or answer.settings is not None:
+    if answer.state != connection.session.reported or answer.settings is not None or answer.taken_values:
         connection.learn(answer)
     if statement is None or answer.names is not None or answer.statement is not None:
         statement = _described(connection, text, answer)
@@ -120,6 +122,8 @@ async def rows(connection: Connection, text: str, parameters: Parameters = ()) -
 
 async def many(connection: Connection, text: str, parameters: Sequence[Parameters]) -> int:
     """Runs a change for each row of parameters, and returns the number of changed rows."""
+    if connection.can_lend and connection.routes is not None and connection.routes.are_used and parameters:
+        return (await executemany(connection, text, parameters)).row_count
     files.refuse_readers(text, parameters, "executemany", "run the statement for each row")
     count: int = Done.of(await files.call_in_bulk(connection, "many", text, parameters)).value
     return count
@@ -129,6 +133,12 @@ async def executemany(connection: Connection, text: str, rows: Iterable[Paramete
     """Runs a change for each row of parameters, like Database.executemany()."""
     rows = list(rows)
     files.refuse_readers(text, rows, "executemany", "run the statement for each row")
+    if (routes := connection.routes) is not None and routes.are_used and rows and isinstance(rows[0], _ROUTED):
+        return await routes.run(_executemany, connection, text, rows[0], text, rows)
+    return await _executemany(connection, text, rows)
+
+
+async def _executemany(connection: Connection, text: str, rows: Sequence[Parameters]) -> Result:
     try:
         answer = Rows.of(await files.call_in_bulk(connection, "many", text, rows, True))
     except NotSendable as error:

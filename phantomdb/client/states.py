@@ -47,6 +47,13 @@ class SessionState:
         self.reported = 0  # the number of the State in the last answer
         self.settings: dict[str, str] = {}  # made by SET outside transactions
         self.isolation: str | None = None  # for transactions that BEGIN starts
+        # By sequence, the values that its statements have taken in borrowed sessions, and that it has yet to be told.
+        self.taken_values: dict[int, int] | None = None
+
+    @property
+    def holds_nothing(self) -> bool:
+        """Whether a new session with the same settings would do as well."""
+        return self.transaction is NONE and not (self.holds_state or self.is_lost)
 
     @property
     def is_plain(self) -> bool:

@@ -23,8 +23,15 @@ class Transaction(Source):
     def __init__(self, connection: Connection, release: Callable[[Connection], None]) -> None:
         self.connection: Connection | None = connection  # None once its end has begun
         self._driver, self._release = connection.driver, release
-        self.snapshot_timestamp = 0
+        self._snapshot_timestamp = 0  # once it has ended
         self.commit_timestamp: int | None = None
+
+    @property
+    def snapshot_timestamp(self) -> int:
+        if (connection := self.connection) is None:
+            return self._snapshot_timestamp
+        connection.take_beginning()  # it must keep this snapshot now
+        return connection.snapshot_timestamp
 
     def own(self) -> Connection:
         if self.connection is None:
@@ -42,21 +49,29 @@ class Transaction(Source):
         return await self._driver.run(connection.turn, operation, connection, arguments, named)
 
     async def begin(
-        self, isolation: Isolation, turn: int | None = None, holds: bool = False, beside: Connection | None = None
+        self,
+        isolation: Isolation,
+        turn: int | None = None,
+        holds: bool = False,
+        beside: Connection | None = None,
+        *,
+        is_repeated: bool = False,
     ) -> None:
         """`turn` and `holds` are those of turns.py. `beside` has the session of the thread or task. If that still has
-        its locks after the begin, a change of the leader ends both, so the transaction cannot outlive them."""
+        its locks after the begin, a change of the leader ends both, so the transaction cannot outlive them.
+        `is_repeated`: it is an attempt of run(), whose program cannot count on the moment of its snapshot."""
         connection = self.connection or self.own()
+        call = ("begin", isolation, turn, True) if holds else ("begin", isolation, turn)
         try:
-            answer = await (
-                connection.call("begin", isolation, turn, True) if holds else connection.call("begin", isolation, turn)
-            )
+            answer = await connection.call(*call)
             if beside is not None and (beside.session.holds_state or beside.session.is_lost):
                 await beside.require_state()
+            elif connection.can_lend and (is_repeated or isolation == "read committed"):
+                connection.note_beginning(*call)
         except BaseException:
             self.abandon()
             raise
-        connection.session.transaction, self.snapshot_timestamp = BEGUN, Done.value_of(answer)
+        connection.session.transaction, connection.snapshot_timestamp = BEGUN, Done.value_of(answer)
 
     async def commit(self) -> int:
         connection = self.own()
@@ -84,7 +99,7 @@ class Transaction(Source):
     async def _end(self, connection: Connection, call: Operation, name: str) -> Any:
         """If the server may still have the transaction afterwards, the connection is closed, which ends it there. That
         takes no await, so it also works in a task whose every await is cancelled."""
-        self.connection = None
+        self.connection, self._snapshot_timestamp = None, connection.snapshot_timestamp
         try:
             answer = await self._driver.in_turn(connection.turn, call, name)
         except BaseException as error:
@@ -101,6 +116,7 @@ class Transaction(Source):
         """Leaves the rollback to the server."""
         connection, self.connection = self.connection, None
         if connection is not None:
+            self._snapshot_timestamp = connection.snapshot_timestamp
             connection.close()
             self._release(connection)
 

@@ -77,6 +77,7 @@ class Welcome(Struct):
     is_spread: bool = False  # the cluster has groups
     message_bytes_max: int = MESSAGE_BYTES_MAX
     has_roles: bool = False  # it has taken the greeting's role and claims
+    can_lend: bool = False  # it knows "lend" and "keep", and has routes for all statements
 
     @classmethod
     def of(cls, value: dict[str, Any]) -> Self:
@@ -98,14 +99,15 @@ class Rows(Answer):
     state: int = 0  # the number of a State
     statement: int | None = None  # names the text in later calls
     settings: dict[str, str] | None = None  # sent only if they have changed
+    taken_values: Sequence[tuple[int, int]] | None = None  # of sequences, by a statement of a borrowed session
 
     def wire(self) -> Wire:
         fields = astuple(self)
-        return "rows", *(fields[:-1] if self.settings is None else fields)
+        return "rows", *(fields if self.taken_values else fields[:-2] if self.settings is None else fields[:-1])
 
     @staticmethod
     def of(message: Sequence[Any]) -> Rows:  # every statement pays for this, so it looks nothing up
-        return Rows(*message[2:12])
+        return Rows(*message[2:13])
 
 
 class Documents(Answer):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.catalog.catalog import relation_named
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors import OwnSessionNeeded, RetryableConflict
 from phantomdb.core.errors.statements import (
     LockNotAvailable,
     NotInThatState,
@@ -64,10 +64,16 @@ class SessionSequences:
 
     def current_value(self, name: str) -> int:
         sequence = self._allowed(self._find(name), "usage", "select")
-        values = self._session.sequence_values
-        if sequence.id not in values:
-            raise NotInThatState(f'currval of sequence "{sequence.name}" is not yet defined in this session')
-        return values[sequence.id]
+        return self._taken(sequence.id, f'currval of sequence "{sequence.name}"')
+
+    def _taken(self, sequence: int, what: str) -> int:
+        if (value := self._session.sequence_values.get(sequence)) is not None:
+            return value
+        raise (
+            OwnSessionNeeded
+            if self._session.is_borrowed
+            else NotInThatState(f"{what} is not yet defined in this session")
+        )
 
     def state(self, sequence: int, *others: str) -> tuple[int, int, bool]:
         """last_value, log_cnt and is_called of the sequence with this id. It takes SELECT, or one of `others`."""
@@ -76,10 +82,7 @@ class SessionSequences:
         return value, 0, is_called
 
     def last_value(self) -> int:
-        values = self._session.sequence_values
-        if 0 not in values:
-            raise NotInThatState("lastval is not yet defined in this session")
-        return values[0]
+        return self._taken(0, "lastval")
 
     def set_value(self, name: str, value: int, is_called: bool) -> int:
         self._session.identity.require_writing("set sequences")

@@ -99,6 +99,7 @@ class SessionState(SessionFields):
     # The client expects conflicts where PostgreSQL reports them: a statement fails if the commit is sure to, and one
     # that calls functions with effects fails instead of running again.
     reports_conflicts_early = False
+    is_borrowed = False  # a client runs single statements of other sessions in it, and keeps their `sequence_values`
     defines_concurrently = False  # the running definition says CONCURRENTLY
 
     def __init__(

@@ -112,10 +112,10 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
                 raise AttributeError("a transaction must be entered first: async with db.transaction() as txn")
             super().__getattr__(name)
 
-    async def _begin(self, turn: int | None = None, holds: bool = False) -> Self:
+    async def _begin(self, turn: int | None = None, holds: bool = False, *, is_repeated: bool = False) -> Self:
         sessions = self._tasks.sessions()
         self._source = await sessions.transaction()
-        await self._source.begin(self.isolation, turn, holds, sessions.owner().connection)
+        await self._source.begin(self.isolation, turn, holds, sessions.owner().connection, is_repeated=is_repeated)
         return self
 
     @property
@@ -202,7 +202,7 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         attempts = Attempts(self._pool.turns, function, timeout_s)
         while True:
             with attempts:
-                transaction = await self.transaction(isolation=isolation)._begin(*attempts.turn())
+                transaction = await self.transaction(isolation=isolation)._begin(*attempts.turn(), is_repeated=True)
                 attempts.note_begun()
                 async with transaction:
                     return await function(transaction)

@@ -52,6 +52,7 @@ from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
+    from phantomdb.core.query.sessions.settings import SettingsSnapshot
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.admission.client import Client
@@ -72,7 +73,20 @@ _CHANGING = frozenset(
 _IN_BULK = ("many", "documents", "kv")  # these may be uploaded
 # All other calls are statements.
 _KINDS = dict.fromkeys(
-    ("hello", "cluster", "private_port", "outcome", "commit", "rollback", "rollback_to", "forget", "item"), Kind.CONTROL
+    (
+        "hello",
+        "cluster",
+        "private_port",
+        "outcome",
+        "commit",
+        "rollback",
+        "rollback_to",
+        "forget",
+        "item",
+        "lend",
+        "keep",
+    ),
+    Kind.CONTROL,
 ) | dict.fromkeys(("load", "copy", "script", "import", "export", "database", "uploaded"), Kind.TRANSFER)
 _WITHOUT_SESSION = ("cluster", "private_port")
 _STATEMENT = Kind.STATEMENT
@@ -118,6 +132,7 @@ class Calls(SessionCalls):
         self._takes_json_text = False
         self.placement = Placement(server.host, self._end_with_term)
         self._settings: dict[str, str] = {}  # of the session, as the client knows them
+        self._first_settings: SettingsSnapshot | None = None  # those of a new session
         self._texts: dict[str, int] = {}  # statements that the client may name by a number
         self._by_number: list[str] = []
         self._columns: dict[int, tuple[object, object]] = {}  # of their results, as the client knows them
@@ -201,6 +216,7 @@ class Calls(SessionCalls):
 
     def failed(self, error: BaseException) -> Wire:
         """The answer that reports this error."""
+        self.take_values()  # they are not for the next borrower
         return Failure(described(error) | {"state": self.state}).wire()
 
     def after_call(self) -> None:
@@ -245,7 +261,7 @@ class Calls(SessionCalls):
     # ---------------------------------------------------------------- who asks
 
     def call_hello(self, greeting: dict[str, Any]) -> Answer:
-        """{"version", "key", "database", "session", "window", "resumes", "settings", "role", "claims"}"""
+        """{"version", "key", "database", "session", "window", "resumes", "settings", "role", "claims", "borrowed"}"""
         if greeting.get("version", 0) < 1:
             raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
         if self._session is not None:  # nothing would close the first session
@@ -259,6 +275,7 @@ class Calls(SessionCalls):
         session.backend.connect(self.client.protocol, self.client.origin.address, lambda _: self._peer.hang_up())
         self._takes_arrow = greeting.get("arrow") is True
         self._takes_json_text = greeting.get("json_text") is True
+        self._first_settings, session.is_borrowed = session.settings.snapshot(), greeting.get("borrowed") is True
         self._configure(greeting.get("settings") or {})
         if (identity := greeting.get("session")) is not None:
             self._server.sessions.enter(identity, self._peer)
@@ -286,6 +303,8 @@ class Calls(SessionCalls):
                 about["leader"] = getattr(member.identity.locations.get(member.node.raft.leader), "client", None)
             if member.is_sharded:
                 about["is_spread"] = True
+            if not member.gossip.has_older_nodes():  # those could not read the receipts of borrowed sessions
+                about["can_lend"] = True
             if self._version > 1 and identity is None:  # it may be asking about a silent node
                 about["down"] = member.down()
         return Done(about)
@@ -398,6 +417,7 @@ class Calls(SessionCalls):
             answer.state |= int(State.NEW_ROUTES)
         if session.settings.values != self._settings and not session.in_transaction:
             answer.settings = self._settings = dict(session.settings.values)
+        answer.taken_values = self.take_values()
         if not result.has_rows:
             return answer
         if not self._takes_json_text:
@@ -416,16 +436,36 @@ class Calls(SessionCalls):
             answer.names, answer.types = list(result.names), self._wire_types
         return answer
 
-    def call_route(self, text: str, parameters: list[Any]) -> Answer:
-        """Tells the route of a statement that has run: [its hashed parameters or nil, the node of each hash slot]."""
-        return self._routed(routes.of_statement(self._frontend("sql"), text, parameters))
+    def call_route(self, text: str, parameters: Any, borrows: bool = False) -> Answer:
+        """Tells the route of a statement: [its hashed parameters or nil, the node of each hash slot]. Unless the client
+        `borrows` sessions, only a statement that leaves nothing in its session has one."""
+        return self._routed(routes.of_statement(self._frontend("sql"), text, parameters, may_leave_state=borrows))
 
-    def call_collection_route(self, name: str) -> Answer:
+    def call_collection_route(self, name: str, _borrows: bool = False) -> Answer:
         return self._routed(routes.of_collection(self.session, name))
 
     def _routed(self, route: routes.Route | None) -> Answer:
         member = None if self._server.host is None else self._server.host.member
         return Done([None, []] if member is None or not member.is_sharded else [route, routes.leaders(member)])
+
+    def call_lend(self, settings: dict[str, str], isolation: str | None) -> Answer:
+        """Makes the session a borrowed one with these settings, and rolls back what BEGIN has begun. Answers with the
+        last values of its sequences."""
+        session = self.session
+        assert self._first_settings is not None
+        session.rollback()
+        session.settings.restore(self._first_settings)
+        if isolation is not None:
+            self.call_isolation(isolation)
+        self._configure(settings)
+        session.is_borrowed = True
+        return Done(self.take_values() or [])
+
+    def call_keep(self, values: list[tuple[int, int]]) -> Answer:
+        """Makes the session the client's own, and adds to the last values of its sequences."""
+        self.session.sequence_values.update({int(sequence): int(value) for sequence, value in values})
+        self.session.is_borrowed = False
+        return Done()
 
     def call_isolation(self, level: str) -> Answer:
         """Set the isolation level for BEGIN and for single statements."""

@@ -138,7 +138,7 @@ class FastCalls:
         if begun is None:
             return None
         answer, transaction = begun
-        answer.state = answers.state
+        answer.state, answer.taken_values = answers.state, self._calls.take_values()
         if routed is None:
             return self._changes.begin(number, transaction, answer.wire())
         is_begun = False

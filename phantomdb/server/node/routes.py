@@ -4,34 +4,42 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
 from phantomdb.core.query.fast.statements import FastChange, FastRead
 from phantomdb.core.query.planning.routes import is_routed
-
-Route = list[tuple[int, int]]
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.frontend import SqlSession
+    from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.server.cluster.member import Member
 
+Route = list[tuple[int | str, int]]  # for each hashed column: the index or name of its parameter, and its Kind
 
-def of_statement(sql: SqlSession, text: str, parameters: list[object]) -> Route | None:
-    """Returns the route of a statement, if it may run at another node. Only a fast statement that takes no value of a
-    sequence is certain to leave nothing in its session."""
+
+def of_statement(sql: SqlSession, text: str, parameters: Parameters, *, may_leave_state: bool) -> Route | None:
+    """Returns the route of a statement, if its parameters have one. Only a fast statement that takes no value of a
+    sequence and fires no trigger is certain to leave nothing in its session."""
+    from phantomdb.frontends.sql.routes import bound_for_route, route_in
     from phantomdb.frontends.sql.syntax.parse import split
 
-    fast = sql.cached(text, parameters)
-    if not (type(fast) is FastRead or (type(fast) is FastChange and not fast.takes_numbers)):
+    if not may_leave_state:
+        fast = sql.cached(text, parameters) if isinstance(parameters, list) else None
+        is_change = type(fast) is FastChange and not (fast.takes_numbers or fast.catalog.table(fast.table).triggers)
+        if not (is_change or type(fast) is FastRead):
+            return None
+    try:
+        statements = split(text)
+        bound = bound_for_route(sql, statements[0], lambda _: parameters) if len(statements) == 1 else None
+    except QueryError:  # the statement's own run reports it
         return None
-    from phantomdb.core.plans import plan
-    from phantomdb.frontends.sql.routes import route_in
-
-    bound = sql.bind(split(text)[0], parameters)
-    changed = sql.session.catalog.get(getattr(bound.statement, "table", 0))
-    if getattr(changed, "triggers", None) or (route := route_in(sql, bound.statement)) is None:
+    if bound is None or (route := route_in(sql, bound.statement)) is None:
         return None
-    places = [(given.index, int(type_.kind)) for type_, given in route if isinstance(given, plan.Parameter)]
-    return places if len(places) == len(route) else None
+    columns = [
+        (bound.keys[given.index], int(type_.kind)) for type_, given in route if isinstance(given, plan.Parameter)
+    ]
+    return columns if len(columns) == len(route) else None
 
 
 def of_collection(session: Session, name: str) -> Route | None:

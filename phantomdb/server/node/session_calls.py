@@ -73,6 +73,14 @@ class SessionCalls(FileCalls):
                 state |= _HOLDS_AFTER_COMMIT
         return state | (_FAILED if session.transaction_state.is_failed else _IN_TRANSACTION)
 
+    def take_values(self) -> list[tuple[int, int]] | None:
+        """Returns and forgets the values of sequences that a borrowed session has taken."""
+        if (session := self._session) is None or not (session.sequence_values and session.is_borrowed):
+            return None
+        taken = list(session.sequence_values.items())
+        session.sequence_values.clear()
+        return taken
+
     # ---------------------------------------------------------------- transactions
 
     @property

@@ -1,11 +1,12 @@
-"""Clients send a statement about one row to the node that leads the row's group."""
+"""Clients send statements and transactions to the node that leads their rows' group."""
 
 from __future__ import annotations
 
 import asyncio
+import itertools
 import uuid
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from typing import Any
 
 import pytest
@@ -13,6 +14,7 @@ from bson import ObjectId
 
 import phantomdb
 import phantomdb.aio
+import phantomdb.dbapi
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.requests import NoAnswer
@@ -20,6 +22,7 @@ from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
+from tests.support.cluster.tenants import HERE, TABLES, lead_everywhere, number_of, tenants_at
 
 KEYS: dict[str, Callable[[int], Any]] = {
     "bigint": lambda n: (n - 20) * 7 ** (n % 17),
@@ -167,3 +170,157 @@ def test_a_commit_whose_group_changes_its_leader_takes_effect_once(
         monkeypatch.setattr(Leadership, "committed", lose)
         assert db.sql(add, [1]).row_count == 1
     assert db.sql("SELECT n FROM item").fetchall() == [(3,)]
+
+
+# -------------------------------------------------------------------- joins, functions and whole transactions
+
+
+@pytest.fixture(scope="module")
+def tenants(cluster: list[Nearby]) -> list[tuple[int, int]]:
+    """A tenant of each node that leads a group, with that node."""
+    with phantomdb.connect(f"phantomdb://{cluster[0].address}") as db:
+        db.sql(TABLES)
+    lead_everywhere(cluster)
+    return [(next(tenants_at(node)), number_of(node)) for node in cluster]
+
+
+def until_at_their_nodes(tenants: list[tuple[int, int]], node_of: Callable[[int], object]) -> None:
+    """A client asks for the route of a text when it comes again."""
+    eventually(lambda: all(node_of(org) == node for org, node in 2 * tenants), 30)
+
+
+def test_a_join_and_a_call_run_at_their_tenants_node(db: Any, tenants: list[tuple[int, int]]) -> None:
+    join = f"SELECT {HERE}, count(*) FROM remark r JOIN task t ON (t.org, t.id) = (r.org, r.task) WHERE r.org = :org"
+    until_at_their_nodes(tenants, lambda org: db.sql(join, {"org": org}).fetchone()[0])
+    db.sql(f"""CREATE FUNCTION forget(tenant integer) RETURNS integer LANGUAGE plpgsql AS $$
+               BEGIN DELETE FROM task WHERE org = tenant; RETURN {HERE}; END $$""")
+    until_at_their_nodes(tenants, lambda org: db.sql("SELECT forget(?)", [org]).fetchone()[0])
+
+
+def test_executemany_runs_at_the_node_of_its_first_row(db: Any, tenants: list[tuple[int, int]]) -> None:
+    ids, insert = itertools.count(), f"INSERT INTO task (org, id) VALUES (?, ?) RETURNING {HERE}"
+    until_at_their_nodes(tenants, lambda org: db.executemany(insert, [(org, next(ids)) for _ in "ab"]).fetchone()[0])
+    db.sql("DELETE FROM task")
+
+
+def node_of_transaction(transaction: Any, org: int) -> int:
+    transaction.sql("INSERT INTO task (org, id) SELECT ?, coalesce(max(id), 0) + 1 FROM task WHERE org = ?", [org, org])
+    node: int = transaction.sql(f"SELECT {HERE}").fetchone()[0]
+    return node
+
+
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
+def test_the_transactions_of_run_go_to_their_tenants_node(
+    db: Any, tenants: list[tuple[int, int]], isolation: str
+) -> None:
+    done: list[int] = []
+
+    def node_of(org: int) -> object:
+        done.append(org)
+        return db.run(lambda transaction: node_of_transaction(transaction, org), isolation=isolation)
+
+    until_at_their_nodes(tenants, node_of)
+    connection_count = len(db._pool.connections())
+    until_at_their_nodes(tenants, node_of)
+    assert len(db._pool.connections()) == connection_count
+    with pytest.raises(ZeroDivisionError):
+        db.run(lambda transaction: node_of_transaction(transaction, tenants[0][0]) / 0, isolation=isolation)
+    assert db.sql("DELETE FROM task").row_count == len(done)
+
+
+def test_the_transactions_of_asyncio_go_to_their_tenants_node(
+    cluster: list[Nearby], db: Any, tenants: list[tuple[int, int]]
+) -> None:
+    async def node_of(org: int) -> int:
+        async with client.transaction(isolation="read committed") as transaction:
+            first = transaction.sql("INSERT INTO task (org, id) VALUES (?, 1)", [org])
+            _, here = await asyncio.gather(first, transaction.sql(f"SELECT {HERE}"))
+            await transaction.rollback()
+            return here.fetchone()[0]
+
+    with asyncio.Runner() as runner:
+        client = runner.run(phantomdb.aio.connect(f"phantomdb://{cluster[2].address}").__aenter__())
+        until_at_their_nodes(tenants, lambda org: runner.run(node_of(org)))
+        runner.run(client.__aexit__(None, None, None))
+    assert db.sql("SELECT count(*) FROM task").fetchone() == (0,)
+
+
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
+def test_a_transaction_keeps_the_snapshot_of_its_beginning(
+    db: Any, tenants: list[tuple[int, int]], isolation: str
+) -> None:
+    for number, (org, _) in enumerate(3 * tenants):
+        with db.transaction(isolation=isolation) as transaction:
+            db.sql("INSERT INTO task (org, id) VALUES (?, ?)", [org, number])
+            assert transaction.sql("SELECT id FROM task WHERE org = ? AND id = ?", [org, number]).fetchall() == []
+    db.sql("DELETE FROM task")
+
+
+def test_a_session_of_the_db_api_follows_its_transactions(
+    cluster: list[Nearby], tenants: list[tuple[int, int]]
+) -> None:
+    def node_of(org: int) -> object:
+        (taken,) = cursor.execute("INSERT INTO task (org, id) VALUES (?, 1) RETURNING n", [org]).fetchone()
+        node, zone, level = cursor.execute(shown).fetchone()
+        connection.rollback()
+        cursor.execute("SELECT FROM task WHERE org = ?", [tenants[0][0]])
+        assert (cursor.execute("SELECT lastval()").fetchone(), zone, level) == (
+            (taken,),
+            "Asia/Tokyo",
+            "read committed",
+        )
+        connection.commit()
+        return node
+
+    shown = f"SELECT {HERE}, current_setting('TimeZone'), current_setting('transaction_isolation')"
+    with closing(
+        phantomdb.dbapi.connect(f"phantomdb://{cluster[1].address}", isolation="read committed")
+    ) as connection:
+        cursor = connection.cursor().execute("SET TimeZone = 'Asia/Tokyo'")
+        connection.commit()
+        until_at_their_nodes(tenants, node_of)
+        assert cursor.execute("SELECT count(*) FROM task").fetchone() == (0,)
+
+
+def test_the_last_values_of_sequences_are_known_at_every_node(db: Any, tenants: list[tuple[int, int]]) -> None:
+    ids, current = itertools.count(), "SELECT currval('task_n_seq'), count(*) FROM task WHERE org = ?"
+
+    def node_of(org: int) -> object:
+        taken, node = db.sql(
+            f"INSERT INTO task (org, id) VALUES (?, ?) RETURNING n, {HERE}", [org, next(ids)]
+        ).fetchone()
+        assert {db.sql(current, [other]).fetchone()[0] for other, _ in tenants} == {taken}
+        return node
+
+    until_at_their_nodes(tenants, node_of)
+    db.sql("DELETE FROM task")
+
+
+@pytest.mark.parametrize(
+    ("leave", "found"),
+    [
+        ("set_config('app.left', 'yes', false)", "current_setting('app.left') = 'yes'"),
+        ("pg_advisory_lock(39)", "pg_advisory_unlock(39)"),
+    ],
+)
+def test_what_a_routed_statement_leaves_stays_with_its_session(
+    db: Any, tenants: list[tuple[int, int]], leave: str, found: str
+) -> None:
+    text = f"SELECT {HERE}, CASE WHEN ? THEN {leave}::text END FROM (SELECT count(*) FROM task WHERE org = ?) AS rows"
+    until_at_their_nodes(tenants, lambda org: db.sql(text, [False, org]).fetchone()[0])
+    (taken,) = db.sql("SELECT nextval('task_n_seq')").fetchone()
+    assert db.sql(text, [True, tenants[0][0]]).fetchone()[0] == tenants[0][1]
+    assert db.sql(f"SELECT {found}, lastval()").fetchone() == (True, taken)
+
+
+def test_a_session_with_a_role_has_it_at_every_node(db: Any, tenants: list[tuple[int, int]]) -> None:
+    db.sql("CREATE ROLE guest; GRANT SELECT ON task TO guest")
+    db.sql("ALTER TABLE task ENABLE ROW LEVEL SECURITY")
+    db.executemany("INSERT INTO task (org, id) VALUES (?, 1)", [[org] for org, _ in tenants])
+    by_key = "SELECT id FROM task WHERE org = ? AND id = 1"
+    with db.session(role="guest", claims={"sub": "ada"}) as guest:
+        assert [guest.sql(by_key, [org]).fetchall() for org, _ in 3 * tenants] == 9 * [[]]
+        who = "SELECT current_user, current_setting('request.jwt.claims'), count(*) FROM task WHERE org = ?"
+        assert {guest.sql(who, [org]).fetchone() for org, _ in 3 * tenants} == {("guest", '{"sub":"ada"}', 0)}
+        assert len(guest._pool.connections()) >= len(tenants)
+    db.sql("ALTER TABLE task DISABLE ROW LEVEL SECURITY; DELETE FROM task")

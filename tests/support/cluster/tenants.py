@@ -24,7 +24,6 @@ HERE = "(SELECT node FROM pg_stat_activity WHERE pid = pg_backend_pid())"
 
 @contextmanager
 def sharded_nodes(folder: Path) -> Iterator[list[Nearby]]:
-    """Each of the nodes leads a group, and goes on doing so."""
     with ExitStack() as stack:
         nodes: list[Nearby] = []
         for number in (1, 2, 3):
@@ -32,9 +31,16 @@ def sharded_nodes(folder: Path) -> Iterator[list[Nearby]]:
             stack.callback(nodes[-1].close)
         eventually(lambda: are_equal(nodes[0], 3))
         spread(nodes[0])
-        eventually(lambda: len({group["leader"] for group in status(nodes[0])["spread"]["groups"]} - {None}) == 3)
-        ask(nodes_at(nodes[0].address), "balance", True, None)
+        lead_everywhere(nodes)
         yield nodes
+
+
+def lead_everywhere(nodes: list[Nearby]) -> None:
+    """Waits until each node leads a group, and pauses the balancer."""
+    eventually(
+        lambda: {group["leader"] for group in status(nodes[0])["spread"]["groups"]} == set(map(number_of, nodes))
+    )
+    ask(nodes_at(nodes[0].address), "balance", True, None)
 
 
 def number_of(node: Nearby) -> int:
