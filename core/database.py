@@ -121,6 +121,10 @@ class Database(Resource):
         (docs/data/transactions.md)."""
         return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use)
 
+    def _transaction_at(self, snapshot: int, isolation: Isolation) -> Transaction:
+        """Continues a transaction that another node has begun at this snapshot, and that has done nothing there."""
+        return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use, snapshot)
+
     def run(
         self,
         function: Callable[[Transaction], T],

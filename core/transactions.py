@@ -34,14 +34,23 @@ class Transaction(KeyTransaction):
     _ended: EndedTransaction | None = None  # None: the caller of use() may use the session again
 
     def __init__(
-        self, store: LocalStore, prefix: int, isolation: Isolation, age: int | None, instance: Instance, use: Use | None
+        self,
+        store: LocalStore,
+        prefix: int,
+        isolation: Isolation,
+        age: int | None,
+        instance: Instance,
+        use: Use | None,
+        as_of: int = 0,
     ) -> None:
         self._instance, self._use = instance, use  # keeps the database open until the end
         self._session: Session | None = None  # shared by all frontends in this transaction
         self._joined: _Joined | None = None  # this transaction as that session sees it
         self._at_join: Savepoint | None = None  # of that session, if it was made inside a savepoint
         self._has_early_savepoint = False  # one was set before there was a session
-        super().__init__(store, prefix, isolation, age)
+        super().__init__(store, prefix, isolation, age, as_of)
+        if as_of:
+            self.core.allow_refresh()
 
     def _begin_holding(self, function: Callable[..., object] | None = None) -> None:
         super()._begin_holding(function)

@@ -70,9 +70,6 @@ class Counterpart:
         self.transaction: TransactionImage | None = None  # that has yet to begin, here or there
 
     def hand_over(self) -> bytes | None:
-        session = self._session
-        if session.in_transaction and not session.transaction_state.is_untouched():
-            return None
         return self._image("")
 
     def hand_back(self) -> bytes | None:
@@ -225,9 +222,8 @@ class Departures:
         return False
 
     def _destination(self, request: _Request, may_wait: bool) -> Destination | None:
-        routes = self._sql.routes
         try:
-            return routes.find(request.text, request.parameter)
+            return self._sql.find_route(request.text, request.parameter)
         except NotLearned:
             if not may_wait:
                 raise
@@ -238,7 +234,7 @@ class Departures:
         except PhantomError:  # the request meets it again
             return None
         with suppress(NotLearned):
-            return routes.find(request.text, request.parameter)
+            return self._sql.find_route(request.text, request.parameter)
         return None
 
     def _requests(self, data: bytes | bytearray) -> tuple[list[_Request], bool]:

@@ -10,8 +10,9 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
+from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.text import sql_text
@@ -19,6 +20,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, ROUTINE, traits_of
+from phantomdb.core.query.fast.statements import FastRead
 from phantomdb.core.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import Type
@@ -47,11 +49,13 @@ class NotLearned(Exception):
 
 
 class Destination(NamedTuple):
-    """Where a text belongs. `is_single`: it is one statement. `only_reads`: it has no effect, so it may run twice."""
+    """Where a text belongs. `is_single`: it is one statement. `only_reads`: it has no effect, so it may run twice.
+    `is_one_read`: it reads a key or a range, which takes one trip from any node."""
 
     hash_slot: int
     is_single: bool
     only_reads: bool
+    is_one_read: bool
 
 
 class _Source:
@@ -79,17 +83,12 @@ class _Source:
 class _TextRoute:
     """What is known of the texts of one shape. Without `sources` they have no route."""
 
-    __slots__ = ("hash_slot", "is_single", "lasts_s", "only_reads", "sources", "until_s")
+    __slots__ = ("hash_slot", "is_one_read", "is_single", "lasts_s", "only_reads", "sources", "until_s")
 
     def __init__(self, lasts_s: float, route: Route = (), sources: Sequence[_Source] = ()) -> None:
         self.lasts_s, self.until_s, self.sources = lasts_s, time.monotonic() + lasts_s, sources
         self.hash_slot = hash_slot_function([int(column.type.kind) for column in route]) if route else None
-        self.is_single = self.only_reads = False
-
-
-class _Shapes(Bounded[Hashable, _TextRoute]):
-    def __init__(self) -> None:
-        super().__init__(SHAPES_MAX)
+        self.is_single = self.only_reads = self.is_one_read = False
 
 
 class Bound(NamedTuple):
@@ -97,21 +96,22 @@ class Bound(NamedTuple):
 
     statement: plan.Statement
     keys: Sequence[Key]
+    is_one_read: bool = False
 
 
 class TextRoutes:
-    """The routes of texts, as one session sees them."""
+    """The routes of a database's texts: QueryEngine.shared() has the one instance. `names` is a value that is equal for
+    two callers if names mean the same to them. Thread-safe."""
 
-    def __init__(self, sql: BaseSqlSession) -> None:
-        self._sql, self._session = sql, sql.session
-        self._shapes = sql.session.engine.shared(_Shapes)
+    def __init__(self) -> None:
+        self._shapes: Bounded[Hashable, _TextRoute] = Bounded(SHAPES_MAX)
 
-    def find(self, text: str, parameter: Callable[[Key], object]) -> Destination | None:
+    def find(self, names: Hashable, text: str, parameter: Callable[[Key], object]) -> Destination | None:
         """Returns where a text belongs, or None if it names no one hash slot. `parameter` gives the value of one. It
         neither waits nor takes long. Raises NotLearned."""
-        if (lifted := self._lifted(text)) is None:
+        if (lifted := _lifted(text)) is None:
             return None
-        known, constants = self._shapes.get(lifted[0]), lifted[1]
+        known, constants = self._shapes.get((names, lifted[0])), lifted[1]
         if known is None or time.monotonic() > known.until_s:
             raise NotLearned
         if known.hash_slot is None:
@@ -123,60 +123,59 @@ class TextRoutes:
                 if len(source.places) > 1 and not all(source.is_equal(constants[at], value) for at in source.places):
                     raise NotLearned
                 values.append(source.converted(value))
-            return Destination(known.hash_slot(values), known.is_single, known.only_reads)
+            return Destination(known.hash_slot(values), known.is_single, known.only_reads, known.is_one_read)
         except _NOT_A_VALUE:
             return None
 
-    def _lifted(self, text: str) -> tuple[Hashable, Sequence[object]] | None:
-        """Returns the key of the text's shape, and its constants: of an INSERT of several rows, the first row."""
-        try:
-            lifted = sql_text.lift(text) if len(text) <= TEXT_CHARACTERS_MAX else None
-        except UnicodeEncodeError:
-            return None
-        if lifted is None:
-            return None
-        shape, constants, rows = lifted
-        return (shape, self._session.name, self._session.scope.search_path), rows[0] if rows else constants
-
-    def learn(self, text: str, parameters_of: Callable[[Statement], Parameters]) -> None:
+    def learn(
+        self, names: Hashable, sql: BaseSqlSession, text: str, parameters_of: Callable[[Statement], Parameters]
+    ) -> None:
         """Binds the text, so that find() knows it. `parameters_of` gives parameters of the right types. A text that
         cannot be bound has no route."""
-        if (lifted := self._lifted(text)) is None:
+        if (lifted := _lifted(text)) is None:
             return
-        (key, constants), notices = lifted, self._session.notices
-        before, notice_count = self._shapes.get(key), len(notices)
+        (shape, constants), notices = lifted, sql.session.notices
+        before, notice_count = self._shapes.get((names, shape)), len(notices)
         try:
-            known = self._learned(split(text), parameters_of, constants, before)
+            known = _learned(sql, split(text), parameters_of, constants, before)
         except (QueryError, RecursionError):  # the table may be about to be created
             known = _TextRoute(_longer(before))
         finally:
             del notices[notice_count:]
-        self._shapes.put(key, known)
+        self._shapes.put((names, shape), known)
 
-    def _learned(
-        self,
-        statements: Sequence[Statement],
-        parameters_of: Callable[[Statement], Parameters],
-        constants: Sequence[object],
-        before: _TextRoute | None,
-    ) -> _TextRoute:
-        lasts_s = math.inf
-        for statement in statements[:STATEMENTS_MAX]:
-            if (bound := bound_for_route(self._sql, statement, parameters_of)) is None:
-                continue
-            traits, route = traits_of(bound.statement), route_in(self._sql, bound.statement) or ()
-            sources = [
-                _source(column, bound.keys, constants, earlier)
-                for column, earlier in zip(route, _earlier_sources(before), strict=False)
-            ]
-            if route and all(source.key is not None or source.places for source in sources):
-                known = _TextRoute(FRESH_S, route, sources)
-                known.is_single = len(statements) == 1
-                is_query = isinstance(bound.statement, plan.Query)
-                known.only_reads = known.is_single and is_query and not traits & (EFFECTS | LOCKS | MODIFIES)
-                return known
-            lasts_s = min(lasts_s, _longer(before) if traits & ROUTINE else FRESH_S)
-        return _TextRoute(lasts_s)
+
+def _lifted(text: str) -> tuple[str, Sequence[object]] | None:
+    """Returns the shape of a text, and its constants: of an INSERT of several rows, the first row."""
+    try:
+        lifted = sql_text.lift(text) if len(text) <= TEXT_CHARACTERS_MAX else None
+    except UnicodeEncodeError:
+        return None
+    return None if lifted is None else (lifted[0], lifted[2][0] if lifted[2] else lifted[1])
+
+
+def _learned(
+    sql: BaseSqlSession,
+    statements: Sequence[Statement],
+    parameters_of: Callable[[Statement], Parameters],
+    constants: Sequence[object],
+    before: _TextRoute | None,
+) -> _TextRoute:
+    lasts_s = math.inf
+    for statement in statements[:STATEMENTS_MAX]:
+        if (bound := bound_for_route(sql, statement, parameters_of)) is None:
+            continue
+        traits, route = traits_of(bound.statement), route_in(sql, bound.statement) or ()
+        earlier = chain(() if before is None else before.sources, repeat(None))
+        sources = [_source(column, bound.keys, constants, next(earlier)) for column in route]
+        if route and all(source.key is not None or source.places for source in sources):
+            known = _TextRoute(FRESH_S, route, sources)
+            if len(statements) == 1:
+                known.is_single, known.is_one_read = True, bound.is_one_read
+                known.only_reads = isinstance(bound.statement, plan.Query) and not traits & (EFFECTS | LOCKS | MODIFIES)
+            return known
+        lasts_s = min(lasts_s, _longer(before) if traits & ROUTINE else FRESH_S)
+    return _TextRoute(lasts_s)
 
 
 def bound_for_route(
@@ -189,7 +188,7 @@ def bound_for_route(
     if not (statement.kind == "SelectStmt" or statement.kind in CHANGES) or statement.is_select_into or statement.as_of:
         return None
     bound = sql.bind(statement, parameters_of(statement))
-    return None if bound.frames else Bound(bound.statement, bound.keys)
+    return None if bound.frames else Bound(bound.statement, bound.keys, isinstance(bound.fast, FastRead))
 
 
 def route_in(sql: BaseSqlSession, statement: plan.Statement) -> Route | None:
@@ -215,12 +214,6 @@ def _source(column: HashedColumn, keys: Sequence[Key], constants: Sequence[objec
     places = [place for place, constant in enumerate(constants) if source.is_equal(constant, column.given.value)]
     source.places = [place for place in places if earlier is not None and place in earlier.places] or places
     return source
-
-
-def _earlier_sources(before: _TextRoute | None) -> Iterator[_Source | None]:
-    yield from () if before is None else before.sources
-    while True:
-        yield None
 
 
 def _longer(before: _TextRoute | None) -> float:

@@ -126,7 +126,7 @@ class Statements:
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
         self.is_implicit = False
         self._scope: tuple[object, object] = None, None
-        self.routes = TextRoutes(self._sql)
+        self._routes = session.engine.shared(TextRoutes)
 
     # ---------------------------------------------------------------- settings
 
@@ -308,14 +308,18 @@ class Statements:
         """Whether setseed() has been called, so that random() depends on all earlier calls in this session."""
         return self._sql.configuration.chance is not None
 
+    def find_route(self, text: str, parameter: Callable[[int | str], object]) -> Destination | None:
+        """Returns where a text belongs, as TextRoutes.find() does. Raises NotLearned."""
+        return self._routes.find((self.session.name, self.session.scope.search_path), text, parameter)
+
     def learn_route(self, text: str, declared: Sequence[int]) -> None:
-        """Lets routes.find() know a text. `declared`: the ids of its parameters' types, as far as they are known."""
+        """Lets find_route() know a text. `declared`: the ids of its parameters' types, as far as they are known."""
 
         def parameters_of(statement: Statement) -> Sequence[object]:
             types = descriptions.parameters_of(self._sql, statement, [self.type_of(oid) for oid in declared])
             return descriptions.typed(Description(statement, types, None), [None] * len(types))
 
-        self.routes.learn(text, parameters_of)
+        self._routes.learn((self.session.name, self.session.scope.search_path), self._sql, text, parameters_of)
 
     # ---------------------------------------------------------------- running
 

@@ -36,14 +36,17 @@ if TYPE_CHECKING:
 C = TypeVar("C", bound="Collection")
 Pipeline = Sequence[Mapping[str, Any]]
 _BULK = ("insert_many", "bulk_write")
-# The methods whose first argument may have the _id of their one document.
-_OF_ONE = frozenset(
+# The methods whose first argument, a document or a filter, may have the fields by which the collection is sharded.
+_ROUTED = frozenset(
     (
         "insert_one",
         "find_one",
         "update_one",
         "replace_one",
         "delete_one",
+        "update_many",
+        "delete_many",
+        "count_documents",
         "find_one_and_update",
         "find_one_and_replace",
         "find_one_and_delete",
@@ -76,9 +79,9 @@ async def _call(
         (routes := connection.routes) is not None
         and routes.are_used
         and collection is not None
-        and (method in _OF_ONE and arguments and isinstance(arguments[0], dict) and "_id" in arguments[0])
+        and (method in _ROUTED and arguments and isinstance(arguments[0], dict))
     ):
-        answer = await routes.run(_sent, connection, (collection,), (arguments[0]["_id"],), *call)
+        answer = await routes.run(_sent, connection, (collection,), arguments[0], *call)
     else:
         answer = await _sent(connection, *call, is_bulk=method in _BULK)
     if answer[1] != answers.Documents.status:

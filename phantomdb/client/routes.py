@@ -168,18 +168,24 @@ class Routes:
             connection.close()
 
     async def _move_begun(self, home: Connection, connection: Connection, beginning: Beginning) -> None:
-        """The transaction may have a turn (turns.py), so it has to end here before it can begin there."""
-        await home.call("rollback")
-        home.session.end_transaction()
+        has_turn = beginning[2] is not None  # see turns.py: it would wait for itself
+        if has_turn:
+            await home.call("rollback")
+            home.session.end_transaction()
         try:
-            answer = await connection.call(*beginning)
+            snapshot = Done.value_of(await connection.call(*beginning))
         except PhantomError:
             self._give_back(connection)
-            answer = await home.call(*beginning)
+            if not has_turn:
+                return
+            snapshot = Done.value_of(await home.call(*beginning))
         else:
+            if not has_turn:
+                await home.call("rollback")
+                home.session.end_transaction()
             home.exchange(connection)
             home.lender = connection
-        home.session.transaction, home.snapshot_timestamp = BEGUN, Done.value_of(answer)
+        home.session.transaction, home.snapshot_timestamp = BEGUN, snapshot
 
     def end_transaction(self, home: Connection) -> None:
         """Gives back the socket that a transaction has borrowed."""
@@ -215,9 +221,11 @@ class Routes:
     ) -> tuple[_Route, Sequence[str | None]]:
         call = ("route", subject, values) if isinstance(subject, str) else ("collection_route", *subject)
         columns, leaders = None, self._leaders
-        if home.can_lend or isinstance(values, list | tuple):
+        if home.can_lend or not isinstance(subject, str) or isinstance(values, list | tuple):
             with suppress(NotSendable):
                 columns, leaders = Done.value_of(await home.call(*call, *[True] * home.can_lend))
+        if columns is not None and not isinstance(subject, str):  # an older node has a number for _id
+            columns = [(field or "_id", kind) for field, kind in columns]
         if columns is None:  # a function has a route once it has run
             route = _Route(None, FIRST_S if before is None else min(max(2 * before.lasts_s, FIRST_S), FRESH_S))
         else:

@@ -66,8 +66,9 @@ class Transaction(Source):
             answer = await connection.call(*call)
             if beside is not None and (beside.session.holds_state or beside.session.is_lost):
                 await beside.require_state()
-            elif connection.can_lend and (is_repeated or isolation == "read committed"):
-                connection.note_beginning(*call)
+            elif connection.can_lend:
+                snapshot = 0 if is_repeated or isolation == "read committed" else Done.value_of(answer)
+                connection.note_beginning("begin", isolation, turn, holds, *[snapshot] * bool(snapshot))
         except BaseException:
             self.abandon()
             raise

@@ -40,20 +40,20 @@ def wants_to_move(session: Session) -> bool:
 
 
 def can_move(session: Session) -> bool:
-    """Whether the session would lose nothing by a move now, provided that its transaction is_untouched(). That takes
-    longer to find out. No statement may be running."""
+    """Whether the session would lose nothing by a move now. No statement may be running."""
     if session.holds_state or session.settings.channels:
         return False
     state = session.transaction_state
     if (rows := state.rows) is None:
         return True
-    holder = rows.transaction.holder
+    holder, core = rows.transaction.holder, rows.transaction.core
     return (
         state.has_begun
         and not (state.is_failed or holder.held or holder.reads or holder.writes or holder.for_commit)
         and rows.constraint_modes is None
         and (rows.transaction.renews or rows.awaits_snapshot)
-        and not (state.savepoints or rows.transaction.core.write_count)
+        and core.may_refresh
+        and not (state.savepoints or core.write_count)
     )
 
 

@@ -3,6 +3,7 @@
     client --> any node --> console, /health, /metrics ...: answered here
                         '-> reads with the header Phantom-Read: nearest, too
                         '-> statements outside transactions, too, once tables are sharded
+                        '-> SQL that names one hash slot --> the leader of its group
                         '-> the next page of a result --> the node that has it
                         '-> all else, when another node leads --> the leader, with the same headers, key and body
 
@@ -22,9 +23,10 @@ import re
 import socket
 import ssl
 import time
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Coroutine, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
@@ -47,6 +49,7 @@ READABLE = ("/sql", "/pages", "/collections", "/catalog")
 STATEMENTS = ("/sql", "/graphql", "/collections")
 PAGE = re.compile(r"/pages/(\d{1,9})\.")  # a token begins with the number of its node
 PASSED_ON = b"phantomdb-passed-on"  # the header of a forwarded request
+TO_ROWS = b"rows"  # its value on the way to the leader of a group; older versions refuse that
 TRANSFER = "/cluster/transfer"  # it ends the term itself, and leaves no trace in it
 # Requests by POST that may be repeated. A commit has a receipt.
 REPEATABLE = re.compile(r"/transactions(/[^/]+/(commit|rollback))?")
@@ -54,6 +57,7 @@ SEARCH_S = 2.5  # how long a request tries to reach a leader that is known
 GRACE_S, TRANSFER_GRACE_S = 0.5, 2.0  # for the answer of a leader that has stepped down
 PAUSE_S = 0.02
 CONNECT_S = 2.0
+SILENT_S = 3.0  # between two looks whether consensus still reaches the leader of a group that has a request
 BODY_BYTES_KEPT = 1 << 20  # buffered, to resend it when the leader has changed
 IDLE_CONNECTIONS_MAX = 100
 IDLE_S = 2.0  # below the 5 s after which a leader may close a connection to make room
@@ -78,6 +82,18 @@ _ROUTE = SimpleNamespace(path="passed on")  # for log and metrics
 
 class NotMe(failures.RequestError):
     code, status, advice = "not_leader", 421, "another node leads now"
+
+
+class _Elsewhere(Exception):
+    """Takes a request back from the application before it has run. `only_reads`: it may run twice."""
+
+    def __init__(self, node: int, only_reads: bool) -> None:
+        self.node, self.only_reads = node, only_reads
+
+
+def _offer(member: Member, hash_slot: int, only_reads: bool) -> None:
+    if node := member.other_leader(hash_slot):
+        raise _Elsewhere(node, only_reads)
 
 
 class Relay:
@@ -126,7 +142,7 @@ class Relay:
         elif (
             member.is_sharded
             and member.is_sound
-            and passed_on is None
+            and passed_on in (None, TO_ROWS)
             and scope["path"].startswith(STATEMENTS)
             and b"phantom-transaction" not in headers
         ):
@@ -161,13 +177,44 @@ class Relay:
                     await send(held.pop())
                 await send(message)
 
+        if body.is_buffered and PASSED_ON not in dict(scope["headers"]):
+            scope["state"]["offer"] = partial(_offer, member)  # for routes/sql.py
         while True:
             may_repeat = time.monotonic() < deadline
-            await self._answer_here(await _term_of(member), scope, body.replayed(), unless_refused)
+            try:
+                await self._answer_here(await _term_of(member), scope, body.replayed(), unless_refused)
+            except _Elsewhere as elsewhere:
+                del scope["state"]["offer"]
+                if await self._answer_at_rows(member, elsewhere, scope, body, send):
+                    return
+                continue
             if not held:
                 return
             held.clear()
             await asyncio.sleep(PAUSE_S)
+
+    async def _answer_at_rows(
+        self, member: Member, elsewhere: _Elsewhere, scope: Scope, body: _Body, send: Send
+    ) -> bool:
+        """Returns False if the request has to run here after all. Raises CommitUnknown."""
+        attempt = _Attempt(member.identity.locations[elsewhere.node].http, 0, None, TO_ROWS)
+
+        async def ask() -> None:
+            asking = asyncio.ensure_future(self._ask(attempt, scope, body, send))
+            try:
+                while elsewhere.node in member.node.connected and not asking.done():
+                    await asyncio.wait((asking,), timeout=SILENT_S)
+            finally:
+                asking.cancel()
+                await asyncio.wait((asking,))
+            if not asking.cancelled():
+                asking.result()
+
+        if not await _unless_gone(ask(), body) or attempt.is_answered:
+            return True
+        if attempt.is_sent and not elsewhere.only_reads:
+            raise CommitUnknown("the leader of the statement's rows was lost before it answered")
+        return False
 
     async def _answer_here(self, term: Term, scope: Scope, receive: Receive, send: Send) -> None:
         is_socket, is_begun = scope["type"] == "websocket", False
@@ -204,16 +251,7 @@ class Relay:
         """Raises NotLeader, CommitUnknown, and the errors of reading the body."""
         body = _Body(receive)
         await body.begin()
-        work = asyncio.ensure_future(self._answered(member, scope, body, send))
-        gone = asyncio.ensure_future(body.left())
-        try:
-            await asyncio.wait((work, gone), return_when=asyncio.FIRST_COMPLETED)
-        finally:  # cancel the request when the client has left
-            gone.cancel()
-            work.cancel()
-            await asyncio.wait((work, gone))
-        if not work.cancelled():
-            work.result()
+        await _unless_gone(self._answered(member, scope, body, send), body)
 
     async def _answered(self, member: Member, scope: Scope, body: _Body, send: Send) -> None:
         deadline = None
@@ -264,7 +302,7 @@ class Relay:
             async with self._pool.stream(
                 scope["method"],
                 url,
-                headers=[*_passed(scope["headers"]), (PASSED_ON, _mark(attempt.term))],
+                headers=[*_passed(scope["headers"]), (PASSED_ON, attempt.mark or _mark(attempt.term))],
                 content=body.parts(),
                 extensions={"timeout": {"connect": CONNECT_S}, "trace": attempt.trace},
             ) as answer:
@@ -367,6 +405,20 @@ class Relay:
             )
 
 
+async def _unless_gone(request: Coroutine[object, object, None], body: _Body) -> bool:
+    """Awaits a request, and returns whether it has ended. It is cancelled when the client has left."""
+    work, gone = asyncio.ensure_future(request), asyncio.ensure_future(body.left())
+    try:
+        await asyncio.wait((work, gone), return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        gone.cancel()
+        work.cancel()
+        await asyncio.wait((work, gone))
+    if not work.cancelled():
+        work.result()
+    return not work.cancelled()
+
+
 def _holder(member: Member, scope: Scope) -> int | None:
     """The node that has the result whose page is asked for."""
     match = PAGE.match(scope["path"])
@@ -405,6 +457,7 @@ class _Attempt:
     url: str  # of the leader, which may be this node
     term: int
     after: int | None  # see Member.witness()
+    mark: bytes = b""  # for the header PASSED_ON, in place of the term
     is_sent: bool = False  # the leader may act on the request
     is_answered: bool = False  # the client has the beginning of an answer
     is_whole: bool = False
@@ -463,6 +516,10 @@ class _Body:
         self._buffered: list[bytes] = []
         self._is_whole = asyncio.Event()
         self.is_used_up = False  # an unbuffered part was sent, so it cannot be resent
+
+    @property
+    def is_buffered(self) -> bool:
+        return self._is_whole.is_set() and not self.is_used_up
 
     async def _next(self) -> bytes:
         message: Message = await self._receive()

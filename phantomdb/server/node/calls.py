@@ -441,8 +441,8 @@ class Calls(SessionCalls):
         `borrows` sessions, only a statement that leaves nothing in its session has one."""
         return self._routed(routes.of_statement(self._frontend("sql"), text, parameters, may_leave_state=borrows))
 
-    def call_collection_route(self, name: str, _borrows: bool = False) -> Answer:
-        return self._routed(routes.of_collection(self.session, name))
+    def call_collection_route(self, name: str, has_fields: bool = False) -> Answer:
+        return self._routed(routes.of_collection(self.session, name, has_fields=has_fields))
 
     def _routed(self, route: routes.Route | None) -> Answer:
         member = None if self._server.host is None else self._server.host.member

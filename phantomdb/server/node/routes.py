@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY
+from phantomdb.core.catalog.sharding import shard_names
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.query.fast.statements import FastChange, FastRead
-from phantomdb.core.query.planning.routes import is_routed
+from phantomdb.core.values import Kind
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -42,20 +44,18 @@ def of_statement(sql: SqlSession, text: str, parameters: Parameters, *, may_leav
     return columns if len(columns) == len(route) else None
 
 
-def of_collection(session: Session, name: str) -> Route | None:
-    """Its only parameter is the _id."""
+def of_collection(session: Session, name: str, *, has_fields: bool) -> Route | None:
+    """Returns the names of the hashed fields, if they are at the top of a document. Unless the client `has_fields`,
+    its only parameter is the _id."""
     from phantomdb.frontends.document.storage.names import find, find_view
 
     table = None if find_view(session, session.catalog, name) else find(session, session.catalog, name)
-    if (
-        table is None
-        or not table.is_flexible
-        or not is_routed(table)
-        or table.triggers
-        or table.spread_by != table.primary_key
-    ):
+    if table is None or not table.is_flexible or not table.spread_by or table.triggers:
         return None
-    return [(0, int(table.column_by_id(table.spread_by[0]).type.kind))]
+    names = shard_names(table)
+    if names == [FLEXIBLE_KEY] and not has_fields:
+        return [(0, int(Kind.ANY))]
+    return [(name, int(Kind.ANY)) for name in names] if has_fields and "." not in "".join(names) else None
 
 
 def leaders(member: Member) -> list[str | None]:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
-from phantomdb.core.errors import InvalidArgument, LimitExceeded, TransactionClosed
+from phantomdb.core.errors import InvalidArgument, LimitExceeded, SnapshotTooOld, TransactionClosed
 from phantomdb.core.roles import CLAIMS
+from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.answers import Answer, Done, State
@@ -16,11 +17,13 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.query.sessions.transaction_state import Savepoint
+    from phantomdb.core.storage.transactions import Isolation
     from phantomdb.core.transactions import Transaction
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.receipts import Receipts
 
 COLLECTIONS_MAX = 1000  # cached by one connection
+MOVED_SNAPSHOT_MS = 2000  # the greatest age; an older snapshot might show what its reader may no longer see
 # Plain numbers, because operators of enums are slow.
 _IN_TRANSACTION, _FAILED, _HOLDS_STATE = State.IN_TRANSACTION.value, State.FAILED.value, State.HOLDS_STATE.value
 _HOLDS_AFTER_END, _HOLDS_AFTER_COMMIT = State.HOLDS_AFTER_END.value, State.HOLDS_AFTER_COMMIT.value
@@ -104,10 +107,12 @@ class SessionCalls(FileCalls):
                 ) from None
             raise
 
-    def call_begin(self, isolation: str = "serializable", turn: int | None = None, holds: bool = False) -> Done:
+    def call_begin(
+        self, isolation: str = "serializable", turn: int | None = None, holds: bool = False, snapshot: int = 0
+    ) -> Done:
         """`turn` is an advisory lock that the transaction takes before it reads anything. With `holds`, others cannot
         change what it has read until it ends. A reader, or a role of the catalog, gets neither: it must hold up no
-        one."""
+        one. `snapshot` is that which the transaction has had at another node."""
         session = self.session
         if not session.identity.may_write or isinstance(session.identity.role, str):
             turn, holds = None, False
@@ -115,7 +120,12 @@ class SessionCalls(FileCalls):
             raise InvalidArgument("this connection already has a transaction; end it first")
         if isinstance(session.identity.role, str):  # or the transaction's session would take a new role of that name
             session.identity.limited_rights(session.catalog)
-        transaction = self.database.transaction(isolation=isolation)  # type: ignore[arg-type]
+        level = cast("Isolation", isolation)  # the transaction checks it
+        if snapshot and (self.database.timestamp - snapshot >> LOGICAL_BITS) > MOVED_SNAPSHOT_MS:
+            raise SnapshotTooOld("a transaction can only go to another node soon after it has begun")
+        transaction = (
+            self.database._transaction_at(snapshot, level) if snapshot else self.database.transaction(isolation=level)
+        )
         inner = self._inner
         if inner is None or self._is_inner_used or inner.sequence_values:
             inner = self._inner = self.database.session(

@@ -8,6 +8,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from operator import getitem
 from typing import IO, TYPE_CHECKING, Any, TypeVar, cast
 
 import msgspec
@@ -58,10 +61,32 @@ class Rows(msgspec.Struct):
 
 
 async def post(call: Call[Statement]) -> Response:
+    if (offer := call.request.scope["state"].get("offer")) is not None:
+        await _offer(call, offer)
     media_type = wanted(call.request.headers.get("accept", ""), FILE_FORMATS)
     if media_type is not None:
         return await _stream(call, media_type)
     return await Pages(call, call.body.limit, _paged(call.body)).answer(call.request)
+
+
+async def _offer(call: Call[Statement], offer: Callable[[int, bool], None]) -> None:
+    """Tells the relay of a sharded cluster the hash slot of the request. `offer` raises if another node answers."""
+    from phantomdb.frontends.sql.routes import NotLearned, TextRoutes
+
+    service, text, parameters = call.service, call.body.sql, call.body.parameters
+    routes, role = service.database.queries.shared(TextRoutes), service.caller(call.request).role
+    find = partial(routes.find, role, text, partial(getitem, parameters))
+    try:
+        destination = find()
+    except NotLearned:
+        await service.run(
+            call.request, lambda session: routes.learn(role, session.frontend("sql"), text, lambda _: parameters)
+        )
+        destination = None
+        with suppress(NotLearned):
+            destination = find()
+    if destination is not None and not destination.is_one_read:  # that costs less than a request of HTTP
+        offer(destination.hash_slot, destination.only_reads)
 
 
 def _run(session: Session, body: Statement, is_alone: bool, use: Callable[[RowStream], T]) -> T:

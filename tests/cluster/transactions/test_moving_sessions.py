@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import select
 import socket
 import threading
@@ -17,10 +18,12 @@ import pytest
 from psycopg import errors
 
 from phantomdb.cluster.transactions.coordinator import Coordinator
+from phantomdb.core.errors import NotLeader
 from phantomdb.protocol.frames import message
 from phantomdb.protocol.servers import host_of
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
+from phantomdb.server.node.across_nodes import AcrossNodes
 from phantomdb.server.node.shadows import frames, links
 from phantomdb.server.node.shadows.shadow import ShadowPeer
 from tests.support.cluster.servers import Nearby, eventually
@@ -470,6 +473,21 @@ def test_links_are_encrypted_if_the_cluster_has_keys(
         text = f"SELECT 'in clear' || {HERE} FROM (SELECT count(*) FROM task WHERE org = %s) AS rows"
         assert value(link, text, orgs[1]) == f"in clear{number_of(nodes[1])}"
     assert seen and b"in clear" not in seen
+
+
+def test_a_commit_that_has_to_run_again_brings_the_session_back(
+    nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    refused: list[object] = []
+    monkeypatch.setattr(
+        AcrossNodes, "commit_local", lambda _self, commit, done, _grant: (refused.append(commit), done(NotLeader()))
+    )
+    ids = itertools.count()
+    eventually(
+        lambda: link.execute("INSERT INTO task (org, id, n) VALUES (%s, %s, 0)", [orgs[1], next(ids)]) and refused
+    )
+    assert value(link, WHERE, orgs[2]) == number_of(nodes[2])
+    assert value(link, "SELECT count(*) FROM task") == next(ids)
 
 
 def test_a_link_needs_the_password_of_the_cluster(nodes: list[Nearby]) -> None:

@@ -19,6 +19,7 @@ from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.tasks import Future
+from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
@@ -94,6 +95,17 @@ def test_documents_by_id_need_no_other_node(db: Any, trips: list[object]) -> Non
         items.insert_one({"_id": key})
         assert items.update_one({"_id": key}, {"$set": {"n": n}}).modified_count == 1
         assert items.find_one({"_id": key}) == {"_id": key, "n": n}
+
+    until_routed(trips, work)
+
+
+def test_documents_by_their_tenant_need_no_other_node(db: Any, trips: list[object]) -> None:
+    items = db.create_collection("item", shard_key={"org": "hashed"})
+
+    def work(n: int) -> None:
+        org = (n, str(n))[n % 2]
+        assert items.update_many({"org": org}, {"$set": {"n": n}}).modified_count == 0
+        assert items.find_one({"org": org}) is None
 
     until_routed(trips, work)
 
@@ -228,6 +240,22 @@ def test_the_transactions_of_run_go_to_their_tenants_node(
     assert db.sql("DELETE FROM task").row_count == len(done)
 
 
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
+def test_a_transaction_goes_to_its_tenants_node(db: Any, tenants: list[tuple[int, int]], isolation: str) -> None:
+    def node_of(org: int) -> object:
+        with db.transaction(isolation=isolation) as transaction:
+            return node_of_transaction(transaction, org)
+
+    until_at_their_nodes(tenants, node_of)
+    for org, _ in tenants if isolation != "read committed" else ():
+        with pytest.raises(RetryableConflict), db.transaction(isolation=isolation) as late:
+            node_of(org)
+            late.sql(
+                "INSERT INTO task (org, id) SELECT ?, coalesce(max(id), 0) + 1 FROM task WHERE org = ?", [org, org]
+            )
+    db.sql("DELETE FROM task")
+
+
 def test_the_transactions_of_asyncio_go_to_their_tenants_node(
     cluster: list[Nearby], db: Any, tenants: list[tuple[int, int]]
 ) -> None:
@@ -321,6 +349,6 @@ def test_a_session_with_a_role_has_it_at_every_node(db: Any, tenants: list[tuple
     with db.session(role="guest", claims={"sub": "ada"}) as guest:
         assert [guest.sql(by_key, [org]).fetchall() for org, _ in 3 * tenants] == 9 * [[]]
         who = "SELECT current_user, current_setting('request.jwt.claims'), count(*) FROM task WHERE org = ?"
-        assert {guest.sql(who, [org]).fetchone() for org, _ in 3 * tenants} == {("guest", '{"sub":"ada"}', 0)}
+        assert {guest.sql(who, [org]).fetchone() for org, _ in 3 * tenants} == {("guest", '{"sub": "ada"}', 0)}
         assert len(guest._pool.connections()) >= len(tenants)
     db.sql("ALTER TABLE task DISABLE ROW LEVEL SECURITY; DELETE FROM task")

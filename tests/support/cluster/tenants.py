@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from itertools import count
 from pathlib import Path
 
+import httpx
+
 from phantomdb.core.query.planning.routes import hash_slot_function
 from phantomdb.core.values import Kind
 from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.server import application
+from phantomdb.server.connections import HttpServer, http_config
+from phantomdb.server.listening import listen
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread, status
 
 TABLES = """
@@ -33,6 +39,26 @@ def sharded_nodes(folder: Path) -> Iterator[list[Nearby]]:
         spread(nodes[0])
         lead_everywhere(nodes)
         yield nodes
+
+
+@contextmanager
+def http_of(node: Nearby) -> Iterator[httpx.Client]:
+    """Serves HTTP for a node, and gives a client."""
+    member = node.host.member
+    assert member is not None
+    with listen("127.0.0.1", 0) as listener:
+        url, own = f"http://127.0.0.1:{listener.getsockname()[1]}", member.identity.locations[member.replica]
+        member.identity.move(own.peer, own.client, url)
+        app = application(node.host.database, host=node.host)
+        server = HttpServer(http_config(app, app.state.service.admission))
+        thread = threading.Thread(target=server.run, args=([listener],))
+        thread.start()
+        try:
+            with httpx.Client(base_url=url, timeout=120) as client:
+                yield client
+        finally:
+            server.should_exit = True
+            thread.join()
 
 
 def lead_everywhere(nodes: list[Nearby]) -> None:

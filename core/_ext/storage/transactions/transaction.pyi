@@ -36,6 +36,8 @@ class TransactionCore:
     @property
     def may_refresh(self) -> bool:
         """Whether nothing has been read yet, so that refresh() would move the snapshot."""
+    def allow_refresh(self) -> None:
+        """Lets refresh() move the snapshot of a new transaction, though it was begun at a given one."""
     def track_reads(self, enabled: bool) -> bool:
         """Sets whether the commit validates all further reads, or only those that ask for it. Returns the old
         setting."""

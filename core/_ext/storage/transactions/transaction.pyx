@@ -211,6 +211,10 @@ cdef class TransactionCore:
         """Whether nothing has been read yet, so that refresh() would move the snapshot."""
         return not self.has_read
 
+    def allow_refresh(self):
+        """Lets refresh() move the snapshot of a new transaction, though it was begun at a given one."""
+        self.has_read = False
+
     def track_reads(self, bint enabled):
         """Sets whether the commit validates all further reads, or only those that ask for it. Returns the old
         setting."""

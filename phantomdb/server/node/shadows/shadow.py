@@ -149,6 +149,11 @@ class ShadowPeer(HostedPeer):
             self._handled_bytes += len(data)
         return answer
 
+    def _commit_again(self) -> None:
+        if self._end_commit is not None:  # its request is handled once more
+            self._handled_bytes -= len(self._committing)
+        super()._commit_again()
+
     def _next(self, conversation: Conversation, answer: bytes, limit: int | None) -> bytes | None:
         if data := super()._next(conversation, answer, limit):
             if self._image is not None:

@@ -1,0 +1,78 @@
+"""SQL over HTTP that names one tenant is passed on to the leader of that tenant's rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from typing import Any
+
+import httpx
+import pytest
+
+from phantomdb.server.cluster import relay
+from tests.support.cluster.servers import Nearby, eventually
+from tests.support.cluster.tenants import HERE, TABLES, http_of, number_of, sharded_nodes, tenants_at
+
+WHERE = f"SELECT {HERE} FROM (SELECT count(*) FROM task WHERE org = :org) AS rows"
+INSERT = f"INSERT INTO task (org, id) VALUES (?, ?) RETURNING {HERE}"
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[list[Nearby], httpx.Client]]:
+    """The nodes, and a client of the first."""
+    with ExitStack() as stack:
+        nodes = stack.enter_context(sharded_nodes(tmp_path_factory.mktemp("nodes")))
+        client, *_ = [stack.enter_context(http_of(node)) for node in nodes]
+        member = nodes[0].host.member
+        assert member is not None
+        eventually(lambda: all(one.http != "http://none" for one in member.identity.locations.values()))
+        post(client, TABLES)
+        yield nodes, client
+
+
+def post(client: httpx.Client, text: str, parameters: Any = (), **more: Any) -> Any:
+    return client.post("/sql", json={"sql": text, "parameters": parameters, **more}).json()
+
+
+def test_sql_runs_at_the_leader_of_its_rows(cluster: tuple[list[Nearby], httpx.Client]) -> None:
+    nodes, client = cluster
+    for node in nodes:
+        org, there = next(tenants_at(node)), [[number_of(node)]]
+        assert post(client, WHERE, {"org": org})["rows"] == there
+        assert post(client, INSERT, [org, 1])["rows"] == there
+        assert post(client, f"DELETE FROM task WHERE org = {org}; SELECT {HERE}")["rows"] == there
+        assert post(client, INSERT, [org, None])["error"]["code"] == "not_null_violation"
+
+
+def test_the_pages_of_its_result_come_from_there(cluster: tuple[list[Nearby], httpx.Client]) -> None:
+    nodes, client = cluster
+    org = next(tenants_at(nodes[1]))
+    post(client, "INSERT INTO task (org, id) SELECT ?, generate_series(11, 13)", [org])
+    first = post(client, f"SELECT id, {HERE} FROM task WHERE org = ? AND id > 10 ORDER BY id", [org], limit=2)
+    rows = first["rows"] + client.get(first["next"]).json()["rows"]
+    assert rows == [[number, number_of(nodes[1])] for number in (11, 12, 13)]
+
+
+def test_a_node_that_refuses_leaves_the_statement_to_the_first(
+    cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def as_an_older_node(self: relay.Relay, attempt: Any, *rest: Any) -> None:
+        attempt.mark = b"unknown"
+        await ask(self, attempt, *rest)
+
+    (nodes, client), ask = cluster, relay.Relay._ask
+    monkeypatch.setattr(relay.Relay, "_ask", as_an_older_node)
+    assert post(client, INSERT, [next(tenants_at(nodes[2])), 2])["rows"] == [[number_of(nodes[0])]]
+
+
+def test_only_a_read_runs_again_when_its_answer_is_lost(
+    cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def lose(_self: relay.Relay, attempt: Any, *_rest: Any) -> None:
+        attempt.is_sent = True
+
+    nodes, client = cluster
+    org = next(tenants_at(nodes[2]))
+    monkeypatch.setattr(relay.Relay, "_ask", lose)
+    assert post(client, WHERE, {"org": org})["rows"] == [[number_of(nodes[0])]]
+    assert post(client, INSERT, [org, 3])["error"]["code"] == "commit_unknown"
