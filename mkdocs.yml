@@ -86,6 +86,7 @@ nav:
       - operations/monitoring.md
       - operations/cluster.md
       - operations/sharding.md
+      - operations/routing.md
       - operations/tenants.md
       - operations/scaling.md
       - security.md

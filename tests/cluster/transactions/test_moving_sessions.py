@@ -14,11 +14,13 @@ from typing import Any
 
 import msgspec
 import psycopg
+import pymongo
 import pytest
 from psycopg import errors
 
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.core.errors import NotLeader
+from phantomdb.core.values import Kind
 from phantomdb.protocol.frames import message
 from phantomdb.protocol.servers import host_of
 from phantomdb.server.cluster.member import Member
@@ -183,6 +185,21 @@ def test_asyncpg_follows_its_rows(nodes: list[Nearby], orgs: list[int]) -> None:
             await connection.close()
 
     assert asyncio.run(work()) == 2 * list(map(number_of, nodes))
+
+
+def test_a_command_of_mongodb_asks_only_the_group_of_its_tenant(nodes: list[Nearby], reads: list[object]) -> None:
+    with pymongo.MongoClient[Any](f"mongodb://{nodes[0].address}/?directConnection=true") as client:
+        client.admin.command({"shardCollection": "main.event", "key": {"org": "hashed"}})
+        events, org = client.main.event, next(tenants_at(nodes[1], Kind.ANY))
+        events.insert_many([{"org": org, "n": number} for number in range(100)])
+        for command in (
+            lambda: list(events.find({"org": org, "n": {"$gt": 5}})),
+            lambda: events.update_many({"org": org}, {"$inc": {"n": 1}}),
+            lambda: list(events.aggregate([{"$match": {"org": org}}, {"$group": {"_id": "$n"}}])),
+        ):
+            reads.clear()
+            command()
+            assert len(reads) == 1
 
 
 # -------------------------------------------------------------------- what goes along

@@ -74,9 +74,9 @@ def number_of(node: Nearby) -> int:
     return node.host.member.replica
 
 
-def tenants_at(node: Nearby) -> Iterator[int]:
+def tenants_at(node: Nearby, kind: Kind = Kind.INT) -> Iterator[int]:
     """The tenants whose group this node leads."""
-    member, hash_slot = node.host.member, hash_slot_function([int(Kind.INT)])
+    member, hash_slot = node.host.member, hash_slot_function([int(kind)])
     assert member is not None
     groups = member.groups
     return (org for org in count(1) if groups.leader(groups.map.owners[hash_slot([org])]) == member.replica)
