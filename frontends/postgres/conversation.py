@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
+from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.frontends.postgres.login import Login
 from phantomdb.frontends.postgres.messages import INT32, ProtocolViolation, error_response
@@ -50,7 +50,7 @@ class PostgresConversation:
     def has_more(self) -> bool:
         backend = self._backend
         is_due = backend is not None and (backend.has_notifications or backend.idle.is_up)
-        return self.is_open and (is_due or self._arriving is not None)
+        return self.is_open and (is_due or (self._arriving is not None and self._arriving.is_back))
 
     @property
     def pending_bytes(self) -> int:
@@ -59,7 +59,7 @@ class PostgresConversation:
     def receive(self, data: bytes) -> bytes:
         try:
             if self._arriving is not None:
-                self._finish_arrival(partial(self._host.run, "move", kind="control"))
+                self._finish_arrival(self._run_uncancelled)
             if self._backend is not None:
                 if data:
                     self._backend.idle.since_s = math.inf
@@ -175,6 +175,13 @@ class PostgresConversation:
             if not arriving.has_other_settings:
                 self._finish_arrival(self._host.begin)
         return self._arriving is None
+
+    def _run_uncancelled(self, work: Callable[[], None]) -> None:
+        try:
+            self._host.run("move", work, "control")
+        except StatementCancelled:  # it was meant for the request that follows
+            self._host.run("move", work, "control")
+            self._host.interrupt()
 
     def _finish_arrival(self, run: Callable[[Callable[[], None]], None]) -> None:
         assert self._arriving is not None and self._backend is not None

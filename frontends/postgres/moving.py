@@ -68,6 +68,7 @@ class Counterpart:
         self._prepared: dict[str, PreparedStatement] = {}
         self._unnamed: PreparedStatement | None = None
         self.transaction: TransactionImage | None = None  # that has yet to begin, here or there
+        self.is_back = False  # it has come with an answer, and not with a request
 
     def hand_over(self) -> bytes | None:
         return self._image("")
@@ -86,7 +87,7 @@ class Counterpart:
         session, sql = self._session, self._sql
         if (prepared := self._prepared_changes()) is None:
             return None
-        self.transaction = moving.take_transaction(session)
+        self.transaction, self.is_back = moving.take_transaction(session), False
         image = Image(prepared=prepared, transaction=self.transaction, last=last)
         if (settings := moving.settings_of(session)) != self._settings:
             image.defaults = sql.defaults if self._settings is None else None
@@ -145,7 +146,8 @@ class Counterpart:
                 self._prepared.pop(name, None)
             else:
                 self._prepared[name] = Moved(self._sql, definition)
-        if image.last:
+        self.is_back = bool(image.last)
+        if self.is_back:
             self._session.backend.note_elsewhere("sql", image.last)
 
     @property

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import random
 import select
 import socket
 import threading
@@ -20,13 +21,16 @@ from psycopg import errors
 
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.core.errors import NotLeader
+from phantomdb.core.roles import Role
 from phantomdb.core.values import Kind
 from phantomdb.protocol.frames import message
 from phantomdb.protocol.servers import host_of
+from phantomdb.server import keys
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
 from phantomdb.server.node.across_nodes import AcrossNodes
 from phantomdb.server.node.shadows import frames, links
+from phantomdb.server.node.shadows.home import RoutedPeer
 from phantomdb.server.node.shadows.shadow import ShadowPeer
 from tests.support.cluster.servers import Nearby, eventually
 from tests.support.cluster.tenants import HERE, TABLES, number_of, sharded_nodes, tenants_at
@@ -387,6 +391,29 @@ def test_a_statement_at_another_node_is_cancelled_and_terminated(
         assert isinstance(error, errors.AdminShutdown) and link.closed
 
 
+@pytest.mark.parametrize("is_declined", [False, True])
+def test_a_cancellation_on_the_way_reaches_its_statement(
+    link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch, is_declined: bool
+) -> None:
+    def take_cancelled(self: ShadowPeer, data: bytes) -> None:
+        self._host.note_request(True)
+        self._host.interrupt()
+        take(self, data)
+
+    def run_cancelled(self: RoutedPeer, to: links.Link) -> None:
+        self._host.interrupt()
+        run_here(self, to)
+
+    take, run_here = ShadowPeer.take, RoutedPeer._run_here
+    link.execute("BEGIN; SET LOCAL app.kept = 'yes'")
+    with monkeypatch.context() as patches, pytest.raises(errors.QueryCanceled):
+        patches.setattr(ShadowPeer, "take", take_cancelled)
+        patches.setattr(RoutedPeer, "_run_here", run_cancelled)
+        patches.setattr(Member, "takes_sessions", not is_declined)
+        link.execute("SELECT pg_sleep(60), count(*) FROM task WHERE org = %s", [orgs[1]])
+    link.execute("ROLLBACK")
+
+
 def test_time_limits_hold_at_another_node(link: Connection, orgs: list[int]) -> None:
     link.execute("SET statement_timeout = 300")
     with pytest.raises(errors.QueryCanceled):
@@ -513,3 +540,53 @@ def test_a_link_needs_the_password_of_the_cluster(nodes: list[Nearby]) -> None:
         with socket.create_connection(host_of(nodes[0].address), 60) as connection:
             connection.sendall(frames.MAGIC + message(first))
             assert connection.recv(100) == b""
+
+
+@pytest.mark.long
+def test_clients_with_a_key_lose_no_commit_while_leaders_change_and_a_node_goes(tmp_path: Path) -> None:
+    def add(seed: int) -> tuple[int, int]:
+        """Returns how many of its transactions have committed, and how many more may have."""
+        chance, link, counts = random.Random(seed), connect(nodes[0], password=key), [0, 0]
+        while not is_over.is_set():
+            try:
+                link = connect(nodes[0], password=key) if link.closed else link
+                org = chance.choice(orgs)
+                with link.transaction():
+                    for number in (1, 2):
+                        link.execute("UPDATE task SET n = n + 1 WHERE org = %s AND id = %s", [org, number])
+                counts[0] += 1
+                done.append(org)
+            except psycopg.Error as error:
+                counts[1] += error.sqlstate in (None, "08007")
+        link.close()
+        return counts[0], counts[1]
+
+    def go_on() -> None:
+        done.clear()
+        eventually(lambda: len(done) > 60 and set(done) == set(orgs))
+
+    with sharded_nodes(tmp_path) as nodes, ThreadPoolExecutor(4) as threads:
+        orgs, is_over, done = [next(tenants_at(node)) for node in nodes], threading.Event(), list[int]()
+        with connect(nodes[0]) as link:
+            link.execute(TABLES)
+            link.execute("INSERT INTO task SELECT org, id, 0 FROM unnest(%s) org, generate_series(1, 2) id", [orgs])
+        key = keys.add(tmp_path / "1", "web", Role.WRITER)
+        eventually(lambda: all(keys.read(tmp_path / name / keys.FILE_NAME) for name in "23"))
+        with connect(nodes[0], password=key) as link:
+            begin_at(link, orgs[1])
+            assert value(link, f"SELECT current_user || {HERE}") == f"web{number_of(nodes[1])}"
+        adders = [threads.submit(add, seed) for seed in range(4)]
+        try:
+            go_on()
+            for replica in list(nodes[1].host.member.node.replicas.values()):
+                if replica.group >= 0 and replica.is_leading:
+                    replica.call(lambda raft, now: raft.transfer(0, now))
+            go_on()
+            nodes[2].close()
+            go_on()
+        finally:
+            is_over.set()
+        committed, unknown = map(sum, zip(*(adder.result() for adder in adders), strict=True))
+        with connect(nodes[0], password=key) as link:
+            first, second = (value(link, "SELECT sum(n) FROM task WHERE id = %s", number) for number in (1, 2))
+        assert first == second and committed <= first <= committed + unknown
