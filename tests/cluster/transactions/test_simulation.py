@@ -11,7 +11,7 @@ from phantomdb.testing.transactions.simulation import TransactionSimulation
 
 def test_simulated_faults_break_no_promise() -> None:
     outcomes: Counter[str] = Counter()
-    for seed in range(8):
+    for seed in range(18):  # few have a lasting outage, which leaves outcomes unknown
         outcomes.update(TransactionSimulation(seed).run().outcomes)
     assert min(outcomes[outcome] for outcome in ("committed", "aborted", "unknown")) > 20
 
