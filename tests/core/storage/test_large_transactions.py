@@ -253,3 +253,12 @@ def test_delete_range_reports_a_run_that_cannot_be_read() -> None:
             finally:
                 txn.rollback()
     raise AssertionError("delete_range() never got through")
+
+
+def test_the_last_write_of_the_largest_key_is_read_after_a_spill(db: phantomdb.Database) -> None:
+    with db.transaction() as transaction:
+        transaction.kv.put(b"area-z", b"first")
+        transaction.kv.put(b"area-z", b"last")
+        transaction.kv.write({b"area-%05d" % n: bytes(60) for n in range(12_000)})
+        assert transaction.kv.get(b"area-z") == b"last"
+        assert list(transaction.kv.scan(b"area-y")) == [(b"area-z", b"last")]

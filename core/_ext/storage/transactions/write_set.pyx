@@ -161,8 +161,9 @@ cdef inline void _note_area(WriteSet *write_set, const char *key, size_t key_siz
     while i:
         i -= 1
         if write_set.areas[i] == area:
+            # An equal key too: a spill keeps this write in memory, where it would hide a later one in the runs.
             if write_set.largest_size[i] and compare_keys(
-                    write_set.payload + write_set.largest[i], write_set.largest_size[i], key, key_size) < 0:
+                    write_set.payload + write_set.largest[i], write_set.largest_size[i], key, key_size) <= 0:
                 write_set.largest[i], write_set.largest_size[i] = offset, <uint32_t> key_size
             return
     if write_set.area_count < WRITE_SET_AREAS:
