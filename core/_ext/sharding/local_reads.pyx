@@ -13,7 +13,7 @@ from weakref import ref
 from ..storage.sharding cimport HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
 
 cdef enum:
-    READS_PER_REQUEST = 32           # so many local reads count as one request in the load of their group
+    READS_PER_REQUEST = 128          # in the load of a group, so many local reads count as one request
     FIRST_ROWS = 32                  # of a scan's first page, unless it has a limit
     MOST_ROWS = 4096
     GROWTH = 4
