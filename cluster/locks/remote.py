@@ -131,9 +131,9 @@ class LockClient:
         transactions, and so no locks."""
         if (term := self._newest) is None or term.link.session != strong.session:
             return []
-        lent = term.table.lend(strong.relation)
-        await term.link.sent()  # the numbers of their transactions
-        return lent
+        term.table.make_strong(strong.relation)
+        await term.link.sent()
+        return term.table.lend(strong.relation)
 
     async def _weak(self, _node: int, weak: Weak) -> bool:
         if (term := self._newest) is not None and term.link.session == weak.session:

@@ -199,9 +199,17 @@ class RemoteTable:
             else:
                 del self.strong[relation]
 
-    def lend(self, relation: int) -> list[tuple[Who, Mode]]:
-        """Return this node's weak locks on a relation. From now on the leader holds them for their owners."""
+    def make_strong(self, relation: int) -> None:
+        """Ask the leader for further weak locks on a relation, and announce the transactions that have written to it: a
+        definition may await their end."""
         self.count_strong({relation: 1}, 1)
+        for owner in self._records.copy():
+            if _holds(owner, (("relation", relation), Mode.ROW_EXCLUSIVE)):
+                self.announce(owner.number)
+
+    def lend(self, relation: int) -> list[tuple[Who, Mode]]:
+        """Return this node's weak locks on a strong relation. From now on the leader holds them for their owners. Send
+        them without awaiting anything, or a lock's release could arrive before the lock."""
         found = []
         for owner, record in self._records.copy().items():
             for mode in WEAK_MODES:
@@ -211,8 +219,6 @@ class RemoteTable:
                     record.lent.add(lock)
                     if owner in self._records and _holds(owner, lock):
                         found.append((who, mode))
-            if _holds(owner, (("relation", relation), Mode.ROW_EXCLUSIVE)):  # a definition may await a writer's end
-                self.announce(owner.number)
         return found
 
     def listed(self) -> list[Entry]:

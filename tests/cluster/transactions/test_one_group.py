@@ -12,6 +12,8 @@ from typing import Any
 import psycopg
 import pytest
 
+from phantomdb.cluster.locks.link import Link
+from phantomdb.cluster.locks.remote import RemoteTerm
 from phantomdb.cluster.transactions.local_commits import LocalCommits
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.core.errors import RetryableConflict
@@ -61,7 +63,11 @@ class Shop:
         plans = [str(self.other.execute(f"EXPLAIN SELECT * FROM stock WHERE w = {w}").fetchall()) for w in range(20)]
         is_near = [any(name in plan for name in names) for plan in plans]
         self.w, self.far = is_near.index(True), is_near.index(False)
-        eventually(lambda: not cluster.nodes[HOME].host.member.term.locks.strong)
+        eventually(lambda: not self.term.locks.strong)
+
+    @property
+    def term(self) -> RemoteTerm:
+        return self._cluster.nodes[HOME].host.member.term
 
     def connect(self, node: int = HOME, level: str = "read committed") -> psycopg.Connection:
         address = self._cluster.nodes[node].address
@@ -251,6 +257,27 @@ def test_an_index_is_built_concurrently_behind_a_writer_that_has_asked_for_its_l
     assert shop.connect(3).execute("SELECT locktype FROM pg_locks WHERE NOT granted").fetchall() == [("transactionid",)]
     link.execute("COMMIT")
     waiter.result(PATIENCE_S)
+
+
+@pytest.mark.parametrize("text", [AMOUNT, TAKE])
+def test_one_that_ends_while_its_locks_are_asked_for_leaves_none(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch, text: str
+) -> None:
+    link, sent = shop.regular(), Link.sent
+    link.execute("BEGIN")
+    link.execute(text, [shop.w, 0])
+    with ThreadPoolExecutor(1) as threads:
+
+        async def after_its_end(self: Link) -> None:
+            if self is shop.term.link:
+                ended = threads.submit(link.execute, "ROLLBACK")
+                while not ended.done():
+                    await self._transactions.agent.tasks.sleep(0.01)
+            await sent(self)
+
+        monkeypatch.setattr(Link, "sent", after_its_end)
+        shop.other.execute("SET lock_timeout = '20s'; BEGIN; LOCK stock; COMMIT", prepare=False)
+    assert not shop.rows("SELECT mode FROM pg_locks WHERE relation = 'stock'::regclass")
 
 
 def test_a_comment_on_its_table_does_not_fail_it(shop: Shop) -> None:
