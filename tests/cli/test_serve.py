@@ -6,7 +6,6 @@ import asyncio
 import dataclasses
 import os
 import re
-import shutil
 import signal
 import socket
 import ssl
@@ -27,6 +26,7 @@ from phantomdb.core.options import Options
 from phantomdb.core.roles import Role
 from phantomdb.server import ServerOptions, keys
 from phantomdb.server.listening import listen, reserve
+from tests.support.certificates import certificate_in
 from tests.support.frontends import installed
 from tests.support.server.served import serving
 from tests.support.waiting import PATIENCE_S
@@ -208,38 +208,6 @@ def test_a_public_host_needs_a_key(
 
 
 # -------------------------------------------------------------------- TLS
-
-
-def certificate_in(folder: Path, *more: str) -> tuple[Path, Path]:
-    """(certificate, its key), for this machine; `more`: arguments of openssl."""
-    program = shutil.which("openssl")
-    assert program, "apt-get install openssl"
-    certificate, key = folder / "certificate.pem", folder / "key.pem"
-    subprocess.run(
-        [
-            program,
-            "req",
-            "-x509",
-            "-newkey",
-            "ec",
-            "-pkeyopt",
-            "ec_paramgen_curve:prime256v1",
-            "-days",
-            "2",
-            "-subj",
-            "/CN=localhost",
-            "-addext",
-            "subjectAltName=DNS:localhost,IP:127.0.0.1",
-            "-keyout",
-            key,
-            "-out",
-            certificate,
-            *(more or ["-nodes"]),
-        ],
-        check=True,
-        capture_output=True,
-    )
-    return certificate, key
 
 
 ECHO = """

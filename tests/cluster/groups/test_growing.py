@@ -177,6 +177,7 @@ def test_a_cluster_grows_to_five_and_shrinks_to_three_under_kills(
     with (
         closing(Subscriber(processes.url, since)) as subscriber,
         closing(Workload(processes.url, tmp_path / "history", is_sharded=True)) as lists,
+        closing(Workload(processes.url, tmp_path / "tenants", program="tenant_workload")) as tenants,
     ):
         processes.limit_groups(4)
         for number in (4, 5):
@@ -206,8 +207,10 @@ def test_a_cluster_grows_to_five_and_shrinks_to_three_under_kills(
             processes.servers.pop(number).process.communicate(timeout=120)
             bank.goes_on()
             lists.goes_on(3)
+            tenants.goes_on(3)
         bank.check()
         lists.check()
+        tenants.check()
         subscriber.check()
     assert processes.command("verify").wait(120) == 0
 

@@ -13,7 +13,7 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -87,6 +87,7 @@ class Host:
                     self.folder,
                     f"--host={self.ip}",
                     f"--node-port={NODE_PORT}",
+                    *self.network.options,
                     *options,
                 ],
                 stdout=subprocess.PIPE,
@@ -133,11 +134,11 @@ class Host:
 
 
 class Network:
-    """Only for a scenario of inside(). Node 1 runs; join() adds the others."""
+    """Only for a scenario of inside(). Node 1 runs; join() adds the others. `options` are those of all servers."""
 
-    def __init__(self, folder: Path, *, is_ipv6: bool = False, count: int = 3) -> None:
+    def __init__(self, folder: Path, *, is_ipv6: bool = False, count: int = 3, options: Sequence[str] = ()) -> None:
         assert os.getpid() == 1, "this is not a namespace of the test"
-        self.folder, self.is_ipv6 = folder, is_ipv6
+        self.folder, self.is_ipv6, self.options = folder, is_ipv6, options
         run(
             "sh",
             "-ec",

@@ -25,6 +25,7 @@ from typing import Literal
 
 import msgspec
 
+from tests.support.paths import environment
 from tests.support.waiting import PATIENCE_S, until
 
 LEVELS = ("serializable", "snapshot", "read committed", "statement")  # the last: one outside of a transaction
@@ -141,7 +142,8 @@ def _cycle(history: list[Transaction], final: Contents) -> list[str]:
 
 
 class Workload:
-    """Its clients run from now until check() or close(). `python` is the command of the version that they use."""
+    """Its clients run from now until check() or close(). `python` is the command of the version that they use.
+    `program` is the module of the clients, in this folder."""
 
     def __init__(
         self,
@@ -151,14 +153,15 @@ class Workload:
         python: Sequence[str] = (sys.executable,),
         *,
         is_sharded: bool = False,
+        program: str = "isolation_workload",
     ) -> None:
         self._file, self._levels = file, levels
         with file.open("wb") as output:
-            program = Path(__file__).with_name("isolation_workload.py")
             self._process = subprocess.Popen(
-                [*python, program, url, ",".join(levels), *["spread"] * is_sharded],
+                [*python, Path(__file__).with_name(f"{program}.py"), url, ",".join(levels), *["spread"] * is_sharded],
                 stdin=subprocess.PIPE,
                 stdout=output,
+                env=environment(),
             )
         self.goes_on()
 

@@ -12,6 +12,7 @@ import json
 import sys
 import threading
 import time
+from collections.abc import Callable
 from itertools import count
 from random import Random
 from typing import Any
@@ -83,26 +84,31 @@ def attempt(db: Any, level: str, random: Random) -> dict[str, Any]:
     return record | {"ended": time.monotonic()}
 
 
-def main(url: str, levels: list[str], clause: str) -> None:
+def work_until_the_input_ends(attempt_of: Callable[[int, Random], dict[str, Any]]) -> None:
+    """Has each client make attempts, and prints their records. `attempt_of` gets the client's number."""
     is_over, output = threading.Event(), threading.Lock()
 
-    def work(random: Random) -> None:
+    def work(number: int, random: Random) -> None:
         while not is_over.wait(PAUSE_S):
-            record = attempt(db, random.choice(levels), random)
+            record = attempt_of(number, random)
             with output:
                 print(json.dumps(record), flush=True)
 
+    threads = [threading.Thread(target=work, args=(number, Random(number))) for number in range(CLIENTS)]
+    for thread in threads:
+        thread.start()
+    sys.stdin.read()
+    is_over.set()
+    for thread in threads:
+        thread.join()
+
+
+def main(url: str, levels: list[str], clause: str) -> None:
     with phantomdb.connect(url) as db:
         db.sql(f"CREATE TABLE list (id integer PRIMARY KEY, items text NOT NULL){clause}")
         db.sql(f"INSERT INTO list SELECT n, '' FROM generate_series(0, {LISTS - 1}) AS n")
         db.sql(f"CREATE TABLE claim (id serial PRIMARY KEY, name integer UNIQUE, owner integer){clause}")
-        threads = [threading.Thread(target=work, args=(Random(number),)) for number in range(CLIENTS)]
-        for thread in threads:
-            thread.start()
-        sys.stdin.read()
-        is_over.set()
-        for thread in threads:
-            thread.join()
+        work_until_the_input_ends(lambda _, random: attempt(db, random.choice(levels), random))
     with phantomdb.connect(url) as db, db.transaction() as txn:
         print(
             json.dumps(
