@@ -12,6 +12,7 @@ import math
 import time
 from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
+from decimal import Decimal
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -66,12 +67,14 @@ class _Source:
 
     def __init__(self, type_: Type, key: Key | None, places: Sequence[int]) -> None:
         self._type, self.key, self.places = type_, key, places
-        self._casters: dict[type, Callable[[object], object]] = {}
+        self._casters: dict[Type, Callable[[object], object]] = {}
 
     def converted(self, value: object) -> object:
         """Returns the value as the column would have it."""
-        if (convert := self._casters.get(type(value))) is None:
-            convert = self._casters[type(value)] = caster(type_of_value(value), self._type, True)
+        if type(value) is int and not -1 << 63 <= value < 1 << 63:
+            value = Decimal(value)
+        if (convert := self._casters.get(given := type_of_value(value))) is None:
+            convert = self._casters[given] = caster(given, self._type, True)
         return convert(value)
 
     def is_equal(self, constant: object, value: object) -> bool:

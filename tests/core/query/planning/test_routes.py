@@ -92,6 +92,15 @@ def test_a_text_that_names_no_one_tenant_has_no_route(sql: Any, text: str) -> No
     assert destination(sql, text) is None
 
 
+@pytest.mark.parametrize("odd", [2**63, -(2**70), 2**40, 0.5, float("nan"), "x", None, b"7", [7], {}, True])
+def test_a_value_that_no_row_has_is_no_error_and_spoils_no_route(sql: Any, odd: object) -> None:
+    routes, text = TextRoutes(), "SELECT * FROM task WHERE org = $1"
+    routes.learn("", sql, text, lambda _: [TENANT])
+    destination(sql, text, odd, routes=routes)
+    found = destination(sql, text, TENANT, routes=routes)
+    assert found and found.hash_slot == HASH_SLOT([TENANT])
+
+
 def test_several_hashed_columns_give_the_hash_slot_of_their_row(sql: Any) -> None:
     layout = sql.session.engine.tables.layouts.of(sql.session.catalog.table(sql.session.engine.table_ids(["pair"])[0]))
     rule, routes = Rule(rules_of(layout)[layout.table.id]), TextRoutes()
