@@ -171,10 +171,13 @@ class PostgresConversation:
             self._backend.resume()
 
     def _arrives_at_once(self, arriving: Counterpart) -> bool:
+        """Returns whether the request may be answered at once, too. The host has allowed that before the transaction
+        was here. A snapshot that lasts needs more than it has checked: the commits of all groups."""
+        assert self._backend is not None
         with suppress(PhantomError, *AT_ONCE_ERRORS):  # receive() tries again
             if not arriving.has_other_settings:
                 self._finish_arrival(self._host.begin)
-        return self._arriving is None
+        return self._arriving is None and not self._backend.sql.session.transaction_state.takes_lasting_snapshot
 
     def _run_uncancelled(self, work: Callable[[], None]) -> None:
         try:

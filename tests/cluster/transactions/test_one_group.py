@@ -85,9 +85,9 @@ class Shop:
             link.execute(LINE, [self.w, first + i, i])
         link.execute("COMMIT")
 
-    def regular(self, level: str = "read committed", role: str = "") -> psycopg.Connection:
-        """A connection to HOME that knows its statements. It has left no trace in the tables."""
-        link = self.connect(HOME, level)
+    def regular(self, level: str = "read committed", role: str = "", node: int = HOME) -> psycopg.Connection:
+        """A connection that knows its statements. It has left no trace in the tables."""
+        link = self.connect(node, level)
         if role:
             link.execute(f"SET ROLE {role}")
         for first in (1000, 2000):
@@ -174,10 +174,11 @@ def test_each_statement_sees_what_other_nodes_have_acknowledged(shop: Shop) -> N
         assert [link.execute(AMOUNT, [w, 1]).fetchall() for w in (shop.w, shop.far)] == [[(n,)]] * 2
 
 
+@pytest.mark.parametrize("node", [HOME, 1, 3])  # from the others the session moves
 @pytest.mark.parametrize("level", LEVELS[1:])
-def test_a_snapshot_that_lasts_has_the_commits_of_all_groups(shop: Shop, level: str) -> None:
-    link, far = shop.regular(level), shop.connect(3)
-    for n in range(1, 10):
+def test_a_snapshot_that_lasts_has_the_commits_of_all_groups(shop: Shop, level: str, node: int) -> None:
+    link, far = shop.regular(level, node=node), shop.connect(3)
+    for n in range(1, 20):
         far.execute(TAKE, [shop.far, 0])
         link.execute("BEGIN")
         link.execute(AMOUNT, [shop.w, 0])
