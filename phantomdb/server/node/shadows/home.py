@@ -20,7 +20,6 @@ from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import STREAMED_BYTES, WAITING_BYTES, Conversation
-from phantomdb.server.node.sending import RECEIVED_BYTES
 from phantomdb.server.node.shadows import frames
 from phantomdb.server.node.shadows.frames import DATA
 
@@ -49,6 +48,7 @@ class RoutedPeer(HostedPeer):
         super().__init__(links.server, connection, origin, plugin)
         self._all_links = links
         self._moving: MovingConversation | None = None
+        self._is_sharded = False  # as of the last request in a thread, where any that needs another node ends up
         self._links: dict[int, Link] = {}  # by node
         self._departure: _Departure | None = None  # from the offer to the first answer
         self._request = b""  # with which the session was offered
@@ -98,7 +98,7 @@ class RoutedPeer(HostedPeer):
         return link
 
     def _answer_at_once(self, conversation: Conversation, data: bytes) -> bool:
-        is_taken = self._moving is not None and self._moving.offer_at_once(data)
+        is_taken = self._is_sharded and self._moving is not None and self._moving.offer_at_once(data)
         if is_taken:
             self._is_busy = True
             self._host.after_call()
@@ -106,6 +106,7 @@ class RoutedPeer(HostedPeer):
         return is_taken is not None and (is_taken or super()._answer_at_once(conversation, data))
 
     def _next(self, conversation: Conversation, answer: bytes, limit: int | None) -> bytes | None:
+        self._is_sharded = self._server.database.store.is_sharded
         if self._departure is None:
             return super()._next(conversation, answer, limit)
         self._host.note_request(True)
@@ -134,17 +135,13 @@ class RoutedPeer(HostedPeer):
 
     # ---------------------------------------------------------------- while the session is away
 
-    def read(self) -> bool:
-        if (link := self._link) is None:
-            return super().read()
-        if not (data := self._recv(RECEIVED_BYTES)):
-            return False
-        if self._departure is None and not (self._received or link.has_unsent):
+    def receive(self, data: bytes) -> None:
+        link = self._link
+        if link is None or not data or self._departure is not None or self._received or link.has_unsent:
+            super().receive(data)
+        else:
             link.sent_bytes += len(data)
             link.send_frame(DATA + data)
-        else:
-            self.receive(data)
-        return True
 
     def pass_on(self) -> None:
         """Sends the client's bytes that have had to wait, if the shadow is ready for them."""
