@@ -79,6 +79,7 @@ nav:
       - operations/checklist.md
       - operations/deployment.md
       - operations/server.md
+      - operations/workers.md
       - operations/authentication.md
       - operations/backups.md
       - operations/upgrading.md
@@ -86,6 +87,8 @@ nav:
       - operations/monitoring.md
       - operations/cluster.md
       - operations/sharding.md
+      - operations/routing.md
+      - operations/tenants.md
       - operations/scaling.md
       - security.md
   - Reference:
@@ -102,6 +105,7 @@ nav:
   - Internals:
       - internals/architecture.md
       - internals/queries.md
+      - internals/workers.md
       - internals/consensus.md
       - internals/distributed-transactions.md
       - internals/console-code.md

@@ -16,6 +16,8 @@ A replica has one `Role` at a time; leader.py has what only a leader does. Beyon
 - **Leader lease**: a replica that has heard from a leader within the shortest election timeout votes for no one else,
   unless the leader itself has asked for it. Lease reads depend on that (rounds.py). A starting replica counts as having
   heard, because it may have made that promise before it stopped.
+- **Follower leases**: a follower may get a part of the leader's lease. Nothing is committed without it meanwhile, so it
+  reads without asking (Leader.lease_to()).
 - **Check quorum**: a leader that hears no majority, or whose own disk hangs, steps down within the longest election
   timeout.
 - **Held up or gone**: consensus shares its process with long queries and slow disks. A silent replica for which the
@@ -33,6 +35,8 @@ from __future__ import annotations
 from enum import Enum
 from typing import NamedTuple
 from zlib import crc32
+
+from msgspec import Struct
 
 from phantomdb.cluster.leader import ChangeRefused, Leader
 from phantomdb.cluster.log import Log, LogFull, Section
@@ -58,6 +62,7 @@ from phantomdb.cluster.term_index import TermIndex
 
 LAST_RESORT = 10  # election timeouts without a leader, after which a learner campaigns
 RELUCTANCE = 2  # longest election timeouts that a replica on an unfit node leaves to the others
+STAGGER_SHARE = 1 / 6  # of the shortest election timeout, between the campaigns of a lost leader's followers
 
 
 class Role(Enum):
@@ -75,7 +80,7 @@ class RoleChange(NamedTuple):
     reason: str
 
 
-class Turn(NamedTuple):
+class Turn(Struct, gc=False):
     """What the driver has to do after a turn."""
 
     messages: list[AnyMessage]
@@ -101,6 +106,7 @@ class Raft(RaftState):
         self._heard = now
         self._quiet_until = 0.0  # a quiet leader's next heartbeat is not overdue before
         self._is_lost = True  # whether the leader seems to be gone
+        self._take_over: tuple[TakeOver, float] | None = None  # a request that has to wait, and until when
         self._reset_election_timer(now)
         if self.members.newest_id == 1 and self.members.voters == (1,):
             self._deadline = now  # there has never been anyone else to wait for
@@ -119,6 +125,12 @@ class Raft(RaftState):
         return max(0.0, leading.rounds.lease_until) if leading and self.committed >= leading.first else 0.0
 
     @property
+    def awaits_disk(self) -> bool:
+        """Whether the end of a sync has to be followed by a turn. If not, the next message or tick is soon enough."""
+        leading = self.leading
+        return bool(self._promises or (leading and leading.syncing and leading.may_commit))
+
+    @property
     def is_recovering(self) -> bool:
         """Whether this replica's log went back, and may still lack entries that it had acknowledged."""
         newest = self.term_index.newest
@@ -131,6 +143,9 @@ class Raft(RaftState):
         if self.leading:
             if reason := self.leading.tick(now):
                 self._become_follower(self.term, now, reason)
+        elif self._take_over and now >= self._take_over[1]:
+            (request, _), self._take_over = self._take_over, None
+            self._campaign_for(request)
         elif now >= self._deadline and (self._is_lost or now >= self._heard + self.settings.held_up_s):
             self._reset_election_timer(now)
             silent_s, settings = now - self._heard, self.settings
@@ -144,8 +159,8 @@ class Raft(RaftState):
     def idle_until(self) -> float:
         """Before this time a tick would have no effect, and need no turn."""
         if self.leading:
-            return self.leading.next_round if self.leading.is_quiet else 0.0
-        return 0.0 if self._is_lost else self._heard + self.settings.held_up_s
+            return self.leading.idle_until
+        return 0.0 if self._is_lost or self._take_over else self._heard + self.settings.held_up_s
 
     def is_quiet(self, now: float) -> bool:
         """Return whether the leader is idle, which means that all members had all its entries at its last heartbeat."""
@@ -156,6 +171,14 @@ class Raft(RaftState):
         """Handle one message."""
         if message.to != self.replica:
             return
+        if message.term == self.term:  # a shortcut for nearly all messages
+            if type(message) is Append or type(message) is Heartbeat:
+                self._hear_leader(message.sender, now)
+                self._step_follower(message, now)
+                return
+            if self.leading and (type(message) is AppendReply or type(message) is HeartbeatReply):
+                self._step_leader(self.leading, message, now)
+                return
         if isinstance(message, VoteRequest):
             self._answer_vote_request(message, now)
             return
@@ -196,13 +219,12 @@ class Raft(RaftState):
             voters = [voter for voter in self.members.voting if voter != replica]
             rank = voters.index(self.replica) if self.replica in voters else len(voters)
             # The voters campaign one after the other, once the leader lease has expired.
-            self._deadline = (
-                max(now, self._heard + self.settings.election_min_s) + (rank + 0.5) * self.settings.heartbeat_s
-            )
+            timeout_s = self.settings.election_min_s
+            self._deadline = max(now, self._heard + timeout_s) + (rank + 0.5) * STAGGER_SHARE * timeout_s
 
     def turn(self, now: float) -> Turn:
         """Commit what has a majority, and return the messages to send and the reads that may go on."""
-        synced = self.log.synced
+        synced = self.log.synced if self._promises else 0
         while self._promises and self._promises[0][0] <= synced:
             message = self._promises.popleft()[1]
             if message.term == self.term:  # a promise of an earlier term is useless
@@ -212,7 +234,8 @@ class Raft(RaftState):
                     self._messages.append(message)
         if self.leading and not self.leading.turn(now):
             self._become_follower(self.term, now, "it is no voter")
-        self.term_index.drop(self.log.start)
+        if len(self.term_index.sections) > 1:
+            self.term_index.drop(self.log.start)
         turn = Turn(self._messages, self.committed, self.reads, self._behind, self._role_changes)
         self._messages, self.reads, self._behind, self._role_changes = [], [], 0, []
         return turn
@@ -236,13 +259,13 @@ class Raft(RaftState):
         wait meanwhile, and resume here if it takes too long."""
         self._leader().transfer(transferee, now)
 
-    def resign(self) -> list[AnyMessage]:
+    def resign(self, now: float) -> list[AnyMessage]:
         """Leave the group's work to the others, because this replica's store has failed and it takes no further turn.
 
         Return its last messages. Without them the others would wait for a leader whose process is alive."""
         self._messages = []
         if self.leading:
-            self.leading.step_down()
+            self.leading.step_down(now)
             self.leading = None
         self.leader, self.role = 0, Role.FOLLOWER
         return self._messages
@@ -286,7 +309,8 @@ class Raft(RaftState):
         """Restart the election timer. A hash of replica, term and attempt takes the place of a random number."""
         settings = self.settings
         share = crc32(b"%d %d %d" % (self.replica, self.term, self._attempts)) / (1 << 32)
-        self._deadline = now + settings.election_min_s + share * (settings.election_max_s - settings.election_min_s)
+        self._timeout_s = settings.election_min_s + share * (settings.election_max_s - settings.election_min_s)
+        self._deadline = now + self._timeout_s
 
     def _set_role(self, role: Role, reason: str) -> None:
         self.role = role
@@ -417,24 +441,30 @@ class Raft(RaftState):
         if self.role is not Role.FOLLOWER or self._followed != (leader, self.term):
             self._followed = leader, self.term
             self._set_role(Role.FOLLOWER, f"node {node_of(leader)} leads")
-        self._heard = now
+            self._reset_election_timer(now)
+        self._heard, self._deadline = now, now + self._timeout_s
         self._is_lost, self._quiet_until = False, 0.0
-        self._reset_election_timer(now)
 
     def _step_follower(self, message: Heartbeat | Append | Behind | TakeOver, now: float) -> None:
-        if isinstance(message, Heartbeat):
+        if isinstance(message, Append):
+            self._append_entries(message)
+        elif isinstance(message, Heartbeat):
             if message.is_quiet:
                 self._quiet_until = now + self.settings.quiet_s + self.settings.election_min_s
             self._answer_heartbeat(message)
-        elif isinstance(message, Append):
-            self._append_entries(message)
         elif isinstance(message, TakeOver):
-            if not self.is_reluctant:
-                self.campaign(f"node {node_of(message.sender)} has asked it to take over")
+            if message.wait_s > 0:
+                self._take_over = message, now + min(message.wait_s, self.settings.election_min_s)
+            else:
+                self._campaign_for(message)
         elif self.committed < message.start:
             self._behind = message.sender
         else:
             self.send(AppendReply(self.replica, message.sender, self.term, self.committed), promise=True)
+
+    def _campaign_for(self, request: TakeOver) -> None:
+        if request.term == self.term and not self.is_reluctant:
+            self.campaign(f"node {node_of(request.sender)} has asked it to take over")
 
     def learn_commit(self, term: int, index: int) -> bool:
         """Record that the leader of this term has committed an entry, whoever reports it. Return whether this replica's
@@ -449,7 +479,7 @@ class Raft(RaftState):
         overtake its entries."""
         if index > self._leader_committed:
             self._leader_committed = index
-        self.commit(min(self._leader_committed, self._shared))
+        self.commit(self._leader_committed if self._leader_committed < self._shared else self._shared)
 
     def _answer_heartbeat(self, message: Heartbeat) -> None:
         is_shared = message.match > self.committed and self.term_index.has(message.match, message.match_term)
@@ -507,11 +537,13 @@ class Raft(RaftState):
         if peer is None:
             return
         peer.answered, peer.is_lost = now, False
-        if isinstance(message, HeartbeatReply):
+        if isinstance(message, AppendReply):
+            peer.acknowledged(message.last, now)
+            if message.last > leading.acknowledged:
+                leading.acknowledged = message.last
+        elif isinstance(message, HeartbeatReply):
             peer.round = max(peer.round, message.round)
             if message.went_back:
                 leading.went_back(peer, message.round)
-        elif isinstance(message, AppendReply):
-            peer.acknowledged(message.last, now)
         else:
             leading.refused(peer, message)

@@ -10,6 +10,7 @@ from phantomdb.core.activity.messages import LockReport, Login, Report, SessionR
 from phantomdb.core.activity.texts import printable
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.core.storage.locks import Mode, Target
+from phantomdb.core.storage.locks.modes import is_definition
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -20,6 +21,7 @@ def report(engine: QueryEngine, *, of_statements: bool) -> Report:
     """This node's sessions and locks, or else its statements."""
     backends = engine.shared(Backends)
     if of_statements:
+        entries, traffic = backends.history.entries(), backends.history.traffic()
         return Report(
             statements=[
                 StatementReport(
@@ -34,8 +36,9 @@ def report(engine: QueryEngine, *, of_statements: bool) -> Report:
                     one.squares,
                     one.min_s,
                     one.max_s,
+                    traffic=traffic.get(((user, role, is_user, database, language), text)),
                 )
-                for ((user, role, is_user, database, language), text), one in backends.history.entries().items()
+                for ((user, role, is_user, database, language), text), one in entries.items()
             ]
         )
     return Report(list(filter(None, map(_session, backends.all()))), _locks(engine))
@@ -53,7 +56,8 @@ def _session(backend: Backend) -> SessionReport | None:
     only be waiting for the garbage collector."""
     sessions, running, last = backend.sessions, backend.statement, backend.last
     is_inside = any(session.in_transaction and not session.transaction_state.has_ended for session in sessions)
-    if not sessions or not (backend.is_connected or running or is_inside or sessions[0].advisory_holder.holds_any):
+    is_present = backend.is_connected and not backend.is_away
+    if not sessions or not (is_present or running or is_inside or sessions[0].advisory_holder.holds_any):
         return None
     session = sessions[0]
     state = "active" if running else "idle in transaction" if is_inside else "idle"
@@ -85,7 +89,10 @@ def _locks(engine: QueryEngine) -> list[LockReport]:
         return []
     catalog, found = engine.tables.catalogs.as_of(0), []
     targets: dict[Target, int] = {}
+    awaited = {entry.target for entry in entries if not entry.is_granted}
     for target, owner, mode, is_granted in entries:
+        if is_definition(target) and target not in awaited:  # PostgreSQL has no such lock
+            continue
         number = targets.setdefault(target, len(targets))
         lock = LockReport("", number, id(owner), owner.pid, is_granted, mode <= Mode.SHARE, mode=int(mode))
         _describe(lock, target, catalog)
@@ -98,6 +105,8 @@ def _describe(lock: LockReport, target: Target, catalog: Catalog) -> None:
     match target:
         case "transaction", _:
             lock.kind = "transactionid"
+        case _ if is_definition(target):
+            lock.kind = "object"
         case "relation", int(relation):
             lock.kind, lock.relation = "relation", relation
         case "advisory", (str(database), tuple(numbers)):

@@ -63,6 +63,8 @@ class _Part(Generic[T]):
 class QueryEngine:
     """What all sessions of a database share. It is created on first use, and all threads may use it."""
 
+    is_of_group = False  # it runs fragments on the store of a group: fragments/group.py
+
     def __init__(
         self, store: LocalStore, shortcuts: Shortcuts, open_session: Callable[[str], CallingSession] | None = None
     ) -> None:
@@ -73,6 +75,7 @@ class QueryEngine:
         self.parts_lock = threading.RLock()
         self.functions: ProgramFunctions | None = None  # python_functions/registration.py sets it
         self.frames: dict[str, Any] = {}  # of Database.register()
+        self.before_close: list[Callable[[], object]] = []  # of shared objects that use DuckDB in threads of their own
         self._mutex = threading.Lock()
         self._shared: dict[object, Any] = {}
         self._vector: VectorExecutor | None = None
@@ -130,7 +133,7 @@ class QueryEngine:
             return False
         for table in tables:
             keyed = [part.type_in(table) for index in table.indexes for part in index.columns]
-            keyed += [column.type for column in table.columns if column.id in table.primary_key]
+            keyed += [column.type for column in table.columns if column.id in table.key_columns]
             if any(type_.has_key for type_ in keyed) or any(
                 index.method != "btree" or index.predicate or not index.is_ordered for index in table.indexes
             ):
@@ -235,6 +238,8 @@ class QueryEngine:
 
     def close(self) -> None:
         """Releases all resources, and interrupts running statements."""
+        for close in self.before_close:
+            close()
         if self.existing("live") is not None:
             self.live.close()
         if self.existing("upkeep") is not None:

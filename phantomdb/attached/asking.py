@@ -13,7 +13,7 @@ from phantomdb.attached import messages
 from phantomdb.attached.messages import GiveBack, Intents, Marks
 from phantomdb.cluster.locks import messages as lock_messages
 from phantomdb.cluster.locks.link import Link
-from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner
+from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner, Strong, Who
 from phantomdb.cluster.locks.remote_table import WEAK_MODES, Lock, RemoteTable, holds
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.transactions import row_locks
@@ -73,6 +73,17 @@ class WorkerTable(RemoteTable, Watchable):
         self._owner_link, self.notices = link, notices
         self._watchers: dict[int, list[Callable[[], object]]] = {}
         self._announcing = threading.Lock()
+
+    def announce(self, number: int) -> None:
+        """Does nothing: the owner asks for a number when somebody is about to wait for it."""
+
+    def is_known(self, owner: Owner) -> bool:
+        """The owner answers a release from memory, so a server's loop may wait for that."""
+        return False
+
+    def answer_strong(self, strong: Strong) -> list[tuple[Who, Mode]]:
+        self.count_strong({strong.relation: 1}, 1)
+        return self.lend(strong.relation)
 
     def announce_target(self, target: Target) -> bool:
         """Answers ANNOUNCE."""

@@ -8,7 +8,7 @@ blocks of those.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
 from hashlib import blake2b
@@ -20,8 +20,9 @@ from phantomdb.attached.messages import Handlers
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.catalog.keys import counter_key
 from phantomdb.core.catalog.objects import Sequence
-from phantomdb.core.catalog.sequences import SequenceStore
+from phantomdb.core.catalog.sequences import SequenceStore, Skipping
 from phantomdb.core.errors import DatabaseClosed
+from phantomdb.core.errors.statements import SequenceLimit
 from phantomdb.protocol._ext.attached.numbers import BLOCK_MAX, SharedNumbers
 
 if TYPE_CHECKING:
@@ -86,13 +87,27 @@ class WorkerSequences(SequenceStore):
             known = self._definitions[sequence.id] = sequence, _definition(sequence)
         return known[1]
 
-    def next(self, sequence: Sequence) -> int:
+    def next(self, sequence: Sequence, skipping: Skipping | None = None) -> int:
+        value = self._next(sequence)
+        while skipping is not None and not skipping[1](value):
+            value = self._next(sequence)
+        return value
+
+    def next_values(self, sequence: Sequence, count: int) -> list[int]:
+        values: list[int] = []
+        with suppress(SequenceLimit):
+            while len(values) < count:
+                values.append(self._next(sequence))
+        return values
+
+    def _next(self, sequence: Sequence) -> int:
         self._store.check_usable()  # the block of a dead owner may be another's by now
         value = self._numbers.take(_slot(sequence), self._definition(sequence))
         return self._call(NEXT, sequence) if value is None else value
 
-    def take_back(self, sequence: Sequence, value: int) -> None:
-        self._numbers.take_back(_slot(sequence), self._definition(sequence), value)
+    def take_back(self, taken: Iterable[tuple[Sequence, int]]) -> None:
+        for sequence, value in reversed(list(taken)):
+            self._numbers.take_back(_slot(sequence), self._definition(sequence), value)
 
     def current(self, sequence: Sequence) -> tuple[int, bool]:
         return self._call(CURRENT, sequence)

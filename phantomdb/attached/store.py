@@ -75,7 +75,7 @@ class AttachedStore(LocalStore):
             failure.pop_all()
         self.lock_table.count_strong(welcome.strong, 1)
         self.link.on_report = self._note_kept
-        self.link.handlers.serve(lock_messages.STRONG, lambda strong: self.lock_table.lend(strong.relation))
+        self.link.handlers.serve(lock_messages.STRONG, self.lock_table.answer_strong)
         self.link.handlers.serve(messages.ANNOUNCE, self.lock_table.announce_target)
 
     def _take_settings(self, welcome: Welcome) -> None:

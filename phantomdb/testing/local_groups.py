@@ -14,7 +14,7 @@ import os
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -23,6 +23,8 @@ from typing import TypeVar
 from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE, keep_versions, oldest_snapshot
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.indexes.sharding import answer_search
+from phantomdb.core.instance import instance_of
+from phantomdb.core.query.fragments.answering import fragments_of
 from phantomdb.core.query.planning import foreign_changes
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import (
@@ -47,9 +49,11 @@ WATCH_S = 0.005
 
 
 class LocalGroups:
-    """`count` groups, a power of two, for the root `store`. `requests` counts what a cluster would send, by kind."""
+    """`count` groups, a power of two, for the root `store`. `requests` counts what a cluster would send, by kind.
+    The groups in `led` count as those of this node, and the others as those of other nodes."""
 
-    def __init__(self, store: LocalStore, count: int = 2) -> None:
+    def __init__(self, store: LocalStore, count: int = 2, led: Container[int] = ()) -> None:
+        self._led = led
         size = HASH_SLOT_COUNT // count
         self.requests: Counter[str] = Counter()
         self._owners = bytes(hash_slot - hash_slot % size for hash_slot in range(HASH_SLOT_COUNT))
@@ -71,10 +75,10 @@ class LocalGroups:
         newest = max(group.engine.visible_timestamp for group in self.stores.values())
         self.participants = {ROOT: Participant(store, ROOT, newest)}
         self._now = 0
-        grant_ts = self._grant()
+        grant_ts, fragments = self._grant(), fragments_of(lambda: instance_of(store).queries)
         for group, its_store in self.stores.items():
             hash_slots = ALL_HASH_SLOTS >> HASH_SLOT_COUNT - size << group
-            self.participants[group] = Participant(its_store, group, grant_ts, hash_slots, answer_search)
+            self.participants[group] = Participant(its_store, group, grant_ts, hash_slots, answer_search, fragments)
         self._recover()
         self.routing = attach(store, self)
         self.routing.piece_bytes = min(self.routing.piece_bytes, 1 << 20)
@@ -134,8 +138,11 @@ class LocalGroups:
     def now(self) -> int:
         return self._now
 
-    def led(self, _group: int) -> None:
-        """All groups count as those of other nodes."""
+    def led(self, group: int) -> Participant | None:
+        return self.participants[group] if group in self._led else None
+
+    def local(self, group: int, _holder: int) -> Participant | None:
+        return self.led(group)
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         self._count("trip")
@@ -216,7 +223,7 @@ class LocalGroups:
                 )
                 for group in others
             ]
-            root = (self._root, work.parts[ROOT]) if primary != ROOT and ROOT in work.parts else None
+            root = None if (root_part := work.root_part(primary)) is None else (self._root, root_part)
             commit_ts = self._ask(
                 "commit",
                 primary,

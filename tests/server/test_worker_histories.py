@@ -1,4 +1,4 @@
-"""Histories of clients at four workers, while workers and the owner are killed and stopped, and tables are compacted."""
+"""Histories of clients at four workers, while workers and the owner are killed and stopped, with compactions."""
 
 from __future__ import annotations
 
@@ -53,7 +53,8 @@ class Clients:
                     [(seen,)] = connection.execute("SELECT elements FROM list WHERE k = %s", [k]).fetchall()
                     one.reads[b"%d" % k] = tuple(seen)
                 else:
-                    [(seen,)] = connection.execute(APPEND, [name, chance.randbytes(chance.choice((900, 1900, 5000))), k])
+                    filling = chance.randbytes(chance.choice((900, 1900, 5000)))
+                    [(seen,)] = connection.execute(APPEND, [name, filling, k])
                     one.reads[b"%d" % k], one.appends[b"%d" % k] = tuple(seen[:-1]), (name,)
             is_committing = True
             connection.execute("COMMIT")
@@ -85,7 +86,7 @@ def test_the_history_is_strictly_serializable(tmp_path: Path) -> None:
                 for how in (signal.SIGKILL, signal.SIGSTOP):
                     clients.go_on()
                     os.kill(lost := min(served.workers()), how)
-                    until(lambda: lost not in served.workers())  # noqa: B023
+                    until(lambda: lost not in served.workers())
                 for pid in (max(served.workers()), served.process.pid):  # for less than the time that makes a stall
                     clients.go_on()
                     os.kill(pid, signal.SIGSTOP)

@@ -107,18 +107,21 @@ def test_no_node_can_join(server: Served, tmp_path: Path) -> None:
     with pytest.raises(phantomdb.PhantomError, match="--workers"):
         ask(nodes_at(f"127.0.0.1:{server.port}"), "invite", timeout_s=30)
     command = [sys.executable, "-m", "phantomdb.cli", "serve", str(tmp_path), "--workers", "2", "--join", "127.0.0.1:1"]
-    assert "cannot be a node of a cluster" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
+    refused = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert "cannot be a node of a cluster" in refused.stderr
 
 
 @pytest.mark.long
 def test_the_limits_of_a_user_hold_for_all_workers_together(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db") as db:
         db.sql(NOTES)
-    with with_workers(tmp_path / "db", 2, "--jwt-keys", key_file(tmp_path), "--user-requests-per-minute", "3") as served:
+    options = "--jwt-keys", key_file(tmp_path), "--user-requests-per-minute", "3"
+    with with_workers(tmp_path / "db", 2, *options) as served:
 
         def status(user: str) -> int:
             with served.http() as client:
-                return client.post("/graphql", json={"query": "{ note { id } }"}, headers=bearer(token(user))).status_code
+                answer = client.post("/graphql", json={"query": "{ note { id } }"}, headers=bearer(token(user)))
+            return answer.status_code
 
         assert [status("a") for _ in range(4)] == [200, 200, 200, 429]
         assert status("b") == 200

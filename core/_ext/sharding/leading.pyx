@@ -231,6 +231,14 @@ cdef int require_parents(Engine root, const ReadSet *reads, uint64_t stamp, bint
     return 0 if found == 1 else found or fail(CONFLICT, NULL, NULL, <uint64_t> NO_OFFSET)
 
 
+cdef int require_free(const Intents *first, Checks checks) noexcept nogil:
+    """CONFLICT if another transaction is in the way of the locks among the reads."""
+    cdef uint64_t holder = holder_of_locks(first, checks.validation.own, checks.locks, checks.validation.reads)
+    if holder:
+        return fail(CONFLICT, "another open transaction holds a row that this one changes; run it again", NULL, holder)
+    return 0
+
+
 cdef int hold_all(Intents *held, Checks to_lock) noexcept nogil:
     return (intents_add(NULL, held, to_lock.validation.reads, to_lock.data, to_lock.size)
             or copy_locks(held, to_lock.locks))
@@ -273,8 +281,11 @@ cdef class LeadingEngine:
     cdef Sharding *sharding
     cdef uint64_t term
     cdef uint64_t closed             # what no entry or intent may touch, as Checks.touched; under the commit lock
+    cdef public uint64_t late_ts
+    cdef object is_leased
 
-    def __cinit__(self, Engine engine not None, int lane, *, bint leads=True):
+    def __cinit__(self, Engine engine not None, int lane, *, bint leads=True, is_leased=bool):
+        self.is_leased = is_leased
         self.engine, self.sharding = engine, <Sharding *> engine.sharding
         self.term = load_u64(&engine.quorum.term) if engine.quorum != NULL else 0
         checked(engine.check_usable() or (engine.check_term(self.term) if leads else 0))
@@ -372,15 +383,18 @@ cdef class LeadingEngine:
         """Makes sure that these keys and ranges get no more versions at or below `snapshot`. Raises MustWait if they
         may yet get some."""
         cdef const char *p = reads
-        cdef int status
         has_large_values(self.engine, reads)
+        self.close_batch(p, p + len(reads), snapshot)
+
+    cdef int close_batch(self, const char *p, const char *end, uint64_t snapshot) except -1:
+        cdef int status
         lock(self.engine)
         status = self.engine.check_usable() or self.engine.check_term(self.term)
         self.sharding.floor_ts = max(self.sharding.floor_ts, (snapshot | 1) + 1)
-        status = status or self.is_prepared(p, p + len(reads), snapshot)
+        status = status or self.is_prepared(p, end, snapshot)
         mutex_unlock(&self.engine.commit_mutex)
-        status = status or self.lacks_majority(self.engine, p, p + len(reads), snapshot)
-        checked(MUST_WAIT if status == 1 else status)
+        status = status or self.lacks_majority(self.engine, p, end, snapshot)
+        return checked(MUST_WAIT if status == 1 else status)
 
     cdef uint64_t open_snapshot(self, uint64_t snapshot) except 0:
         if snapshot == 0:
@@ -408,16 +422,42 @@ cdef class LeadingEngine:
     def row(self, bytes key not None, uint32_t hash_prefix, uint64_t snapshot):
         """close_past() and get() of one key: its value, or None."""
         cdef Buffer out = Buffer(NULL, 0, 0)
-        cdef bytes batch = take_bytes(&out, add_operation(&out, KIND_DELETE, hash_prefix, key, len(key), NULL, 0))
-        cdef const char *p
+        cdef Operation wanted = Operation(KIND_DELETE, hash_prefix, key, len(key), NULL, 0)
         cdef Operation found
-        self.close_past(batch, snapshot)
-        batch = self.get(batch, snapshot, True)
-        if not batch:
-            return None
-        p = batch
-        operation_get(p, p + len(batch), &found)
-        return found.value[:found.value_size]
+        cdef uint64_t opened = self.open_snapshot(snapshot)
+        try:
+            checked(add_operation(&out, KIND_DELETE, hash_prefix, key, len(key), NULL, 0))
+            self.close_batch(out.data, out.data + out.size, snapshot)
+            out.size = 0
+            self.add_row(&wanted, opened, True, &out)
+            self.require_current(<uint32_t> 1 << hash_prefix // PREFIXES_PER_HASH_SLOT, snapshot)
+            if not out.size:
+                return None
+            operation_get(out.data, out.data + out.size, &found)
+            return found.value[:found.value_size]
+        finally:
+            buffer_free(&out)
+            self.engine.close_snapshot(opened)
+
+    def first_rows(self, bytes start not None, bytes stop not None, bint is_reverse, uint64_t snapshot,
+                   uint32_t hash_slot, uint64_t rows_max, size_t bytes_max):
+        """close_past() and page() of a range within one hash slot."""
+        cdef Buffer bounds = Buffer(NULL, 0, 0)
+        cdef uint32_t hash_slots = <uint32_t> 1 << hash_slot % HASH_SLOT_COUNT
+        try:
+            checked(add_operation(&bounds, KIND_RANGE_DELETE, 0, start, len(start), stop, len(stop)))
+            self.close_batch(bounds.data, bounds.data + bounds.size, snapshot)
+        finally:
+            buffer_free(&bounds)
+        page = self.page(start, stop, is_reverse, snapshot, hash_slots, rows_max, bytes_max)
+        self.require_current(hash_slots, snapshot)
+        return page
+
+    cpdef require_current(self, uint32_t hash_slots, uint64_t snapshot):
+        """Called after a read that may have blocked; see the stub."""
+        checked(self.engine.check_term(self.term) or (MUST_WAIT if hash_slots & self.closed else 0))
+        if snapshot < self.late_ts and self.is_leased():
+            checked(BUSY)
 
     cdef int add_row(self, const Operation *key, uint64_t snapshot, bint may_block, Buffer *out) except -1:
         cdef Engine engine = self.engine
@@ -496,26 +536,37 @@ cdef class LeadingEngine:
         checked(MUST_WAIT if number == PREPARED else 0)
         return number
 
-    def validate_and_lock(self, Checks checks not None, Checks to_lock not None, Holding fresh):
-        """Ends a statement at "read committed", as TransactionCore.validate_and_lock() does: validates `checks`, and
-        locks `to_lock`. `fresh`: takes the intents if the transaction has none here; None: it must have some."""
+    def validate_and_lock(self, Checks checks not None, Checks to_lock not None, Holding fresh, Engine root=None,
+                          Checks root_checks=None):
+        """Ends a statement at "read committed"; see the stub."""
         cdef Engine engine = self.engine
+        cdef const ReadSet *parents = NULL
         cdef Intents *own = NULL
         cdef Intents *spare = NULL if fresh is None else fresh.intents
         cdef uint64_t holder = <uint64_t> NO_OFFSET
         cdef int status
+        if root is None and root_checks is not None:
+            raise TypeError("reads of the root need its engine")
+        if root_checks is not None and root_checks.validation.reads.flags & READ_EXISTS:
+            parents = root_checks.validation.reads
         lock(engine)
         status = engine.check_term(self.term) or (MUST_WAIT if checks.touched & self.closed else 0)
         if status == 0:
             own = checks.validation.own = find_intents(engine, checks.holder) or spare
             status = INTENTS_LOST if own == NULL else require_unchanged(
                 engine, engine.intents, &checks.validation, checks.data, checks.size, True, True)
+        if status == 0 and parents != NULL:
+            status = intents_check_reads(engine.intents, own, parents)
+        if status == 0 and root_checks is not None:
+            status = require_unchanged(root, NULL, &root_checks.validation, NULL, 0, True, True)
         if status == CONFLICT:
             holder = error_detail().offset
         if status == 0 or (status == CONFLICT and own.locks_reads and holder == <uint64_t> NO_OFFSET):
             # Stale reads are locked too, so that the retry cannot be stale.
             status = engine._add_intents_locked(own, to_lock.validation.reads, to_lock.data, to_lock.size) or status
             holder = error_detail().offset
+        if status == 0 and parents != NULL:
+            status = intents_add(NULL, own, parents, NULL, 0)
         mutex_unlock(&engine.commit_mutex)
         if status != CONFLICT:
             return checked(status)
@@ -647,6 +698,8 @@ cdef class LeadingEngine:
             checks.validation.own = own or step.held
             status = require_unchanged(engine, engine.intents, &checks.validation, checks.data, checks.size,
                                        checks.depends, step.may_block)
+            if status == 0 and checks.locks != NULL:
+                status = require_free(engine.intents, checks)
         if status == 0 and fence is not None:
             status = require_unchanged(engine, NULL, &fence.validation, NULL, 0, True, step.may_block)
         if status == 0 and root_checks is not None:  # after the stamp: the root's replica is complete up to its range

@@ -96,6 +96,8 @@ class RowPlan(PlanRun):
         self.estimated_rows, self.cost = root.rows, root.cost + root.once
         self._expected = OVERRUN_FACTOR * self.cost
         self.read_limit = read_limit
+        self.asks_all_groups = root.asks_all_groups
+        self.needs_other_groups = root.needs_other_groups or preparer.has_ranking
 
     def _program(self) -> tuple[RowProgram, EvaluationContext]:
         preparer = self._preparer
@@ -197,6 +199,7 @@ class _Preparer:
         self.rankings: dict[int, RankedBy] = {}
         self.needs_rows = self.delegates_groups = self.has_ranking = False
         self.is_repeated = self.has_guessed = self.is_optimistic = False
+        self.tenant: Sequence[plan.Expression] = ()
         traits = facts(query.plan).traits
         self.has_changes = bool(traits & MODIFIES)
         self._is_beside_writes = bool(traits & WRITES)

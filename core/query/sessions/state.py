@@ -99,6 +99,7 @@ class SessionState(SessionFields):
     # The client expects conflicts where PostgreSQL reports them: a statement fails if the commit is sure to, and one
     # that calls functions with effects fails instead of running again.
     reports_conflicts_early = False
+    is_borrowed = False  # a client runs single statements of other sessions in it, and keeps their `sequence_values`
     defines_concurrently = False  # the running definition says CONCURRENTLY
 
     def __init__(
@@ -218,7 +219,7 @@ class SessionState(SessionFields):
 
     @property
     def ends_at_once(self) -> bool:
-        """Whether a transaction is open whose end changes nothing else in the session, and needs no other node."""
+        """Whether a transaction is open whose end changes nothing else in the session."""
         state = self.transaction_state
         rows = state.rows
         return (
@@ -234,7 +235,6 @@ class SessionState(SessionFields):
                 or self.backend.is_terminated
                 or rows.transaction._changes_catalog
                 or rows.transaction.holder.for_commit
-                or rows.transaction.core.routed
             )
         )
 

@@ -21,6 +21,7 @@ HAS_INTENTS: Final = 4  # it has taken intents in this group before
 BY_RANGES: Final = 8  # its writes are in key order, and are locked from the first to the last
 IS_BLIND: Final = 16  # it is no transaction, and ignores intents where it may
 ONLY_LOCKS: Final = 32  # its intents here are locks that it has asked for: it is validated all the same
+ONLY_FOR_UPDATE: Final = bytes((0, 8))  # the value of a read that relies on nothing, but locks its key FOR UPDATE
 
 
 class Part(NamedTuple):
@@ -60,7 +61,8 @@ class Read(IntEnum):
     CHANGES = 5  # a timestamp, a keyspace -> changes.py
     MANY = 6  # -, requests -> the answers to the first of them, as many as fit
     HOLDS = 7  # a transaction, a key -> one byte if it holds the key in any mode, else none
-    SEARCH = 8  # -, the range of an index and a search (searches.py) -> its answer; none if the group declines
+    SEARCH = 8  # -, the range of an index and a search (pushdown.py) -> its answer; none if the group declines
+    FRAGMENT = 9  # -, the ranges of tables and indexes, and a request about a fragment of a plan -> the same
 
 
 def encode_request(kind: Read, hash_slots: int, snapshot: int, number: int, batch: bytes) -> bytes:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -45,16 +46,19 @@ from phantomdb.core.storage.sharding.router import (
     PREFIXES_PER_HASH_SLOT,
     ROOT,
     HashSlotsMoved,
+    LocalStatement,
     MustWait,
     Return,
     Step,
     WouldBlock,
 )
+from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 Search = Callable[[Engine, int, int, bytes], bytes]  # (engine, hash slots, snapshot, request) -> answer
+Fragments = Callable[["Participant", int, bytes], bytes]  # (participant, snapshot, request) -> answer
 PREPARED: Final = b"p"
 OUTCOMES: Final = b"x"
 LATE_HASH_PREFIX: Final = 1  # core/_ext/storage/late.pxd
@@ -64,6 +68,7 @@ FAST_BYTES = 32 << 10
 FAST_REQUESTS = 16
 MANY_BYTES = 2 << 20
 _HEADER = struct.Struct("<Qb")  # of a prepared transaction: stamp, primary; then the gates that it has closed
+_ALWAYS = partial(bool, True)
 _END_OF_LATE = encode_range(b"\xff", b"", LATE_HASH_PREFIX)
 
 
@@ -83,8 +88,8 @@ class Participant:
 
     Create it when the term's first entry is committed, before anything else is written. That reads the prepared rows,
     so it may block. For a group, `grant_ts` is the timestamp of a grant that was taken after the election; for the
-    root, it is the bound of earlier grants. `search` answers the searches of indexes, of which the storage knows
-    nothing.
+    root, it is the bound of earlier grants. `search` answers the searches of indexes, and `fragments` runs parts of
+    plans; the storage knows nothing of either.
 
     No call waits for a majority or for another transaction. A call that appends an entry returns the entry's stamp, and
     the caller waits until that is committed in this term. Without `may_block` no call waits for the disk, either. A
@@ -97,15 +102,19 @@ class Participant:
         grant_ts: int,
         hash_slots: int = ALL_HASH_SLOTS,
         search: Search | None = None,
+        fragments: Fragments | None = None,
     ) -> None:
-        self._store, self._search = store, search
+        self.store, self._search, self._fragments = store, search, fragments
         self.engine, self.group = store.engine, group
         self.hash_slots = hash_slots  # a bit for each hash slot that the group has
         self.is_draining = False  # transactions that hold nothing here yet have to wait
         self.prepared: dict[bytes, Prepared] = {}  # by transaction
-        self._leading = leading = LeadingEngine(store.engine, group)
+        self._leading = leading = LeadingEngine(store.engine, group, is_leased=_is_leased)
         self._hash_prefix = -1 if group == ROOT else group * PREFIXES_PER_HASH_SLOT | 1
         self._holdings: dict[int, HeldIntents] = {}  # by the number of their transaction
+        leading.late_ts = grant_ts
+        self.row, self.first_rows = leading.row, leading.first_rows  # for the threads of this node
+        self.has_lease: Callable[[], object] = _ALWAYS if store.replica is None else store.replica.strict_ts
         self._changes, self._term = Changes(store), store.term
         self._split = None if group == ROOT else splits.last_split(store, group)
         self.hash_slot_count = (
@@ -121,6 +130,11 @@ class Participant:
     def last(self) -> int:
         """The stamp of the newest entry, which may lack its majority."""
         return self._leading.last
+
+    @property
+    def is_current(self) -> bool:
+        """Whether its store is still open, and in the same term."""
+        return not self.store.is_closed and not self._term.is_over
 
     def _require_hash_slots(self, hash_slots: int) -> None:
         if hash_slots & ~self.hash_slots:
@@ -144,6 +158,7 @@ class Participant:
         if may_block:  # a split may have dropped the hash slots meanwhile
             self._require_hash_slots(hash_slots)
             self._term.require()
+            self._leading.require_current(hash_slots, snapshot)
         return answer
 
     def _read(self, kind: int, hash_slots: int, snapshot: int, number: int, batch: bytes, may_block: bool) -> bytes:
@@ -155,8 +170,8 @@ class Participant:
             return leading.get(batch, snapshot, may_block)
         if kind == Read.MANY:
             return self._read_many(decode_many(batch), may_block)
-        if kind == Read.SEARCH:
-            return self._searched(decode_many(batch), hash_slots, snapshot, may_block)
+        if kind == Read.SEARCH or kind == Read.FRAGMENT:
+            return self._pushed_down(kind, decode_many(batch), hash_slots, snapshot, may_block)
         ((start, _, stop),) = decode(batch)
         if kind == Read.HOLDER:
             return leading.holder(start, number).to_bytes(8, "little")
@@ -175,16 +190,6 @@ class Participant:
             *leading.page(start, stop, kind == Read.PAGE_BACKWARDS, snapshot, hash_slots, number, PAGE_BYTES)
         )
 
-    def row(self, key: bytes, hash_prefix: int, snapshot: int) -> bytes | None:
-        """Reads one key as read() does, for a thread of this node. It may block."""
-        value = self._leading.row(key, hash_prefix, snapshot)
-        if (
-            not self.hash_slots >> hash_prefix // PREFIXES_PER_HASH_SLOT & 1
-        ):  # only now: a split may drop the hash slot meanwhile
-            raise HashSlotsMoved
-        self._term.require()
-        return value
-
     def _read_many(self, requests: list[bytes], may_block: bool) -> bytes:
         if len(requests) > FAST_REQUESTS and not may_block:
             raise WouldBlock
@@ -196,21 +201,23 @@ class Participant:
             size += len(answers[-1])
         return join(answers)
 
-    def _searched(self, parts: list[bytes], hash_slots: int, snapshot: int, may_block: bool) -> bytes:
-        """Answers a search, or declines with empty bytes. A search reads all partitions of the store, so it is declined
-        from a split until the upper half is dropped."""
+    def _pushed_down(self, kind: int, parts: list[bytes], hash_slots: int, snapshot: int, may_block: bool) -> bytes:
+        """Answers a search or a fragment, or declines with empty bytes. Both read all partitions of the store, so they
+        are declined from a split until the upper half is dropped."""
         if not may_block:
             raise WouldBlock
         if len(parts) != 2:
-            raise InvalidArgument("malformed request for a search")
-        if self._search is None or hash_slots != self.hash_slots or hash_slots.bit_count() != self.hash_slot_count:
+            raise InvalidArgument("malformed request for a search or a fragment")
+        if hash_slots != self.hash_slots or hash_slots.bit_count() != self.hash_slot_count:
             return b""
         if self._split is not None:
-            with self._store.mutex:  # under which the LSM tree and the readers' view change together
-                if splits.has_upper_hash_slots(self._store.tree, self.group, self._split):
+            with self.store.mutex:  # under which the LSM tree and the readers' view change together
+                if splits.has_upper_hash_slots(self.store.tree, self.group, self._split):
                     return b""
         self._leading.close_past(parts[0], snapshot)
-        return self._search(self.engine, hash_slots, snapshot, parts[1])
+        if kind == Read.FRAGMENT:
+            return b"" if self._fragments is None else self._fragments(self, snapshot, parts[1])
+        return b"" if self._search is None else self._search(self.engine, hash_slots, snapshot, parts[1])
 
     def _changes_between(self, batch: bytes, start: bytes, after: int, until: int, may_block: bool) -> bytes:
         self._leading.close_past(batch, until)
@@ -292,28 +299,35 @@ class Participant:
         is that of TransactionCore.validate_and_lock()."""
         part = self._part(data, may_block)
         checks = Checks(part.since, part.reads, part.writes, True, part.holder, part.hash_slots)
-        fresh = self._fresh(part)
+        fresh = None if part.flags & HAS_INTENTS else self._fresh(part.holder, part.flags & LOCKS_READS != 0)
         if (held := self._holdings.get(part.holder)) is not None:
             held.note(step)
         return self._leading.validate_and_lock(checks, _to_lock(part) if part.flags & BY_RANGES else checks, fresh)
 
+    def validate_and_lock_small(
+        self, statement: LocalStatement, step: Step | None, is_first: bool, root: Engine
+    ) -> int:
+        """Does what validate_and_lock() does, for a statement of this node. Its reads of the root are validated in the
+        engine `root`. `is_first`: the transaction has no intents here yet. The statement needs no `step` if the last
+        one was here too, and no savepoint lies between them."""
+        self._require_hash_slots(statement.hash_slots)
+        fresh = self._fresh(statement.holder, False) if is_first else None
+        if step is not None and (held := self._holdings.get(statement.holder)) is not None:
+            held.note(step)
+        return self._leading.validate_and_lock(statement.checks, statement.checks, fresh, root, statement.root_checks)
+
     def lock(self, data: bytes, may_block: bool = False) -> int:
         """Takes the locks that are a part's reads, as intents. The result is that of LeadingEngine.lock()."""
         part = self._part(data, may_block)
-        return self._leading.lock(
-            Checks(part.since, part.reads, b"", False, part.holder, part.hash_slots), self._fresh(part)
-        )
+        fresh = None if part.flags & HAS_INTENTS else self._fresh(part.holder, part.flags & LOCKS_READS != 0)
+        return self._leading.lock(Checks(part.since, part.reads, b"", False, part.holder, part.hash_slots), fresh)
 
-    def _fresh(self, part: Part) -> Holding | None:
-        """Returns the Holding that takes the transaction's first intents here, or None if the transaction must have
-        some already."""
-        if part.flags & HAS_INTENTS:
-            return None
-        if (held := self._holdings.get(part.holder)) is None:
+    def _fresh(self, holder: int, locks_reads: bool) -> Holding:
+        """Returns the Holding that takes a transaction's first intents here."""
+        if (held := self._holdings.get(holder)) is None:
             if self.is_draining:
                 raise MustWait
-            held = HeldIntents(Holding(self.engine, part.holder, part.flags & LOCKS_READS != 0))
-            self._holdings[part.holder] = held
+            held = self._holdings[holder] = HeldIntents(Holding(self.engine, holder, locks_reads))
         return held.holding
 
     def give_back(self, given: Return) -> None:
@@ -364,8 +378,8 @@ class Participant:
                 entry += encode([(_prepared_key(transaction), _HEADER.pack(0, self.group) + gates)], self._hash_prefix)
                 fenced += gates
             fence = Checks(part.since, fenced, b"", False)
-        if root is not None and (reads := decode_part(root[1]).reads):
-            root_engine, root_checks = root[0], Checks(part.since, reads, b"", False)
+        if root is not None and (root_part := decode_part(root[1])).reads:
+            root_engine, root_checks = root[0], Checks(root_part.since, root_part.reads, b"", False)
         return self._leading.append(
             entry,
             max(above, part.since),
@@ -381,10 +395,17 @@ class Participant:
 
     def commit_small(self, commit: SmallCommit, root: Engine) -> int:
         """Commits a transaction of this node that is prepared nowhere. It does not block, and does not wake the loop of
-        consensus, which is the caller."""
+        consensus, which is the caller. Its intents last as after commit()."""
         self._require_hash_slots(commit.hash_slots)
         return self._leading.append(
-            commit.writes, commit.snapshot, False, commit.checks, root=root, root_checks=commit.root_checks, wakes=False
+            commit.writes,
+            commit.snapshot,
+            False,
+            commit.checks,
+            root=root,
+            root_checks=commit.root_checks,
+            ends_intents=False,
+            wakes=False,
         )
 
     def check_outcome(self, transaction: bytes, above: int, may_block: bool = False) -> tuple[int, int]:
@@ -484,7 +505,7 @@ class Participant:
             raise MustWait
         prepared.is_busy = True
         try:
-            key = _prepared_key(transaction)
+            key, self._leading.late_ts = _prepared_key(transaction), max(self._leading.late_ts, commit_ts)
             count = 1 if commit_ts else len(prepared.pieces)
             keys = [key + number.to_bytes(4, "big") for number in prepared.pieces[:count]]
             late = self._late_versions(keys[0], commit_ts, may_block) if commit_ts else b""
@@ -539,6 +560,11 @@ class Participant:
 def prepared_stamps(rows: Iterable[tuple[bytes, bytes]]) -> list[int]:
     """Returns the Prepared.stamp of each transaction in a scan of the keyspace PREPARED."""
     return [_HEADER.unpack_from(value)[0] for key, value in rows if len(key) == 1 + key[0]]
+
+
+def _is_leased() -> bool:
+    """Only a thread that must not wait reads without a timestamp grant."""
+    return not thread.may_wait
 
 
 def _prepared_key(transaction: bytes) -> bytes:

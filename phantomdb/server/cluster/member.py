@@ -24,11 +24,12 @@ from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.identity import Identity, packed
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.locks.granting import LockServer
-from phantomdb.cluster.locks.remote import LockClient
+from phantomdb.cluster.locks.remote import LockClient, RemoteTerm
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible
+from phantomdb.cluster.sequences import serve_counters
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transactions.router import ClusterRouter
@@ -38,6 +39,7 @@ from phantomdb.core.activity.backends import Backends
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
+from phantomdb.core.query.fragments.answering import fragments_of
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_REPLICATED
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
@@ -107,6 +109,7 @@ class Member:
         self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
         self.transactions = Transactions(self.groups)
+        self.transactions.agent.serving.fragments = fragments_of(lambda: served.database.queries)
         self.router = ClusterRouter(self.transactions, self.groups, self.gossip.has_older_nodes)
         self.router.attach(served.database.store)
         served.database.store.allowed_format = self._allowed_format
@@ -114,6 +117,7 @@ class Member:
         self.leadership_changes = 0  # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
+        serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
         ClusterActivity(
             self.transactions, LockServer(self.transactions, self._note_lost_follower), lambda: served.database.queries
         )
@@ -195,11 +199,16 @@ class Member:
         max_staleness_s: float = 0,
         needs_leader: bool = False,
         in_transaction: bool = False,
+        defers_grant: bool = False,
     ) -> Term | None:
         """Return once all that was committed before the call is readable here. The result is the term in which the
         call's statements run. With `reads_anywhere`, data may be up to `max_staleness_s` old, and the result may be
         None: this node can only read. Unless the call is `in_transaction`, it waits while the root changes hands.
-        Raises NotLeader if another node has to take the call."""
+        With `defers_grant`, the call runs in this thread, and its timestamp grant may wait until it needs one. Raises
+        NotLeader if another node has to take the call."""
+        own = self.term
+        if defers_grant and self.has_leases(own, in_transaction=in_transaction) and self.transactions.defer_grant():
+            return own
         while True:
             if not in_transaction:
                 self.handover.admit()
@@ -210,6 +219,17 @@ class Member:
                 raise self.elsewhere("this node is stopping")
             if not self.is_paused:  # else the pause began meanwhile, and has not seen this call
                 return term
+
+    def has_leases(self, term: Term | None, *, in_transaction: bool) -> bool:
+        """Return whether a call of a session in this term may run at this follower without a timestamp grant, as far
+        as it reads only the root and the groups that this node leads."""
+        return (
+            isinstance(term, RemoteTerm)
+            and term.has_leases()
+            and self.is_sound
+            and self._served.failure is None
+            and (in_transaction or not self.is_paused)
+        )
 
     def _current_term(self, reads_anywhere: bool, max_staleness_s: float, needs_leader: bool) -> Term | None:
         began, raft = time.monotonic(), self.node.raft
@@ -270,6 +290,17 @@ class Member:
     def is_sharded(self) -> bool:
         """Whether there are groups. Until then a statement costs least at the leader."""
         return self._served.database.store.is_sharded
+
+    def other_leader(self, hash_slot: int) -> int:
+        """The node that leads the group of a hash slot; 0 if that is this one, or none that is connected."""
+        owners = self.groups.map.owners
+        node = self.groups.leader(owners[hash_slot]) if owners else 0
+        return node if node != self.replica and node in self.node.connected and node in self.identity.locations else 0
+
+    @property
+    def takes_sessions(self) -> bool:
+        """Whether the clients of other nodes may begin transactions here."""
+        return self._served.failure is None and self.is_sound and not self.is_paused
 
     def keeps(self, unreachable: Collection[str]) -> bool:
         """Whether a client that cannot reach these addresses stays at this node, even if it does not lead."""

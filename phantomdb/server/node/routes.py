@@ -4,34 +4,58 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY
+from phantomdb.core.catalog.sharding import shard_names
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
 from phantomdb.core.query.fast.statements import FastChange, FastRead
-from phantomdb.core.query.planning.routes import Route, is_routed, route_of
+from phantomdb.core.values import Kind
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.frontend import SqlSession
+    from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.server.cluster.member import Member
 
+Route = list[tuple[int | str, int]]  # for each hashed column: the index or name of its parameter, and its Kind
 
-def of_statement(sql: SqlSession, text: str, parameters: list[object]) -> Route | None:
-    """Returns the route of a statement, if it may run at another node. Only a fast statement that takes no value of a
-    sequence is certain to leave nothing in its session."""
+
+def of_statement(sql: SqlSession, text: str, parameters: Parameters, *, may_leave_state: bool) -> Route | None:
+    """Returns the route of a statement, if its parameters have one. Only a fast statement that takes no value of a
+    sequence and fires no trigger is certain to leave nothing in its session."""
+    from phantomdb.frontends.sql.routes import bound_for_route, route_in
     from phantomdb.frontends.sql.syntax.parse import split
 
-    fast = sql.cached(text, parameters)
-    if not (type(fast) is FastRead or (type(fast) is FastChange and not fast.takes_numbers)):
+    if not may_leave_state:
+        fast = sql.cached(text, parameters) if isinstance(parameters, list) else None
+        is_change = type(fast) is FastChange and not (fast.takes_numbers or fast.catalog.table(fast.table).triggers)
+        if not (is_change or type(fast) is FastRead):
+            return None
+    try:
+        statements = split(text)
+        bound = bound_for_route(sql, statements[0], lambda _: parameters) if len(statements) == 1 else None
+    except QueryError:  # the statement's own run reports it
         return None
-    return route_of(sql.bind(split(text)[0], parameters).statement, sql.session.catalog)
+    if bound is None or (route := route_in(sql, bound.statement)) is None:
+        return None
+    columns = [
+        (bound.keys[given.index], int(type_.kind)) for type_, given in route if isinstance(given, plan.Parameter)
+    ]
+    return columns if len(columns) == len(route) else None
 
 
-def of_collection(session: Session, name: str) -> Route | None:
-    """Its only parameter is the _id."""
+def of_collection(session: Session, name: str, *, has_fields: bool) -> Route | None:
+    """Returns the names of the hashed fields, if they are at the top of a document. Unless the client `has_fields`,
+    its only parameter is the _id."""
     from phantomdb.frontends.document.storage.names import find, find_view
 
     table = None if find_view(session, session.catalog, name) else find(session, session.catalog, name)
-    if table is None or not table.is_flexible or not is_routed(table) or table.spread_by != table.primary_key:
+    if table is None or not table.is_flexible or not table.spread_by or table.triggers:
         return None
-    return [(0, int(table.column_by_id(table.spread_by[0]).type.kind))]
+    names = shard_names(table)
+    if names == [FLEXIBLE_KEY] and not has_fields:
+        return [(0, int(Kind.ANY))]
+    return [(name, int(Kind.ANY)) for name in names] if has_fields and "." not in "".join(names) else None
 
 
 def leaders(member: Member) -> list[str | None]:
