@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.attached.messages import Handlers
 from phantomdb.cluster.transactions.requests import Method
@@ -12,9 +12,10 @@ from phantomdb.core.activity.messages import Report, StatementReport
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
-    from phantomdb.attached.owner import Owner
     from phantomdb.core.query.engine import QueryEngine
 
+Q = TypeVar("Q")
+A = TypeVar("A")
 TARGETS_MAX = 1 << 32  # each process counts the targets of its locks by itself
 
 # A worker answers these for itself, and the owner for all.
@@ -23,11 +24,15 @@ SIGNAL = Method("activity.signal", tuple[int, bool], bool)  # the request: a pid
 RESET = Method("activity.reset", bool, type(None))
 
 
+class Workers(Protocol):
+    def ask_all(self, method: Method[Q, A], request: Q) -> dict[int, A]: ...
+
+
 class AllProcesses:
     """The owner's side."""
 
-    def __init__(self, engine: QueryEngine, owner: Owner) -> None:
-        self._engine, self._owner = engine, owner
+    def __init__(self, engine: QueryEngine, workers: Workers) -> None:
+        self._engine, self._workers = engine, workers
         engine.shared(Backends).nodes = self
 
     def serve(self, handlers: Handlers) -> None:
@@ -37,7 +42,7 @@ class AllProcesses:
 
     def report(self, *, of_statements: bool) -> Report:
         whole = reports.report(self._engine, of_statements=of_statements)
-        for worker, report in self._owner.ask_all(REPORT, of_statements).items():
+        for worker, report in self._workers.ask_all(REPORT, of_statements).items():
             for lock in report.locks:
                 lock.target += worker * TARGETS_MAX
             whole.sessions += report.sessions
@@ -47,11 +52,11 @@ class AllProcesses:
         return whole
 
     def signal(self, node: int, pid: int, *, ends: bool) -> bool:
-        return reports.signal(self._engine, pid, ends=ends) or any(self._owner.ask_all(SIGNAL, (pid, ends)).values())
+        return reports.signal(self._engine, pid, ends=ends) or any(self._workers.ask_all(SIGNAL, (pid, ends)).values())
 
     def reset(self) -> None:
         self._engine.shared(Backends).history.reset()
-        self._owner.ask_all(RESET, True)
+        self._workers.ask_all(RESET, True)
 
 
 class AskingOwner:

@@ -93,7 +93,7 @@ STATISTICS = Method("statistics", bool, dict[str, object])
 RAISE_FORMAT = Method("raise_format", int, int)
 LOG_START = Method("log_start", bool, tuple[int, int])  # log_complete_from_ts and gc_floor_ts
 # From the owner. The worker tells the lock table the number of a transaction, or of all that use a relation.
-ANNOUNCE: Method[Target, bool] = Method("announce", Target, bool)
+ANNOUNCE: Method[Target, bool] = Method("announce", Target, bool)  # type: ignore[arg-type]
 
 encode = msgspec.msgpack.Encoder().encode
 _decode_call = msgspec.msgpack.Decoder(tuple[str, Raw]).decode

@@ -166,6 +166,15 @@ def test_the_feed_of_a_worker_has_the_commits_of_all(
     assert [batch.changes for batch in batches] == [((b"a", b"x" * 500, None),), ((b"a", None, None),)]
 
 
+def test_a_change_stream_goes_on_at_another_worker(first: AttachedDatabase, second: AttachedDatabase) -> None:
+    with first.collection("order").watch(max_await_time_ms=0) as stream:
+        second.collection("order").insert_many([{"_id": 1}, {"_id": 2}])
+        seen = stream.try_next()
+    assert seen is not None
+    with second.collection("order").watch(max_await_time_ms=0, resume_after=seen["_id"]) as stream:
+        assert next(stream)["documentKey"] == {"_id": 2}
+
+
 def test_the_owner_copies_and_verifies_the_files_for_a_worker(first: AttachedDatabase, tmp_path: Path) -> None:
     first.sql("CREATE TABLE t AS SELECT 7 AS k")
     with first.copy(tmp_path / "copy") as copy:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from phantomdb.attached.database import AttachedDatabase
+from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.query.sessions.session import Session
 from tests.support.attached import Owned
@@ -151,6 +152,15 @@ def test_a_sequence_counts_in_order_and_without_gaps(clients: tuple[Client, Clie
     assert [a("SELECT nextval('s')"), b("SELECT nextval('s')")] == [[(511,)], [(521,)]]
     a("ALTER SEQUENCE s RESTART 3")
     assert [b("SELECT nextval('s')"), a("SELECT nextval('s')")] == [[(3,)], [(13,)]]
+
+
+def test_a_worker_gives_back_the_values_that_no_row_has_got(first: AttachedDatabase, second: AttachedDatabase) -> None:
+    sequence, sequences = Sequence(1 << 20, 0, "s", maximum=9), first.queries.tables.sequences
+    assert sequences.next_values(sequence, 4) == [1, 2, 3, 4]
+    sequences.take_back([(sequence, 3), (sequence, 4)])
+    assert second.queries.tables.sequences.next(sequence) == 3
+    assert sequences.next(sequence, (3, lambda value: value % 3 == 0)) == 6
+    assert sequences.next_values(sequence, 5) == [7, 8, 9]
 
 
 def test_the_statistics_of_statements_are_summed(clients: tuple[Client, Client]) -> None:

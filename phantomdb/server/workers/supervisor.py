@@ -63,9 +63,13 @@ class _Worker:
             ours.pop_all()
         self._ports = {port: own for port, (own, _) in pairs.items() if port is not None}
         self.session = owner.session_for(pairs[None][0])
-        self.session.on_end.append(lambda: self.is_ending or self.process.kill())
+        self.session.on_end.append(self._kill_unless_ending)
         prepare(self.session)
         self._settings = structs.replace(settings, owner=inherited.pop(None), ports=inherited)
+
+    def _kill_unless_ending(self) -> None:
+        if not self.is_ending:
+            self.process.kill()
 
     def begin(self, owner: Owner) -> None:
         """Returns when the process has loaded its modules and is attached, or has ended."""

@@ -13,7 +13,6 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 from posix.mman cimport munmap
-from posix.unistd cimport close
 
 from .between cimport line_await, map_for_reading
 from .channels cimport Channel, Channels

@@ -1,6 +1,5 @@
 # The owner's engine: once share() is called, its memtables lie in shared memory, and it keeps the page up to date.
 from libc.stdint cimport uint64_t
-from libc.stddef cimport size_t
 
 from .page cimport Page
 from phantomdb.core._ext.storage.engine cimport Engine

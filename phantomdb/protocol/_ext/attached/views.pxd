@@ -7,12 +7,11 @@
 #   tombstone  := TombstoneEntry | start | stop
 #
 # Range tombstones of a memtable lie outside its arena, so those that the worker lacks travel too.
-from libc.stdint cimport uint32_t, uint64_t
+from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
 from .sharing cimport SharingEngine
 from phantomdb.core._ext.storage.engine cimport Engine
-from phantomdb.core._ext.storage.memtable.memtable cimport Memtable
 from phantomdb.core._ext.storage.sstable.format cimport Buffer
 from phantomdb.core._ext.storage.tree.view cimport View
 

@@ -1,5 +1,6 @@
 """A view on its way from the owner to a worker (views.pxd)."""
 from libc.errno cimport errno
+from libc.stdint cimport uint32_t
 from libc.stdio cimport snprintf
 from libc.stdlib cimport bsearch, calloc, free, malloc, qsort
 from libc.string cimport memcpy, strlen
@@ -9,8 +10,8 @@ from posix.unistd cimport close
 from .between cimport map_for_reading, receive_descriptor
 from .sharing cimport SharedMemtable, move_arena
 from phantomdb.core._ext.storage.cursors.cursor cimport KEY_SLACK_BYTES, RangeTombstone
-from phantomdb.core._ext.storage.memtable.memtable cimport (MEMTABLE_MAX_HEIGHT, memtable_add_tombstone, memtable_new,
-                                                            memtable_release, memtable_retain)
+from phantomdb.core._ext.storage.memtable.memtable cimport (MEMTABLE_MAX_HEIGHT, Memtable, memtable_add_tombstone,
+                                                            memtable_new, memtable_release, memtable_retain)
 from phantomdb.core._ext.storage.platform cimport load_ptr, load_u32, load_u64, mutex_lock, mutex_unlock, store_u64
 from phantomdb.core._ext.storage.sstable.format cimport buffer_append, buffer_free
 from phantomdb.core._ext.storage.sstable.table cimport Table, table_new, table_retain
