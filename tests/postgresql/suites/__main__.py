@@ -31,10 +31,13 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--may-grow", action="store_true", help="with --rewrite: add what differs anew")
     parser.add_argument("--runs", type=int, default=2, help="with --rewrite: of a script that differs from the list")
     parser.add_argument("--jobs", type=int, default=2, help="sets of servers")
+    parser.add_argument("--workers", type=int, default=0, help="of our server")
     return parser.parse_args()
 
 
-def _run_all(paths: Sequence[Path], entries: dict[str, known.Known], most_runs: int, jobs: int) -> Iterator[Runs]:
+def _run_all(
+    paths: Sequence[Path], entries: dict[str, known.Known], most_runs: int, jobs: int, workers: int
+) -> Iterator[Runs]:
     """The runs of each script, which is repeated while it differs from the list."""
     idle: SimpleQueue[Runner] = SimpleQueue()
 
@@ -50,7 +53,7 @@ def _run_all(paths: Sequence[Path], entries: dict[str, known.Known], most_runs: 
 
     with ExitStack() as stack:
         for _ in range(min(jobs, len(paths))):
-            idle.put(stack.enter_context(closing(Runner())))
+            idle.put(stack.enter_context(closing(Runner(workers))))
         yield from stack.enter_context(ThreadPoolExecutor(jobs)).map(runs_of, paths)
 
 
@@ -65,7 +68,7 @@ def main() -> int:
     paths = [sources.path_of(tests, name) for name in options.names or entries]
     totals: dict[str, Counter[str]] = defaultdict(Counter)
     grown = []
-    results = _run_all(paths, entries, options.runs if options.rewrite else 1, options.jobs)
+    results = _run_all(paths, entries, options.runs if options.rewrite else 1, options.jobs, options.workers)
     for path, runs in zip(paths, results, strict=True):
         counts = Counter(verdict.kind for verdict in runs[0])
         totals[path.suffix] += counts

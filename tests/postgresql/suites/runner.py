@@ -14,11 +14,11 @@ from tests.postgresql.suites.servers import Phantom, Postgres
 class Runner:
     """Has its servers until close(). For one thread at a time."""
 
-    def __init__(self) -> None:
+    def __init__(self, workers: int = 0) -> None:
         with ExitStack() as stack:
             self._reference = stack.enter_context(closing(Postgres()))
             self._shadow = stack.enter_context(closing(Postgres()))
-            self._ours = stack.enter_context(closing(Phantom()))
+            self._ours = stack.enter_context(closing(Phantom(workers)))
             # Answers in which the two PostgreSQLs differ are not compared. So their oids differ from the start.
             self._reference.admin.ask("SELECT lo_unlink(lo_create(0)) FROM generate_series(1, 1000)")
             self._servers = stack.pop_all()

@@ -75,7 +75,8 @@ class Postgres(Server):
 class Phantom(Server):
     """After a hang or a crash it is started again."""
 
-    def __init__(self) -> None:
+    def __init__(self, workers: int = 0) -> None:
+        self._workers = workers
         self._folder = Path(tempfile.mkdtemp(prefix="phantomdb-suite-"))
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port = free.getsockname()[1]
@@ -95,7 +96,7 @@ class Phantom(Server):
         self._start()
 
     def _start(self) -> None:
-        options = ["--port=0", f"--postgres-port={self.port}", "--durability=none"]
+        options = ["--port=0", f"--postgres-port={self.port}", "--durability=none", f"--workers={self._workers}"]
         command = [sys.executable, "-m", "phantomdb.cli", "serve", str(self._folder / "db"), *options]
         with open(self._folder / "log", "a") as log:
             self._process = subprocess.Popen(command, cwd=self._folder, stdout=log, stderr=log)
