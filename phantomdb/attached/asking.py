@@ -13,7 +13,7 @@ from phantomdb.attached import messages
 from phantomdb.attached.messages import GiveBack, Intents, Marks
 from phantomdb.cluster.locks import messages as lock_messages
 from phantomdb.cluster.locks.link import Link
-from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner, Strong, Who
+from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner, Release, Strong, Who
 from phantomdb.cluster.locks.remote_table import WEAK_MODES, Lock, RemoteTable, holds
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.transactions import row_locks
@@ -48,21 +48,35 @@ class _LockLink(Link):
         if not (isinstance(request, Acquire) and request.timeout_s and check):
             return self._link.call(method, request)
         stops: list[Exception] = []
+        has_waited = False
 
         def cancel_if_stopped() -> None:
+            nonlocal has_waited
+            has_waited = True
             try:
                 check()
-            except Exception as stop:  # noqa: BLE001    raised below, unless the lock is granted first
+            except Exception as stop:  # noqa: BLE001    raised below
                 stops.append(stop)
                 self.tell(lock_messages.CANCEL, OfOwner(request.session, request.owner))
 
         try:
             with stopping.waiting():
-                return self._link.call(method, request, cancel_if_stopped)
+                is_granted = self._link.call(method, request, cancel_if_stopped)
         except Exception:
             if stops:
                 raise stops[0] from None
             raise
+        # A cancellation takes two checks to reach the wait, so the grant may have overtaken it. A weak lock is not
+        # given back, since the transaction may hold it for an earlier statement.
+        try:
+            if has_waited and not (request.target[0] == "relation" and request.mode in WEAK_MODES):
+                check()
+        except Exception:
+            if is_granted and request.keeps:
+                lock = request.target, request.mode
+                self.tell(lock_messages.RELEASE, Release(request.session, request.owner, [lock]))
+            raise
+        return is_granted
 
 
 class WorkerTable(RemoteTable, Watchable):

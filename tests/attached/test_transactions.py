@@ -13,6 +13,7 @@ from phantomdb.attached.database import AttachedDatabase
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.query.sessions.session import Session
+from phantomdb.core.support import stopping
 from tests.support.attached import Owned
 from tests.support.waiting import lock_waiters, until
 
@@ -131,6 +132,24 @@ def test_advisory_locks_exclude_each_other_and_a_wait_can_be_cancelled(clients: 
     assert sqlstate_of(waiting) == "57014"
     a("SELECT pg_advisory_unlock(5)")
     assert b("SELECT pg_try_advisory_lock(5)") == [(True,)]
+
+
+def test_a_cancelled_wait_fails_though_the_lock_is_released_at_once(
+    one: Owned, first: AttachedDatabase, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    a, b = Client(one.db, one), Client(first, one)
+    [(pid,)] = b("SELECT pg_backend_pid()")
+    a("SELECT pg_advisory_lock(5)")
+    checked, check = threading.Event(), stopping.check
+    monkeypatch.setattr(stopping, "check", lambda: (check(), checked.set()))
+    waiting = b.waits("SELECT pg_advisory_lock(5)")
+    checked.clear()
+    assert checked.wait(30)
+    a(f"SELECT pg_cancel_backend({pid})", "SELECT pg_advisory_unlock(5)")
+    assert sqlstate_of(waiting) == "57014"
+    assert a("SELECT pg_try_advisory_lock(5)") == [(True,)]
+    a.close()
+    b.close()
 
 
 def test_write_skew_is_refused(clients: tuple[Client, Client]) -> None:

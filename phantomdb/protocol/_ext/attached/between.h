@@ -164,7 +164,7 @@ static inline int receive_descriptor(int socket) {
    memory, and a futex wakes the other side, which costs half of what the socket does. Long ones, descriptors and the
    end of the line go through the socket, and so does everything on other systems. */
 #define MAILBOX_BYTES 8128
-#define LOOK_MS 200                                 /* between two looks whether the socket has ended */
+#define LOOK_MS 100                                 /* between two looks whether the socket has ended */
 
 typedef struct {
     uint32_t count;                                 /* of messages; the futex */
