@@ -219,7 +219,7 @@ def test_the_subscriptions_of_a_user_keep_only_so_much_together(tight: Client) -
         heard(link)
         results = [subscribe(link, str(number), query.format(number)) for number in range(60)]
         assert "data" in results[0] and "may keep 32 MiB" in results[-1][0]["message"]
-    until(lambda: not tight.service._allowances.of("sub c")._kept_bytes)
+    until(lambda: not tight.service.allowances.of("sub c")._kept_bytes)
 
 
 @pytest.mark.parametrize(("option", "code"), [("user_memory_bytes", None), ("request_memory_bytes", EXCEEDED)])
@@ -278,7 +278,7 @@ def test_slow_subscriptions_of_one_user_leave_threads_for_another(
         with database.transaction() as txn:
             txn.sql("SELECT pg_advisory_xact_lock(1)")
             pool.submit(database.sql, "INSERT INTO tick VALUES (1)").result()
-            until(client.service._allowances.of("sub b").reruns.locked)
+            until(client.service.allowances.of("sub b").reruns.locked)
             pool.submit(database.sql, "INSERT INTO note VALUES (4, 'a')").result()
             assert heard(hers)["payload"] == {"data": notes(1, 4)}
         assert [heard(his)["payload"] for _ in range(6)] == [{"data": {"held": "1"}}] * 6

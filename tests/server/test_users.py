@@ -327,7 +327,7 @@ def test_requests_of_one_user_wait_for_each_other(serve: Serve, pool: ThreadPool
     client = serve(user_threads=1, user_seconds_per_minute=1000)
     with client.service.database.transaction() as txn:
         txn.sql("SELECT pg_advisory_xact_lock(1)")
-        held = client.service._allowances.of("sub a")._held
+        held = client.service.allowances.of("sub a")._held
         first = pool.submit(ask, client, token(), "mutation { locked }")
         until(lambda: held["requests"] == 1)
         second = pool.submit(ask, client, token())
@@ -345,7 +345,7 @@ def test_subscriptions_and_sockets_beyond_a_users_limit_are_refused(serve: Serve
             assert heard(second) == 1013
         socket.send(json.dumps({"type": "complete", "id": "1"}))
         until(lambda: subscribe(socket, "2") == {"data": notes(1)})
-    until(lambda: not client.service._allowances.of("sub a")._held.total())
+    until(lambda: not client.service.allowances.of("sub a")._held.total())
 
 
 def test_allowances_of_idle_users_are_pruned(clock: list[float]) -> None:
