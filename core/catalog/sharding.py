@@ -68,7 +68,10 @@ def shard_names(table: Table) -> list[str]:
 
 def comment_with_clause(table: Table) -> str:
     """The comment that pg_dump gets for a sharded table. PostgreSQL has no place for the clause: there a table with
-    PARTITION BY holds no rows. But it takes any comment, so the dump loads into both."""
+    PARTITION BY holds no rows. But it takes any comment, so the dump loads into both. A table with partitions by the
+    same columns needs none, since its dump has the clause itself."""
+    if (own := table.partitioning) and own.strategy == "hash" and [part.text for part in own.key] == shard_names(table):
+        return table.comment
     names = ", ".join(['"' + name.replace('"', '""') + '"' for name in shard_names(table)])
     return table.comment + "\n" * bool(table.comment) + f"PhantomDB: PARTITION BY HASH ({names})"
 
