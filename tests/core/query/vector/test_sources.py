@@ -205,11 +205,11 @@ def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.
     go, is_interrupted = threading.Event(), threading.Event()
     readers: list[_Slow] = []
 
-    def read_in_20_batches(reading: table_reading.TableReading, columns: Any) -> _Slow:
+    def read_in_20_batches(reading: table_reading.TableReading, scan: Any, columns: Any) -> _Slow:
         readers.append(
             _Slow(
                 ArrowReader(
-                    reading.rows.space.scan(*reading.range),
+                    scan,
                     table_reading.ID_BYTES,
                     reading.layout.keys.codec,
                     reading.layout.record_codec,
