@@ -172,7 +172,8 @@ class RemoteTable:
         """Forget an owner. Return its record if the leader has to be told."""
         if (record := self._records.pop(owner, None)) is None:
             return None
-        owner.held.clear()
+        for locks in (owner.held, owner.reads, owner.writes):  # or lend() would find them while it waits after its end
+            locks.clear()
         self._unsent.pop(owner.number, None)
         return record if record.is_known else None
 

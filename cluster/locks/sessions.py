@@ -31,6 +31,7 @@ class StandIn(Owner, eq=False, weakref=True):
     """Represents a follower's transaction or client in the leader's lock table."""
 
     is_cancelled: bool = False
+    is_waiting: bool = False
     numbers: set[int] = set()
     counts: Counter[tuple[Target, Mode, bool]] = field(default_factory=Counter)  # for older/granting.py
 
@@ -93,7 +94,7 @@ class Session:
         """Run a call of the lock table that may wait, in a thread of its own."""
         future: Future[bool] = Future()
         owner = self.owners[key]
-        owner.is_cancelled = False
+        owner.is_cancelled, owner.is_waiting = False, True
 
         def run() -> None:
             thread.check = owner.check
@@ -106,9 +107,13 @@ class Session:
         try:
             return await future
         finally:
-            if self.owners.get(key) is not owner:  # it has ended meanwhile
-                self.table.release_all(owner)
-            self._forget_if_idle(key)
+            self._end_wait(key, owner)
+
+    def _end_wait(self, key: int, owner: StandIn) -> None:
+        owner.is_waiting = False
+        if self.owners.get(key) is not owner:  # it has ended meanwhile
+            self.table.release_all(owner)
+        self._forget_if_idle(key)
 
     def release(self, key: int, locks: Iterable[tuple[Target, Mode]]) -> None:
         if (owner := self.owners.get(key)) is not None:
@@ -124,7 +129,7 @@ class Session:
             self.table.release_all(owner)
 
     def _forget_if_idle(self, key: int) -> None:
-        if (owner := self.owners.get(key)) is not None and not (owner.held or owner.numbers):
+        if (owner := self.owners.get(key)) is not None and not (owner.held or owner.numbers or owner.is_waiting):
             del self.owners[key]
 
     def close(self) -> None:

@@ -42,13 +42,14 @@ _ADDING = {"indexes": Mode.SHARE, "triggers": Mode.SHARE_ROW_EXCLUSIVE, "foreign
 
 
 def locks_for(before: Catalog, after: Catalog, *, has_groups: bool = False) -> list[tuple[Target, Mode]]:
-    """In the order in which to take them: relations first, since the wait for them is the longest."""
+    """In the order in which to take them: relations first, since the wait for them is the longest. The order is the
+    same in every process, or two that make the same definition could deadlock."""
     changed = sorted(after.objects.differences(before.objects))
     locks = {lock: None for number in changed for lock in _locks_of(before, before.get(number), after.get(number))}
     for number in changed if has_groups else ():
         if before.get(number) is not None and (("relation", number), Mode.ACCESS_EXCLUSIVE) not in locks:
             locks[("relation", definition_of(number)), Mode.SHARE] = None
-    return sorted(locks, key=lambda lock: (lock[0][0] != "relation", -lock[1]))
+    return sorted(locks, key=lambda lock: (lock[0][0] != "relation", -lock[1], lock[0]))
 
 
 def _locks_of(before: Catalog, old: CatalogObject | None, new: CatalogObject | None) -> Iterator[tuple[Target, Mode]]:

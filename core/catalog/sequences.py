@@ -60,7 +60,14 @@ _OBJECT_IDS = Sequence(0, 0, "object ids", start=FIRST_ID, minimum=FIRST_ID, max
 T = TypeVar("T")
 Step = Literal["next", "take back", "current", "merge"]  # what a follower may have the leader do
 Skipping = tuple[int, Callable[[int], bool]]  # about one in so many values passes this test
+# Takes the last of some values, and their count. Its result ends the offer, and says how many of them are left.
+Offer = Callable[[int, int], Callable[[], int]]
 _State = tuple[int, bool]  # content of a counter row
+
+
+def row_ids_of(table: int) -> Sequence:
+    """The sequence that counts the hidden keys of a table."""
+    return Sequence(table, 0, "row ids")
 
 
 class _Merged(Exception):
@@ -155,20 +162,29 @@ class SequenceStore:
         counter.block = min(2 * counter.block, LARGEST_BLOCK) if counter.reserved_s - before_s < BLOCK_S else BLOCK
         return min(counter.block, (sequence.maximum - sequence.minimum) // abs(sequence.increment) // BLOCKS_MIN)
 
-    def lend(self, sequence: Sequence, offer: Callable[[int, int], Callable[[], int]], count_max: int) -> int:
-        """next(), after which other processes may give out the rest of the block, until this one needs the counter.
-        offer(last value, count) returns the function that ends the offer, and says how many values are left."""
+    def lend(self, sequence: Sequence, offer: Offer, count_max: int) -> int:
+        """next(), after which other processes may give out the rest of the block, until this one needs the counter."""
 
         def lend(counted: Sequence) -> int:
-            value, counter = self._next_run(counted)[0], self._counter(counted)
-            with counter.lock:
-                counter.recall()
-                if counter.sequence == counted and (count := min(counter.left, count_max)):
-                    _give(counter, count)
-                    counter.loan = offer(counter.next - counted.increment, count)
+            value = self._next_run(counted)[0]
+            self._lend_rest(counted, offer, count_max)
             return value
 
         return self._on_counter(sequence, lend)
+
+    def lend_row_ids(self, table: int, count: int, offer: Offer, count_max: int) -> range:
+        """lend() for next_row_ids()."""
+        ids = self.next_row_ids(table, count)
+        self._lend_rest(row_ids_of(table), offer, count_max)
+        return ids
+
+    def _lend_rest(self, sequence: Sequence, offer: Offer, count_max: int) -> None:
+        counter = self._counter(sequence)
+        with counter.lock:
+            counter.recall()
+            if counter.sequence == sequence and (count := min(counter.left, count_max)):
+                _give(counter, count)
+                counter.loan = offer(counter.next - sequence.increment, count)
 
     def note(self, sequence: Sequence, value: int) -> None:
         """Records the value that a row got in the statement running on this thread, for currval() in its session."""
@@ -203,7 +219,7 @@ class SequenceStore:
 
     def next_row_ids(self, table: int, count: int = 1) -> range:
         """Returns `count` consecutive ids for rows of a table without a primary key."""
-        counter = self._store.term.part(self._counters).get(table) or self._counter(Sequence(table, 0, "row ids"))
+        counter = self._store.term.part(self._counters).get(table) or self._counter(row_ids_of(table))
         first = self._take(counter.sequence, count, ROW_ID_BLOCK, counter)
         return range(first, first + count)
 
@@ -309,7 +325,7 @@ class SequenceStore:
 
     def copy_row_ids(self, keys: TransactionKeySpace, table: int, target: int) -> None:
         """copy() for the hidden keys of a table."""
-        self.copy(keys, Sequence(table, 0, "row ids"), target)
+        self.copy(keys, row_ids_of(table), target)
 
     def forget(self, ids: Collection[int]) -> None:
         """Deletes the counters of dropped objects that only one session has seen. The transaction that drops them

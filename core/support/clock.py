@@ -35,4 +35,14 @@ def utc_now() -> datetime:
     return datetime.now(UTC) if _epoch_ns is None else datetime.fromtimestamp(unix_s(), UTC)
 
 
-STARTED = utc_now()  # when this process first needed a database
+_started = utc_now()
+
+
+def started() -> datetime:
+    """When this process first needed a database; in a server's worker, when the server did."""
+    return _started
+
+
+def adopt_start(time_of_start: datetime) -> None:
+    global _started  # noqa: PLW0603    a process belongs to one server
+    _started = time_of_start

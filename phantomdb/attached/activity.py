@@ -25,7 +25,7 @@ RESET = Method("activity.reset", bool, type(None))
 
 
 class Workers(Protocol):
-    def ask_all(self, method: Method[Q, A], request: Q) -> dict[int, A]: ...
+    def poll_all(self, method: Method[Q, A], request: Q) -> dict[int, A]: ...
 
 
 class AllProcesses:
@@ -42,7 +42,7 @@ class AllProcesses:
 
     def report(self, *, of_statements: bool) -> Report:
         whole = reports.report(self._engine, of_statements=of_statements)
-        for worker, report in self._workers.ask_all(REPORT, of_statements).items():
+        for worker, report in self._workers.poll_all(REPORT, of_statements).items():
             for lock in report.locks:
                 lock.target += worker * TARGETS_MAX
             whole.sessions += report.sessions
@@ -52,11 +52,11 @@ class AllProcesses:
         return whole
 
     def signal(self, node: int, pid: int, *, ends: bool) -> bool:
-        return reports.signal(self._engine, pid, ends=ends) or any(self._workers.ask_all(SIGNAL, (pid, ends)).values())
+        return reports.signal(self._engine, pid, ends=ends) or any(self._workers.poll_all(SIGNAL, (pid, ends)).values())
 
     def reset(self) -> None:
         self._engine.shared(Backends).history.reset()
-        self._workers.ask_all(RESET, True)
+        self._workers.poll_all(RESET, True)
 
 
 class AskingOwner:

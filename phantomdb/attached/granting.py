@@ -76,16 +76,14 @@ class WorkerLocks(Session):
 
     async def in_thread(self, key: int, wait: Callable[[], bool]) -> bool:
         owner = self.owners[key]
-        owner.is_cancelled, thread.check = False, owner.check
+        owner.is_cancelled, owner.is_waiting, thread.check = False, True, owner.check
         self._mutex.release()
         try:
             return wait()
         finally:
             self._mutex.acquire()
             thread.check = None
-            if self.owners.get(key) is not owner:  # it has ended meanwhile
-                self.table.release_all(owner)
-            self._forget_if_idle(key)
+            self._end_wait(key, owner)
 
     def _require_open(self) -> None:
         if self.is_lost:

@@ -152,13 +152,13 @@ class Owner:
             session.detach()
         session.start()
 
-    def ask_all(self, method: Method[Q, A], request: Q, among: list[WorkerSession] | None = None) -> dict[int, A]:
-        """Returns the answers by worker. One that does not answer is detached, and left out."""
+    def poll_all(self, method: Method[Q, A], request: Q, among: list[WorkerSession] | None = None) -> dict[int, A]:
+        """Returns the answers by worker. One that does not answer soon is left out."""
         answers = {}
         for session in self.sessions() if among is None else among:
             with suppress(NoAnswer):
                 if session.is_welcome:
-                    answers[session.number] = session.ask(method, request)
+                    answers[session.number] = session.poll(method, request)
         return answers
 
     def close(self) -> None:
@@ -218,11 +218,14 @@ class Owner:
 
     def _announce(self, target: Target) -> None:
         kind, name = target
-        if kind != "transaction":
-            self.ask_all(messages.ANNOUNCE, target)
-        elif isinstance(name, int) and (session := self._sessions.get(self._holders.worker_of(name))):
+        sessions = self.sessions()
+        if kind == "transaction":
+            worker = self._holders.worker_of(name) if isinstance(name, int) else 0
+            sessions = [session for session in sessions if session.number == worker]
+        for session in sessions:
             with suppress(NoAnswer):
-                session.ask(messages.ANNOUNCE, target)
+                if session.is_welcome:
+                    session.ask(messages.ANNOUNCE, target)
 
     def _watch(self) -> None:
         """Counts its own rounds, not the time: workers cannot report while this process is stopped."""

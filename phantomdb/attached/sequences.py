@@ -1,8 +1,8 @@
 """Sequences count in order and without gaps in all processes, as in one.
 
 The owner reserves the blocks, and offers each in shared memory (protocol/_ext/attached/numbers.pyx). So a worker calls
-only when a block is used up. The ids of rows and of the catalog's objects need no order, and each process has its own
-blocks of those.
+only when a block is used up. The hidden keys of rows come the same way, so that a table without a primary key keeps the
+order of its INSERTs. The ids of the catalog's objects need no order, and each process has its own blocks of those.
 """
 
 from __future__ import annotations
@@ -14,22 +14,19 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING
 
-from msgspec import msgpack
-
 from phantomdb.attached.messages import Handlers
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core.catalog.keys import counter_key
 from phantomdb.core.catalog.objects import Sequence
-from phantomdb.core.catalog.sequences import SequenceStore, Skipping
+from phantomdb.core.catalog.sequences import SequenceStore, Skipping, row_ids_of
 from phantomdb.core.errors import DatabaseClosed
 from phantomdb.core.errors.statements import SequenceLimit
 from phantomdb.protocol._ext.attached.numbers import BLOCK_MAX, SharedNumbers
 
 if TYPE_CHECKING:
     from phantomdb.attached.store import AttachedStore
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 
 NEXT = Method("sequences.next", Sequence, int)
+ROW_IDS = Method("sequences.row_ids", tuple[int, int], int)  # the table and a count; returns the first
 CURRENT = Method("sequences.current", Sequence, tuple[int, bool])
 SET = Method("sequences.set", tuple[Sequence, int, bool], type(None))
 MERGE = Method("sequences.merge", Sequence, type(None))
@@ -47,6 +44,9 @@ def _definition(sequence: Sequence) -> int:
     return int.from_bytes(blake2b(repr(facts).encode(), digest_size=8).digest())
 
 
+_OF_ROW_IDS = _definition(row_ids_of(0))  # the same for all tables
+
+
 class OfferedSequences:
     """The owner's side."""
 
@@ -56,21 +56,26 @@ class OfferedSequences:
 
     def serve(self, handlers: Handlers) -> None:
         handlers.serve(NEXT, self._next)
+        handlers.serve(ROW_IDS, lambda request: self._next_row_ids(*request))
         handlers.serve(CURRENT, self._sequences.current)
         handlers.serve(SET, lambda request: self._sequences.set(*request))
         handlers.serve(MERGE, self._sequences.merge)
         handlers.serve(FORGET, self._sequences.forget)
 
+    def _offer(self, sequence: Sequence, last: int, count: int) -> Callable[[], int]:
+        generation = self._numbers.offer(_slot(sequence), _definition(sequence), sequence.increment, last, count)
+        return partial(self._numbers.withdraw, _slot(sequence), generation)
+
     def _next(self, sequence: Sequence) -> int:
-        definition = _definition(sequence)
-
-        def offer(last: int, count: int) -> Callable[[], int]:
-            generation = self._numbers.offer(_slot(sequence), definition, sequence.increment, last, count)
-            return partial(self._numbers.withdraw, _slot(sequence), generation)
-
         with self._mutex:
-            value = self._numbers.take(_slot(sequence), definition)
-            return self._sequences.lend(sequence, offer, BLOCK_MAX) if value is None else value
+            value = self._numbers.take(_slot(sequence), _definition(sequence))
+            return self._sequences.lend(sequence, partial(self._offer, sequence), BLOCK_MAX) if value is None else value
+
+    def _next_row_ids(self, table: int, count: int) -> int:
+        with self._mutex:
+            if (first := self._numbers.take(table, _OF_ROW_IDS, count)) is not None:
+                return first
+            return self._sequences.lend_row_ids(table, count, partial(self._offer, row_ids_of(table)), BLOCK_MAX).start
 
 
 class WorkerSequences(SequenceStore):
@@ -105,6 +110,12 @@ class WorkerSequences(SequenceStore):
         value = self._numbers.take(_slot(sequence), self._definition(sequence))
         return self._call(NEXT, sequence) if value is None else value
 
+    def next_row_ids(self, table: int, count: int = 1) -> range:
+        self._store.check_usable()
+        if (first := self._numbers.take(table, _OF_ROW_IDS, count)) is None:
+            first = self._call(ROW_IDS, (table, count))
+        return range(first, first + count)
+
     def take_back(self, taken: Iterable[tuple[Sequence, int]]) -> None:
         for sequence, value in reversed(list(taken)):
             self._numbers.take_back(_slot(sequence), self._definition(sequence), value)
@@ -117,9 +128,6 @@ class WorkerSequences(SequenceStore):
 
     def merge(self, sequence: Sequence) -> None:
         self._call(MERGE, sequence)
-
-    def copy_row_ids(self, keys: TransactionKeySpace, table: int, target: int) -> None:
-        keys.put(counter_key(target), msgpack.encode(super().current(Sequence(table, 0, "row ids"))))
 
     def forget(self, ids: Collection[int]) -> None:
         for number in ids:

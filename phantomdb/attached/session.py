@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 Q = TypeVar("Q")
 A = TypeVar("A")
+_POLL_MIN_S = 0.05
 
 
 class WorkerSession:
@@ -109,16 +110,26 @@ class WorkerSession:
     def ask(self, method: Method[Q, A], request: Q) -> A:
         """Returns the worker's answer, or raises its error. Raises NoAnswer if it has been detached, which happens if
         it does not answer in time."""
+        try:
+            return self._exchange(method, request, messages.STALL_S)
+        except NoAnswer:
+            self.detach()
+            raise
+
+    def poll(self, method: Method[Q, A], request: Q) -> A:
+        """As ask(), for an answer that the caller can do without. It gives up earlier, and detaches nobody."""
+        return self._exchange(method, request, max(messages.POLL_S - self.silent_s, _POLL_MIN_S))
+
+    def _exchange(self, method: Method[Q, A], request: Q, timeout_s: float) -> A:
         ours, theirs = messages.blocking_pair()
         with ours, suppress(OSError):
             with theirs:
                 is_sent = self._pass_on(theirs)
             if is_sent:
-                ours.settimeout(messages.STALL_S)
+                ours.settimeout(timeout_s)
                 messages.send_message(ours, messages.call_of(method, request))
                 answer = messages.receive_message(ours)
                 return messages.result_of(method, answer)
-        self.detach()
         raise NoAnswer(f"worker {self.number} has not answered")
 
     # ---------------------------------------------------------------- its threads

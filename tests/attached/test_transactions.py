@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 import pytest
 
 from phantomdb.attached.database import AttachedDatabase
+from phantomdb.core._ext.storage.transactions.transaction import finish_commits
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.query.sessions.session import Session
@@ -173,6 +175,16 @@ def test_a_sequence_counts_in_order_and_without_gaps(clients: tuple[Client, Clie
     assert [b("SELECT nextval('s')"), a("SELECT nextval('s')")] == [[(3,)], [(13,)]]
 
 
+def test_a_table_without_a_key_keeps_the_order_of_its_inserts(one: Owned, clients: tuple[Client, Client]) -> None:
+    a, b = clients
+    a("CREATE TABLE log (n int)")
+    written = 0
+    for run, count in [(a, 1), (b, 1), (a, 3), (one.db.sql, 1), (b, 5000), (a, 1), (b, 4000), (a, 200), (b, 1)]:
+        run(f"INSERT INTO log SELECT generate_series({written}, {written + count - 1})")
+        written += count
+    assert b("TABLE log") == [(n,) for n in range(written)]
+
+
 def test_a_worker_gives_back_the_values_that_no_row_has_got(first: AttachedDatabase, second: AttachedDatabase) -> None:
     sequence, sequences = Sequence(1 << 20, 0, "s", maximum=9), first.queries.tables.sequences
     assert sequences.next_values(sequence, 4) == [1, 2, 3, 4]
@@ -204,6 +216,43 @@ def test_no_increment_is_lost(one: Owned, first: AttachedDatabase, second: Attac
     with ThreadPoolExecutor(5) as threads:
         list(threads.map(count, (first, first, second, second, one.db)))
     assert second.sql("SELECT v, (SELECT count(*) FROM log) FROM t").fetchall() == [(125, 125)]
+
+
+@pytest.mark.parametrize("one", ["commit"], indirect=True)
+@pytest.mark.parametrize("locking", ["SELECT v FROM t FOR UPDATE", "LOCK t; SELECT v FROM t"])
+def test_a_lock_waits_for_a_commit_that_is_not_on_disk_yet(
+    one: Owned, first: AttachedDatabase, monkeypatch: pytest.MonkeyPatch, locking: str
+) -> None:
+    first.sql("CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0)")
+    locker, writer, has_paused, sleep = Client(first, one), one.db.transaction(), threading.Event(), time.sleep
+    locker("BEGIN ISOLATION LEVEL READ COMMITTED")
+    writer.sql("UPDATE t SET v = 1 WHERE k = 1")
+    begun = writer.core.begin_commit()
+    monkeypatch.setattr(time, "sleep", lambda seconds: (has_paused.set(), sleep(seconds)))
+    read = locker.start(locking)
+    while not (read.done() or has_paused.wait(0.01)):
+        pass
+    finish_commits(one.db.store.engine, *begun, 1)
+    assert read.result() == [(1,)]
+    locker.close()
+
+
+def test_a_transaction_that_waits_after_its_end_has_no_table_locks(
+    one: Owned, first: AttachedDatabase, second: AttachedDatabase
+) -> None:
+    first.sql("CREATE TABLE t (k int PRIMARY KEY)")
+    session, table = first.session(), first.attached_store.lock_table
+    session.sql("BEGIN ISOLATION LEVEL READ COMMITTED; INSERT INTO t VALUES (1)")
+    holder = session.transaction_state.transaction.holder
+    [relation] = holder.writes
+    session.sql("ROLLBACK")
+    with second.transaction(isolation="read committed") as other:
+        other.lock(b"kx")
+        waiting = ThreadPoolExecutor(1).submit(holder.wait_for_end, other.holder.number, 60)
+        until(lambda: lock_waiters(one.db.store.term.locks))
+        assert table.lend(relation) == []
+    waiting.result()
+    assert table.listed() == []
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "read committed"])

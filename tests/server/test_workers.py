@@ -87,6 +87,46 @@ def test_a_cursor_of_mongodb_goes_on_at_any_connection_of_its_driver(server: Ser
         assert [item["n"] for item in items.find(sort=[("n", 1)], batch_size=1)] == list(range(6))
 
 
+def test_a_load_balanced_driver_of_mongodb_uses_all_workers(server: Served) -> None:
+    with (
+        pymongo.MongoClient[dict[str, int]]("127.0.0.1", server.port, loadBalanced=True) as client,
+        client.start_session() as session,
+    ):
+        balanced = client.main.balanced
+        balanced.insert_many([{"n": n} for n in range(6)])
+        pids = {client.admin.command("serverStatus")["pid"]}
+        cursor = balanced.find(sort=[("n", 1)], batch_size=1)
+        assert next(cursor)["n"] == 0  # it keeps the first connection, so the driver opens a second
+        pids.add(client.admin.command("serverStatus")["pid"])
+        assert pids == server.workers()
+        with session.start_transaction():
+            balanced.insert_one({"n": 6}, session=session)
+            assert balanced.count_documents({}, session=session) == 7
+        assert [item["n"] for item in cursor] == [1, 2, 3, 4, 5]
+        assert balanced.count_documents({}) == 7
+
+
+def test_workers_that_make_the_same_table_do_not_deadlock(server: Served) -> None:
+    with server.postgres() as a, server.postgres() as b, ThreadPoolExecutor(2) as threads:
+        for n in range(10):
+            text = f"CREATE TABLE IF NOT EXISTS made{n} (id serial PRIMARY KEY); INSERT INTO made{n} DEFAULT VALUES"
+            for done in [threads.submit(connection.execute, text) for connection in (a, b)]:
+                done.result()
+            assert a.execute(f"TABLE made{n}").fetchall() == [(1,), (2,)]
+
+
+def test_all_workers_have_the_start_of_the_server(server: Served) -> None:
+    with server.postgres() as a, server.postgres() as b:
+        assert len({one.execute("SELECT pg_postmaster_start_time()").fetchone() for one in (a, b)}) == 1
+
+
+def test_a_forwarded_answer_arrives_although_its_request_was_not_read(server: Served) -> None:
+    with server.http() as client:
+        assert {client.request("GET", "/cluster", content=bytes(size)).status_code for size in [0, 1 << 18] * 15} == {
+            200
+        }
+
+
 def test_the_metrics_count_the_requests_of_all_workers(server: Served) -> None:
     name = 'phantomdb_requests_total{method="GET",route="/health"'
     before = server.metric(name)
@@ -147,6 +187,22 @@ def test_a_lost_worker_frees_its_locks_and_is_replaced(tmp_path: Path, how: sign
         assert sorted(survivor.execute("SELECT v FROM t").fetchall()) == [(10,), (11,)]
         until(lambda: served.metric("phantomdb_workers ") == 2)
         assert served.metric("phantomdb_workers_lost_total") == 1
+
+
+@pytest.mark.long
+def test_views_and_metrics_leave_a_stopped_worker_out(tmp_path: Path) -> None:
+    before = "from phantomdb.attached import messages; messages.STALL_S = 600.0"
+    with with_workers(tmp_path, 2, before=before) as served, served.postgres() as a, served.postgres() as b:
+        with pymongo.MongoClient[dict[str, int]]("127.0.0.1", served.port, loadBalanced=True) as client:
+            of_a = client.admin.command("serverStatus")["pid"]  # the third connection is at the worker of the first
+        listed = "SELECT pid FROM pg_stat_activity WHERE query LIKE 'SELECT pid%' OR query = 'SELECT 1' ORDER BY pid"
+        a.execute("SELECT 1")
+        assert len(b.execute(listed).fetchall()) == 2
+        os.kill(of_a, signal.SIGSTOP)
+        assert b.execute(listed).fetchall() == [(b.info.backend_pid,)]
+        assert (served.metric("phantomdb_workers "), served.metric("phantomdb_workers_lost_total")) == (1, 0)
+        os.kill(of_a, signal.SIGCONT)
+        until(lambda: len(a.execute(listed).fetchall()) == 2)
 
 
 @pytest.mark.long

@@ -20,7 +20,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import Like, Volatility, scalar
-from phantomdb.core.support.clock import STARTED
+from phantomdb.core.support.clock import started
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, VOID, Kind, Type, array
 from phantomdb.core.version import __version__
 
@@ -81,7 +81,7 @@ _session("current_schema", NAME, _first_schema, "the schema in which new objects
 _session("current_schemas", array(NAME), _schemas, "the schemas searched", (BOOL,))
 _session("version", TEXT, _version, "the version, in PostgreSQL's form")
 _session(
-    "pg_postmaster_start_time", TIMESTAMPTZ, lambda: STARTED, "the time at which this process began to run statements"
+    "pg_postmaster_start_time", TIMESTAMPTZ, started, "the time at which the server or program began to run statements"
 )
 _session("pg_backend_pid", INT, lambda: context.current().process_id or os.getpid(), "the number of the session")
 for _name, _type in (

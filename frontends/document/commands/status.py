@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from bson import Int64
 
-from phantomdb.core.support.clock import STARTED, utc_now
+from phantomdb.core.support.clock import started, utc_now
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -26,7 +26,7 @@ def is_monitor(session: Session) -> bool:
 def run_server_status(session: Session, command: Mapping[str, object]) -> Document:
     """A section is left out if the command gives its name the value 0."""
     now = utc_now()
-    uptime_s = (now - STARTED).total_seconds()
+    uptime_s = (now - started()).total_seconds()
     status: Document = {
         "version": VERSION,
         "process": "phantomdb",

@@ -158,7 +158,7 @@ class DocumentConnection:
     def _run(self, request: Request, command: Command, document: Document) -> Document:
         match command.name:
             case name if name in server.HELLOS:
-                return server.hello(name, self._node.topology())
+                return server.hello(name, self._node.topology(), is_load_balanced=bool(command.peek("loadBalanced")))
             case "buildInfo" | "buildinfo":
                 return server.build_info()
             case "saslStart":

@@ -25,16 +25,21 @@ if TYPE_CHECKING:
 WIRE_VERSION = 25  # documents have the semantics of MongoDB 8.0
 SET_NAME = "phantomdb"
 HELLOS = ("hello", "isMaster", "ismaster")
+_SERVICE_ID = ObjectId()
 
 
-def hello(name: str, topology: Topology | None) -> Document:
+def hello(name: str, topology: Topology | None, *, is_load_balanced: bool = False) -> Document:
     """Presents a cluster as a replica set, whose primary drivers follow. A server that stands alone is presented as
-    MongoDB's router: drivers send no retryable writes to a standalone, and a replica set has to know its address."""
+    MongoDB's router: drivers send no retryable writes to a standalone, and a replica set has to know its address.
+
+    A driver with `loadBalanced=true` keeps each cursor and transaction on one connection, and wants to know which
+    process is at its other end."""
     now = datetime.datetime.now(datetime.UTC)
     return {
         "helloOk": True,
         "isWritablePrimary" if name == "hello" else "ismaster": not topology or topology.leads,
         **({"msg": "isdbgrid"} if topology is None else _replica_set(topology, now)),
+        **({"serviceId": _SERVICE_ID} if is_load_balanced else {}),
         "maxBsonObjectSize": DOCUMENT_BYTES_MAX,
         "maxMessageSizeBytes": MESSAGE_BYTES_MAX,
         "maxWriteBatchSize": 100_000,

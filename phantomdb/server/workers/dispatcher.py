@@ -1,7 +1,8 @@
 """The owner accepts all connections, and passes them to the workers in turn.
 
 A driver of MongoDB uses its sessions and cursors on any of its connections, so all that come from one address go to one
-worker. On a port that speaks several protocols, the first bytes tell whether a connection may be such a one.
+worker, unless the driver says `loadBalanced`: then it keeps each on one connection. On a port that speaks several
+protocols, the first bytes tell which kind a connection is.
 """
 
 from __future__ import annotations
@@ -23,7 +24,8 @@ from phantomdb.server.node.loop import HOSTED, REST_S, STRANGERS_MAX
 from phantomdb.server.node.server_state import STRANGER_S
 from phantomdb.server.workers.settings import NODE
 
-PEEKED_BYTES = 16
+PEEKED_BYTES = 4096  # more than a driver's hello has
+LOAD_BALANCED = b"\x08loadBalanced\x00\x01"  # as BSON, with the value true
 ADDRESSES_MAX = 100_000  # whose workers are remembered
 WAITING_S = 0.05  # between two looks for a worker while none is ready
 _EXHAUSTED = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
@@ -124,7 +126,7 @@ class Dispatcher:
         with connection, suppress(OSError):
             if not (first := connection.recv(PEEKED_BYTES, socket.MSG_PEEK)):
                 return
-            if is_greeting(first) or any(hosted.recognizes(first) for hosted in self._hosted):
+            if is_greeting(first) or LOAD_BALANCED in first or any(hosted.recognizes(first) for hosted in self._hosted):
                 self._pass_on(NODE, connection)
             elif not ((known := self._by_address.get(address)) and known.take(NODE, connection)) and (
                 receiver := self._pass_on(NODE, connection)

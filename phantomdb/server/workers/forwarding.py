@@ -34,6 +34,7 @@ _IN_HEADER = re.compile(rb"(\d{1,9})\.")
 _HEADER = HEADER.encode()
 _OF_SCOPE = "http_version", "method", "scheme", "path", "raw_path", "query_string", "root_path", "client", "server"
 _SIZE_BYTES = 8
+_DROPPED_BYTES = 1 << 16  # at a time
 
 
 class Forwarding:
@@ -89,9 +90,12 @@ class Forwarding:
                 await _write(writer, message)
 
         with closing(writer):
-            if (scope := await _read(reader)) is not None:
-                scope["headers"] = [tuple(header) for header in scope["headers"]]
-                await self._app({**scope, "type": "http", "asgi": {"version": "3.0"}, "state": {}}, receive, send)
+            try:
+                if (scope := await _read(reader)) is not None:
+                    scope["headers"] = [tuple(header) for header in scope["headers"]]
+                    await self._app({**scope, "type": "http", "asgi": {"version": "3.0"}, "state": {}}, receive, send)
+            finally:
+                await _await_close(reader, writer)
 
 
 def _holder(scope: Scope) -> int | None:
@@ -130,6 +134,15 @@ async def _forward(
                 raise ConnectionResetError("the worker that had this request has ended")
         finally:
             sending.cancel()
+
+
+async def _await_close(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    """Drops the rest of a request until the other process closes. Were this side to close first, a write of the other
+    would fail, and asyncio would then drop the answer that it has not read yet."""
+    with suppress(OSError):
+        writer.write_eof()
+        while await reader.read(_DROPPED_BYTES):
+            pass
 
 
 async def _write(writer: asyncio.StreamWriter, message: Message) -> None:

@@ -42,7 +42,7 @@ def _samples(families: Iterable[Metric]) -> Samples:
 
 
 class AllMetrics:
-    """The owner's side. What a lost worker had counted at the last scrape stays, so that no counter falls."""
+    """The owner's side. What a silent or lost worker had counted at the last scrape stays, so that no counter falls."""
 
     def __init__(self, owner: Owner) -> None:
         self._owner, self._mutex = owner, threading.Lock()
@@ -58,16 +58,16 @@ class AllMetrics:
         families = {family.name: family for family in own}
         with self._mutex:
             sessions = list(self._newest.copy())
-            answers = self._owner.ask_all(METRICS, True, among=sessions)
+            answers = self._owner.poll_all(METRICS, True, among=sessions)
             for session in sessions:
                 if session.number in answers:
                     self._newest[session] = answers[session.number]
-                    continue
-                self._lost_count += 1
-                samples = self._newest.pop(session)
-                self._lost.update({one: value for one, value in samples if families[one.family].type != "gauge"})
-            sums = self._lost.copy()
-        for samples in (_samples(families.values()), *answers.values()):
+                elif session.is_detached:
+                    self._lost_count += 1
+                    samples = self._newest.pop(session)
+                    self._lost.update({one: value for one, value in samples if families[one.family].type != "gauge"})
+            sums, of_workers = self._lost.copy(), list(self._newest.copy().values())
+        for samples in (_samples(families.values()), *of_workers):
             sums.update(dict(samples))
         for family in families.values():
             family.samples = []

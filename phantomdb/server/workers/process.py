@@ -16,6 +16,7 @@ import msgspec
 
 from phantomdb.attached.database import AttachedDatabase
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.support import clock
 from phantomdb.core.types.registry import load_installed
 from phantomdb.frontends.postgres import login
 from phantomdb.protocol.sockets import ATTACH_GREETING
@@ -40,6 +41,7 @@ from phantomdb.server.workers.settings import CANCEL, HTTP, NODE, READY, Setting
 def main() -> None:
     settings = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=Settings)
     options = settings.options
+    clock.adopt_start(settings.started)
     tune_for_serving()
     logs.begin(settings.log_level)
     ending = Ending(options.shutdown_timeout_s + GRACE_S, event="end of a worker")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+
 from msgspec import Struct
 
 from phantomdb.cluster.transactions.requests import Method
@@ -21,6 +23,7 @@ class Settings(Struct):
     certificate: str | None
     certificate_key: str | None
     secret: bytes
+    started: datetime
     count: int  # of workers
     owner: int
     ports: dict[str, int]

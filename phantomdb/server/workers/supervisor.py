@@ -19,6 +19,7 @@ from msgspec import structs
 
 from phantomdb.attached import messages
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.support import clock
 from phantomdb.server.ending import GRACE_S
 from phantomdb.server.workers.allowances import Ledger
 from phantomdb.server.workers.dispatcher import Dispatcher, Receiver
@@ -120,6 +121,7 @@ class Supervisor:
             None if certificate is None else str(certificate),
             None if certificate_key is None else str(certificate_key),
             secret,
+            clock.started(),
             count,
             -1,
             dict.fromkeys(listeners, -1),
@@ -203,7 +205,7 @@ class Supervisor:
         self._ledger.serve(session)
 
     def _cancel(self, key: bytes) -> bool:
-        return any(self._owner.ask_all(CANCEL, key, among=[worker.session for worker in self._ready()]).values())
+        return any(self._owner.poll_all(CANCEL, key, among=[worker.session for worker in self._ready()]).values())
 
     def _note_ready(self, worker: _Worker) -> None:
         with self._changed:

@@ -97,6 +97,7 @@ cdef class AttachedEngine(Engine):
     # atomic
     cdef uint64_t view_number        # those of the page that it has caught up with
     cdef uint64_t gaps_number
+    cdef uint64_t applied_ts
     cdef uint64_t kept_ts            # the owner keeps all that snapshots from here on see
     # guarded by view_mutex, whose holder never needs the GIL
     cdef mutex_t view_mutex
@@ -159,6 +160,7 @@ cdef class AttachedEngine(Engine):
         if load_u32(self.fence) or load_u32(&self.channels.has_ended):
             return self.channels.end_all(CLOSED)
         if (load_u64(&self.page.visible_ts) == load_u64(&self.visible_ts)
+                and load_u64(&self.page.applied_ts) == load_u64(&self.applied_ts)
                 and load_u64(&self.page.view_number) == load_u64(&self.view_number)
                 and load_u64(&self.page.gaps_number) == load_u64(&self.gaps_number)):
             return 0
@@ -169,14 +171,16 @@ cdef class AttachedEngine(Engine):
         cdef int status = 0
         mutex_lock(&self.view_mutex)
         cdef uint64_t visible = load_u64(&self.page.visible_ts)
+        cdef uint64_t applied = load_u64(&self.page.applied_ts)
         if load_u64(&self.page.view_number) != self.view_number:
             status = self.fetch_view()
         if status == 0 and load_u64(&self.page.gaps_number) != self.gaps_number:
             self.copy_gaps()
         if status == 0:
             for i in range(self.partition_count):
-                if visible > self.view.partitions[i].memtables[0].max_ts:
-                    store_u64(&self.view.partitions[i].memtables[0].max_ts, visible)
+                if applied > self.view.partitions[i].memtables[0].max_ts:
+                    store_u64(&self.view.partitions[i].memtables[0].max_ts, applied)
+            store_u64(&self.applied_ts, applied)
             store_u64(&self.visible_ts, visible)
         mutex_unlock(&self.view_mutex)
         return status

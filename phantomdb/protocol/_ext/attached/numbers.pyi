@@ -12,7 +12,7 @@ class SharedNumbers:
     definition."""
 
     def __new__(cls, descriptor: int) -> Self: ...
-    def take(self, sequence: int, definition: int) -> int | None:
+    def take(self, sequence: int, definition: int, count: int = 1) -> int | None:
         """The next value, or None if none is on offer."""
 
     def take_back(self, sequence: int, definition: int, value: int) -> None:

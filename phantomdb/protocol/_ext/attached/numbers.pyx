@@ -53,17 +53,17 @@ cdef class SharedNumbers:
         if self.slots != NULL:
             munmap(self.slots, SLOT_COUNT * sizeof(Slot))
 
-    def take(self, uint64_t sequence, uint64_t definition):
-        """The next value, or None if none is on offer."""
+    def take(self, uint64_t sequence, uint64_t definition, uint64_t count=1):
+        """The first of the next `count` values, or None if fewer are on offer."""
         cdef Slot *slot = &self.slots[sequence % SLOT_COUNT]
         cdef uint64_t state
         cdef int64_t value
         while True:
             state = load_u64(&slot.state)
-            if not offers(slot, state, sequence, definition) or <uint32_t> state == 0:
+            if not offers(slot, state, sequence, definition) or <uint32_t> state < count:
                 return None
             value = value_before(slot, <uint32_t> state - 1)
-            if swap_u64(&slot.state, state, state - 1):
+            if swap_u64(&slot.state, state, state - count):
                 return value
 
     def take_back(self, uint64_t sequence, uint64_t definition, int64_t value):

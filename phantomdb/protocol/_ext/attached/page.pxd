@@ -1,10 +1,10 @@
 # The page that the owner writes and all workers read. By it a worker knows, without a system call, whether it has the
 # newest state.
 #
-#   owner     memtables, view_number, gaps   ->   visible_ts
-#   worker    visible_ts                     ->   view_number, gaps
+#   owner     memtables, view_number, gaps   ->   applied_ts   ->   visible_ts
+#   worker    visible_ts   ->   applied_ts   ->   view_number, gaps
 #
-# So a worker that has the view and the gaps of the page has all that the timestamp shows.
+# So a worker that has the view and the gaps of the page has all that the timestamps show.
 from libc.stdint cimport uint32_t, uint64_t
 
 from phantomdb.core._ext.storage.cursors.gaps cimport MAX_GAPS
@@ -22,6 +22,8 @@ cdef struct SharedGap:
 cdef struct Page:
     # atomic
     uint64_t visible_ts
+    uint64_t applied_ts              # of the newest commit in the memtables, which may still wait for the disk. Whoever
+                                     # has locked a row must find out about such a commit, too
     uint64_t view_number             # grows with each view, each range delete, and each worker that is detached
     uint64_t gaps_number             # odd while the gaps are being written
     # valid if gaps_number was even and the same before and after they were read

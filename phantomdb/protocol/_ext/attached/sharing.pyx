@@ -176,6 +176,7 @@ cdef class SharingEngine(Engine):
             add_u64(&self.page.view_number, 1)
         if self.gaps.count or self.page.gap_count:
             self.publish_gaps()
+        store_u64(&self.page.applied_ts, ts)
         if status == 0 and self.durability != DURABILITY_COMMIT:
             raise_u64(&self.page.visible_ts, ts)
         return status
