@@ -163,8 +163,9 @@ class RemoteRowLocks:
     def __init__(self, link: OwnerLink) -> None:
         self._link, self.lock_key = link, link.engine.lock_key
 
-    def lock_ranges(self, core: TransactionCore, number: int, ranges: list[tuple[bytes, bytes]]) -> None:
-        self._link.call(messages.LOCK_RANGES, GiveBack(Intents(*intents_state(core, number)), number, [], ranges, None))
+    def lock_ranges(self, core: TransactionCore, number: int, ranges: list[tuple[bytes, bytes]]) -> int:
+        intents = Intents(*intents_state(core, number))
+        return self._link.call(messages.LOCK_RANGES, GiveBack(intents, number, [], ranges, None))
 
     def give_back(
         self,

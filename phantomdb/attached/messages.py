@@ -85,8 +85,8 @@ class GiveBack(Struct, array_like=True):
 
 WELCOME = Method("welcome", bool, Welcome)  # answers the greeting
 REPORT = Method("report", Needs, Kept)
-GIVE_BACK = Method("give_back", GiveBack, bool)
-LOCK_RANGES = Method("lock_ranges", GiveBack, bool)
+GIVE_BACK = Method("give_back", GiveBack, type(None))
+LOCK_RANGES = Method("lock_ranges", GiveBack, int)
 MAINTAIN = Method("maintain", str, type(None))  # the request: flush, compact or sync
 VERIFY = Method("verify", bool, dict[str, int])
 CHECKPOINT = Method("checkpoint", tuple[str, str | None, int | None], type(None))

@@ -218,23 +218,22 @@ class WorkerSession:
         with suppress(PhantomError), self._store.use():  # else the next flush or compaction does it
             self._store.drop_unused()
 
-    def _give_back(self, given: GiveBack) -> bool:
-        return self._change_intents(
+    def _give_back(self, given: GiveBack) -> None:
+        self._change_intents(
             given, lambda core: row_locks.give_back(core, given.number, given.keys, given.ranges, given.marks)
         )
 
-    def _lock_ranges(self, given: GiveBack) -> bool:
+    def _lock_ranges(self, given: GiveBack) -> int:
         return self._change_intents(given, lambda core: row_locks.lock_ranges(core, given.number, given.ranges))
 
-    def _change_intents(self, given: GiveBack, change: Callable[[TransactionCore], None]) -> bool:
+    def _change_intents(self, given: GiveBack, change: Callable[[TransactionCore], A]) -> A:
         if not given.intents.handle:
             raise InvalidArgument("the transaction has no intents")
         core = TransactionCore(self._store.engine, False, 0, 0)
         try:
-            self._attachment.with_intents(core, *given.intents, change)
+            return self._attachment.with_intents(core, *given.intents, change)
         finally:
             core.rollback()
-        return True
 
     def serve_long(self, method: Method[Q, A], handler: Callable[[Q], A]) -> None:
         """Serves work on the files, for whose end the release of a lost worker's locks does not wait."""

@@ -27,10 +27,10 @@ cdef uint64_t holder_of_locks(const Intents *first, const Intents *own, const Re
         read_set_key(keys, i, &key, &key_size, &hash_value, &hash_prefix)
         holder = holder or intents_holder_for(first, own, key, key_size, keys.keys[i].flags)
     while other != NULL and holder == 0:
-        for i in range(read_set_range_count(ranges) if other.number == PREPARED else 0):
+        for i in range(read_set_range_count(ranges) if other != own else 0):
             read_set_range(ranges, i, &key, &key_size, &stop, &stop_size)
             if intents_cover(other, key, key_size, stop, stop_size):
-                return PREPARED
+                return other.number
         other = other.next
     return holder
 

@@ -173,11 +173,19 @@ class LockHolder(Owner, eq=False, kw_only=True):
             self.table.release(self, entries)
 
     def lock_range(self, start: bytes, stop: bytes) -> None:
-        """Refuses the commits of others that write between two internal keys. It waits for nobody."""
+        """Refuses the commits of others that write between two internal keys. It waits for those that have the intent
+        of such a write, since their commits cannot be refused: one that only notes its tables may have got it after the
+        lock on the table was granted."""
         self.ranges = {(start, stop): next(serials), **(self.ranges or {})}
+        while writer := self._try_range(start, stop, list(self.ranges)):
+            self.wait_for_end(writer, self.patience_s)
+
+    def _try_range(self, start: bytes, stop: bytes, ranges: list[tuple[bytes, bytes]]) -> int:
         routing, number = self.core.engine.routing, self.enter()
-        if routing is None or not routing.lock_range(self.core, number, start, stop):
-            _intents_side(self.core).lock_ranges(self.core, number, list(self.ranges))
+        if routing is not None and (writer := routing.lock_range(self.core, number, start, stop)) is not None:
+            return writer
+        found: int = _intents_side(self.core).lock_ranges(self.core, number, ranges)
+        return found
 
     # ---------------------------------------------------------------- the writes of a statement
 

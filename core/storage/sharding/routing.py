@@ -159,10 +159,11 @@ class Routing:
             core.routed.unchanged.add((key, mode))
         return outcome and max(outcome, 0)
 
-    def lock_range(self, core: TransactionCore, number: int, start: bytes, stop: bytes) -> bool:
-        """Keeps other transactions from committing writes to the range. Returns False if this engine has to take the
-        lock by itself."""
-        return again(partial(self._lock, core, number, encode_range(start, stop), False)) is not None
+    def lock_range(self, core: TransactionCore, number: int, start: bytes, stop: bytes) -> int | None:
+        """Keeps other transactions from committing writes to the range. Returns 0, the number of a writer that is in
+        the way, or None if this engine has to take the lock by itself."""
+        holder = again(partial(self._lock, core, number, encode_range(start, stop), False))
+        return holder and max(holder, 0)
 
     def _lock(self, core: TransactionCore, number: int, batch: bytes, in_all_groups: bool) -> int | None:
         """Returns the result of Router.lock(), or None if this engine has to take the locks by itself."""

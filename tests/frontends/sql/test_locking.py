@@ -12,6 +12,7 @@ import phantomdb
 from phantomdb import dbapi
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors import statements as e
+from phantomdb.core.storage.locks.holder import LockHolder
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
@@ -44,6 +45,38 @@ def another(sql: SqlSession) -> SqlSession:
 
 def rows(sql: SqlSession, text: str) -> list[tuple[Any, ...]]:
     return sql.execute(text).fetchall()
+
+
+def test_lock_table_waits_for_a_repeated_transaction_that_has_just_written(
+    sql: SqlSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It writes after the lock on the table is granted, and before its rows are closed to writers."""
+    database, has_written, may_commit = sql.session._database, threading.Event(), threading.Event()
+    lock_range, wait_for_end = LockHolder.lock_range, LockHolder.wait_for_end
+
+    def write(transaction: phantomdb.Transaction) -> None:
+        if not transaction.is_holding:
+            raise RetryableConflict("only a second attempt locks its rows")
+        transaction.sql("UPDATE part SET weight = 50 WHERE id = 10")
+        has_written.set()
+        may_commit.wait()
+
+    def late(holder: LockHolder, start: bytes, stop: bytes) -> None:
+        writer.start()
+        has_written.wait()
+        lock_range(holder, start, stop)
+
+    writer = threading.Thread(target=database.run, args=(write,))
+    monkeypatch.setattr(LockHolder, "lock_range", late)
+    monkeypatch.setattr(LockHolder, "wait_for_end", lambda *arguments: (may_commit.set(), wait_for_end(*arguments)))
+    sql.session.begin("read committed")
+    try:
+        sql.execute("LOCK part IN SHARE ROW EXCLUSIVE MODE")
+        assert rows(sql, "SELECT weight FROM part WHERE id = 10") == [(50,)]
+    finally:
+        may_commit.set()
+        sql.session.rollback()
+        writer.join()
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])

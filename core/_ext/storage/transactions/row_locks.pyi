@@ -7,8 +7,9 @@ def lock_key(core: TransactionCore, number: int, key: bytes, row_mode: int) -> i
     """Locks a key. Returns 0 if the transaction has the lock now, and otherwise the number of a transaction that is in
     the way."""
 
-def lock_ranges(core: TransactionCore, number: int, ranges: list[tuple[bytes, bytes]]) -> None:
-    """Sets the ranges to which no other transaction may commit a write."""
+def lock_ranges(core: TransactionCore, number: int, ranges: list[tuple[bytes, bytes]]) -> int:
+    """Sets the ranges in which no other transaction may write from now on. Returns the number of one that has the
+    intent of a write there already, or 0."""
 
 def holds_key(core: TransactionCore, key: bytes) -> bool:
     """Whether it holds the key in any mode, by a lock or by the intent of a write."""

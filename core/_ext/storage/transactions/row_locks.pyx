@@ -8,8 +8,8 @@ from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 from libc.string cimport memcpy
 
-from .intents cimport (FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_SHARE, FOR_UPDATE, Intents, intents_lock, intents_modes,
-                       intents_new)
+from .intents cimport (FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_SHARE, FOR_UPDATE, Intents, intents_cover, intents_lock,
+                       intents_modes, intents_new)
 from ..cursors.cursor cimport compare_keys
 from ..engine cimport Engine, Validation
 from ..hashing cimport key_hash
@@ -62,6 +62,16 @@ cdef int set_ranges(Intents *intents, list ranges) except -1:
     return 0
 
 
+cdef uint64_t writer_in(const Intents *other, const Intents *own, list ranges) except? 0:
+    cdef bytes start, stop
+    while other != NULL:
+        for start, stop in ranges:
+            if other != own and intents_cover(other, start, len(start), stop, len(stop)):
+                return other.number
+        other = other.next
+    return 0
+
+
 def lock_key(TransactionCore core not None, uint64_t number, bytes key not None, int row_mode):
     cdef Intents *intents = intents_of(core, number)
     cdef Engine engine = core.engine
@@ -88,6 +98,7 @@ def lock_ranges(TransactionCore core not None, uint64_t number, list ranges not 
     try:
         enlist(engine, intents)
         set_ranges(intents, ranges)
+        return writer_in(engine.intents, intents, ranges)
     finally:
         mutex_unlock(&engine.commit_mutex)
 
