@@ -47,32 +47,35 @@ class _LockLink(Link):
     def ask(self, method: Method[Q, bool], request: Q, check: Callable[[], None] | None = None) -> bool:
         if not (isinstance(request, Acquire) and request.timeout_s and check):
             return self._link.call(method, request)
-        stops: list[Exception] = []
+        stops: list[BaseException] = []
         has_waited = False
 
-        def cancel_if_stopped() -> None:
+        def check_waiting() -> None:
             nonlocal has_waited
             has_waited = True
-            try:
-                check()
-            except Exception as stop:  # noqa: BLE001    raised below
-                stops.append(stop)
-                self.tell(lock_messages.CANCEL, OfOwner(request.session, request.owner))
+            if stops:  # Ctrl-C comes only once, and the cancellation may have overtaken the request
+                raise stops[0]
+            check()
+
+        def cancel(stop: BaseException) -> None:
+            stops.append(stop)
+            self.tell(lock_messages.CANCEL, OfOwner(request.session, request.owner))
 
         try:
             with stopping.waiting():
-                is_granted = self._link.call(method, request, cancel_if_stopped)
+                is_granted = self._link.call(method, request, check_waiting, cancel)
         except Exception:
             if stops:
                 raise stops[0] from None
             raise
         # A cancellation takes two checks to reach the wait, so the grant may have overtaken it. A weak lock is not
         # given back, since the transaction may hold it for an earlier statement.
+        is_weak = request.target[0] == "relation" and request.mode in WEAK_MODES
         try:
-            if has_waited and not (request.target[0] == "relation" and request.mode in WEAK_MODES):
-                check()
-        except Exception:
-            if is_granted and request.keeps:
+            if stops or (has_waited and not is_weak):
+                check_waiting()
+        except BaseException:
+            if is_granted and request.keeps and not is_weak:
                 lock = request.target, request.mode
                 self.tell(lock_messages.RELEASE, Release(request.session, request.owner, [lock]))
             raise

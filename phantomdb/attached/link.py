@@ -45,9 +45,16 @@ class OwnerLink:
     def start(self) -> None:
         self._thread.start()
 
-    def call(self, method: Method[Q, A], request: Q, check: Callable[[], None] | None = None) -> A:
-        """Returns the owner's answer, or raises its error. Raises DatabaseClosed if this worker is detached."""
-        return messages.result_of(method, self.engine.call(messages.call_of(method, request), check))
+    def call(
+        self,
+        method: Method[Q, A],
+        request: Q,
+        check: Callable[[], None] | None = None,
+        on_stop: Callable[[BaseException], None] | None = None,
+    ) -> A:
+        """Returns the owner's answer, or raises its error. Raises DatabaseClosed if this worker is detached. `check`
+        and `on_stop` are for a long wait, as in AttachedEngine.call()."""
+        return messages.result_of(method, self.engine.call(messages.call_of(method, request), check, on_stop))
 
     def soon(self, work: Callable[[], object]) -> None:
         """Calls `work` for a finalizer: at once, unless the owner is waiting for this thread and so may not answer."""

@@ -30,6 +30,7 @@ Marks = tuple[tuple[int, int, bytes, bytes | None], ...]  # of row_locks.mark_in
 REPORT_S = 0.5  # between two reports of a worker
 STALL_S = 10.0  # without a report or an answer, after which a worker is detached
 POLL_S = 5.0  # the same, after which views and metrics leave it out
+IDLE_STALL_S = 600.0  # STALL_S of a program for which nobody waits, since nothing would replace it
 _SIZE_BYTES = 8
 _DESCRIPTOR_BYTES = array.array("i").itemsize
 _CLOSE_ON_EXEC = getattr(socket, "MSG_CMSG_CLOEXEC", 0)

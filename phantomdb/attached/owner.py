@@ -233,6 +233,6 @@ class Owner:
             is_lost = self._store.is_lost  # workers find the files by their paths
             for session in self.sessions():
                 session.silent_s += messages.REPORT_S
-                if (is_lost or session.silent_s > messages.STALL_S) and not session.is_detached:
+                if (is_lost or session.has_stalled) and not session.is_detached:
                     log.warning("worker", extra={"facts": {"worker": session.number, "is": "stalled, and detached"}})
                     session.detach()

@@ -61,6 +61,7 @@ class WorkerSession:
         self._maintaining = 0  # channels that are in a call of serve_long()
         self.is_detached = False
         self.is_welcome = False  # it may be asked
+        self.is_replaceable = False  # a server's worker, not a program
         self.has_ended = threading.Event()  # its locks are free
         self.on_end: list[Callable[[], object]] = []
         self._thread = threading.Thread(target=self._run, name="phantomdb-worker", daemon=True)
@@ -86,6 +87,13 @@ class WorkerSession:
 
     def start(self) -> None:
         self._thread.start()
+
+    @property
+    def has_stalled(self) -> bool:
+        """Whether it has been silent for too long. Others wait only for locks that the table knows: before they wait
+        for any other, the worker is asked, and detached unless it answers."""
+        is_needed = self.is_replaceable or bool(self.locks.owners)
+        return self.silent_s > (messages.STALL_S if is_needed else messages.IDLE_STALL_S)
 
     def detach(self) -> None:
         """Has the session end. The worker notices at its next read, even if it is stopped now."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
@@ -49,7 +50,7 @@ def test_a_worker_without_reports_is_detached_and_holds_no_versions(
     first.attached_store.link.report()
     assert one.db.stats()["snapshots"] == 1
     monkeypatch.setattr(first.attached_store.link, "report", lambda: None)
-    monkeypatch.setattr(messages, "STALL_S", messages.REPORT_S)
+    monkeypatch.setattr(messages, "IDLE_STALL_S", messages.REPORT_S)
     one.sessions[first].has_ended.wait()
     until(lambda: not one.owner.sessions())
     one.db.compact()
@@ -57,6 +58,45 @@ def test_a_worker_without_reports_is_detached_and_holds_no_versions(
     assert one.db.stats()["snapshots"] == 0
     with pytest.raises(DatabaseClosed):
         snapshot.get(b"k")
+
+
+def test_a_silent_program_is_detached_early_only_if_it_holds_a_lock(
+    one: Owned, first: AttachedDatabase, second: AttachedDatabase, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    second.sql("SELECT pg_advisory_lock(1)")
+    for program in (first, second):
+        monkeypatch.setattr(program.attached_store.link, "report", lambda: None)
+    monkeypatch.setattr(messages, "STALL_S", messages.REPORT_S)
+    one.sessions[second].has_ended.wait()
+    until(lambda: one.sessions[first].silent_s > 2 * messages.STALL_S)
+    assert first.sql("SELECT pg_try_advisory_lock(1)").scalar()
+
+
+@pytest.mark.parametrize(
+    "waiting", ["SELECT pg_advisory_lock(1)", "TABLE t FOR UPDATE", "UPDATE t SET v = 9", "DROP TABLE t"]
+)
+def test_ctrl_c_ends_the_wait_at_the_owner_too(
+    one: Owned, first: AttachedDatabase, second: AttachedDatabase, waiting: str
+) -> None:
+    first.sql("CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0)")
+    first.sql("BEGIN ISOLATION LEVEL READ COMMITTED; UPDATE t SET v = 1; SELECT pg_advisory_lock(1)")
+    locks = one.db.store.term.locks
+
+    def interrupt() -> None:
+        until(lambda: lock_waiters(locks))
+        os.kill(os.getpid(), signal.SIGUSR1)
+
+    before = signal.signal(signal.SIGUSR1, signal.default_int_handler)
+    try:
+        with ThreadPoolExecutor(1) as thread, pytest.raises(KeyboardInterrupt):
+            thread.submit(interrupt)
+            second.sql(waiting)
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+    assert not lock_waiters(locks)
+    first.sql("COMMIT; SELECT pg_advisory_unlock(1)")
+    assert second.sql("TABLE t FOR UPDATE").fetchall() == [(1, 1)]
+    assert locks.listed() == []
 
 
 @pytest.mark.parametrize("one", ["commit"], indirect=True)

@@ -8,7 +8,7 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
@@ -44,6 +44,36 @@ def test_connections_to_different_workers_queue_for_a_row(server: Served) -> Non
         list(threads.map(count, range(4)))
     with phantomdb.connect(server.node_url) as db:
         assert db.sql("SELECT v FROM t WHERE k = 1").fetchall() == [(120,)]
+
+
+def test_locks_and_optimistic_commits_lose_no_increment_together(server: Served) -> None:
+    def read_and_write(connection: psycopg.Connection, *texts: str) -> None:
+        for text in texts:
+            cursor = connection.execute(text)
+        connection.execute("UPDATE t SET v = %s WHERE k = 4", [cursor.fetchall()[0][0] + 1])
+        connection.execute("COMMIT")
+
+    def count(way: Callable[[psycopg.Connection], object]) -> None:
+        with server.postgres() as connection:
+            left = 30
+            while left:
+                with suppress(psycopg.errors.SerializationFailure, psycopg.errors.DeadlockDetected):
+                    way(connection)
+                    left -= 1
+                connection.rollback()
+
+    read = "SELECT v FROM t WHERE k = 4"
+    ways: list[Callable[[psycopg.Connection], object]] = [
+        lambda connection: read_and_write(connection, "BEGIN", f"{read} FOR UPDATE"),
+        lambda connection: read_and_write(connection, "BEGIN", "LOCK t IN EXCLUSIVE MODE", read),
+        lambda connection: read_and_write(connection, "BEGIN ISOLATION LEVEL SERIALIZABLE", read),
+        lambda connection: connection.execute("UPDATE t SET v = v + 1 WHERE k = %s", [4]),
+    ]
+    with ThreadPoolExecutor(len(ways)) as threads:
+        list(threads.map(count, ways))
+    with server.postgres() as connection:
+        assert connection.execute(read).fetchall() == [(120,)]
+        assert connection.execute("SELECT mode FROM pg_locks WHERE locktype = 'relation'").fetchall() == []
 
 
 def test_a_request_to_cancel_finds_its_connection_at_another_worker(server: Served) -> None:

@@ -64,6 +64,7 @@ class _Worker:
             ours.pop_all()
         self._ports = {port: own for port, (own, _) in pairs.items() if port is not None}
         self.session = owner.session_for(pairs[None][0])
+        self.session.is_replaceable = True
         self.session.on_end.append(self._kill_unless_ending)
         prepare(self.session)
         self._settings = structs.replace(settings, owner=inherited.pop(None), ports=inherited)

@@ -148,5 +148,5 @@ cdef class Channels:
             line_end(&channel.line)
             channel = channel.next
         mutex_unlock(&self.mutex)
-        return fail(status, "this process is no longer attached to the one that owns the database", NULL,
-                    <uint64_t> NO_OFFSET)
+        return fail(status, "this process is no longer attached: the server has ended, or has waited too long for it; "
+                    "connect again", NULL, <uint64_t> NO_OFFSET)

@@ -40,9 +40,14 @@ class AttachedEngine(Engine):
         """Asks for a notice when a transaction's intents end. True: it will come. None: they have ended. False: the
         caller must wait in the lock table."""
 
-    def call(self, body: bytes, check: Callable[[], None] | None = None) -> bytes:
-        """Returns what the owner's Python code answers. check() is called now and then while that takes long. If it
-        raises, the answer is dropped."""
+    def call(
+        self,
+        body: bytes,
+        check: Callable[[], None] | None = None,
+        on_stop: Callable[[BaseException], None] | None = None,
+    ) -> bytes:
+        """Returns what the owner's Python code answers. check() is called now and then while that takes long, and
+        on_stop() gets what it raises. If that raises, the answer is dropped."""
 
 def intents_state(core: TransactionCore, number: int = 0) -> tuple[int, int, bool, bool]:
     """(handle, number, locks_reads, only_locks) of the intents that the owner has for the transaction, or all 0. With a

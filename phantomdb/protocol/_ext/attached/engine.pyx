@@ -427,9 +427,9 @@ cdef class AttachedEngine(Engine):
             return False
         return None if answer.value == HAS_ENDED else answer.value == IS_WATCHED
 
-    def call(self, bytes body not None, check=None):
-        """Returns what the owner's Python code answers. check() is called now and then while that takes long. If it
-        raises, the answer is dropped."""
+    def call(self, bytes body not None, check=None, on_stop=None):
+        """Returns what the owner's Python code answers. check() is called now and then while that takes long, and
+        on_stop() gets what it raises, which may come from a signal's handler. If that raises, the answer is dropped."""
         cdef Request request = request_of(CALL, NULL, NULL)
         cdef const char *data = body
         cdef size_t size = len(body)
@@ -444,7 +444,10 @@ cdef class AttachedEngine(Engine):
                 while status == 0 and not line_await(&channel.line):
                     if is_checked:
                         with gil:
-                            check()
+                            try:
+                                check()
+                            except BaseException as stop:
+                                on_stop(stop)
                 status, has_answer = status or self.channels.take_answer(channel, CLOSED), True
             if status < 0:
                 raise_status(status)
