@@ -142,16 +142,13 @@ def postgraphile(stack: ExitStack, folder: Path, database_url: str, *more: str) 
     return url
 
 
-def ours(stack: ExitStack, folder: Path, source: phantomdb.Database) -> str:
+def ours(stack: ExitStack, folder: Path, source: phantomdb.Database, *options: str) -> str:
     with phantomdb.open(folder / "db") as db:
         db.sql(TABLES)
         for table in TABLE_NAMES:
             db.load(table, source.sql(f"SELECT * FROM {table}").arrow())
-    process = stack.enter_context(
-        running(
-            [sys.executable, "-m", "phantomdb.cli", "serve", str(folder / "db"), "--port", "0", "--log-level", "error"]
-        )
-    )
+    serve = [sys.executable, "-m", "phantomdb.cli", "serve", str(folder / "db"), "--port", "0", "--log-level", "error"]
+    process = stack.enter_context(running([*serve, *options]))
     assert process.stdout is not None
     return process.stdout.readline().split()[-1] + "/graphql"
 
@@ -226,7 +223,7 @@ def compare(sides: dict[str, tuple[str, str]], runs: int, seconds: float, header
             f"   p99 {times_ms[int(len(times_ms) * 0.99)]:.1f} ms"
         )
     ratio = statistics.median(a / b for a, b in zip(*rates.values(), strict=True))
-    print(f"PhantomDB / PostGraphile: {ratio:.2f}")
+    print(f"{' / '.join(sides)}: {ratio:.2f}")
 
 
 def main() -> None:

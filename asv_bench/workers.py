@@ -3,7 +3,7 @@
     python asv_bench/workers.py [--workers 4] [--scale 10] [--seconds 3] [--runs 3]
 
 The servers are those of pgbench.py, with eight clients. PostgreSQL's time divided by the owner's says how many of
-PostgreSQL's cores one owner could match. It needs Linux.
+PostgreSQL's cores one owner could match. A GraphQL list then shows what a second worker adds. It needs Linux.
 """
 
 from __future__ import annotations
@@ -18,7 +18,9 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
+import graphql_http
 import pgbench
+from benchmarks.flights_graphql import QUERY, filled
 
 import phantomdb
 from phantomdb.client.database import RemoteDatabase
@@ -68,6 +70,18 @@ def report_servers(folder: Path, options: argparse.Namespace) -> None:
             print(f"| {name} | {postgres:.0f} | {alone:.0f} | {together:.0f} | {owner:.1f} | {cores} |")
 
 
+def report_graphql(folder: Path, options: argparse.Namespace) -> None:
+    """The rates of a list over HTTP. They share the machine's cores with their clients."""
+    with ExitStack() as stack:
+        with filled() as source:
+            sides = {
+                name: (graphql_http.ours(stack, folder / name, source, "--workers", count), QUERY)
+                for name, count in (("two workers", "2"), ("one worker", "1"))
+            }
+        print()
+        graphql_http.compare(sides, options.runs, options.seconds, [""] * graphql_http.CONNECTIONS)
+
+
 def read_us(db: phantomdb.Database | RemoteDatabase) -> float:
     keys = random.choices(range(ROWS), k=READS)
     start = time.perf_counter()
@@ -98,6 +112,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         report_programs(Path(folder), options.runs)
         report_servers(Path(folder), options)
+        report_graphql(Path(folder), options)
 
 
 if __name__ == "__main__":
