@@ -31,7 +31,7 @@ class _Record:
 
     def __init__(self, key: int) -> None:
         self.key, self.is_known = key, False
-        self.sent: set[Lock] = set()  # by the owner's thread
+        self.sent: set[Lock] = set()  # by the owner's thread, and its number by whichever announces it
         self.lent: set[Lock] = set()  # weak locks, by the node's loop
 
 
@@ -162,7 +162,7 @@ class RemoteTable:
 
     def release_all(self, owner: Owner) -> None:
         if (record := self._end(owner)) is not None:
-            self._send_release(record, None, waits=bool(record.lent) or _may_be_tried(record.sent))
+            self._send_release(record, None, waits=bool(record.lent) or _may_be_tried(record.sent.copy()))
 
     def abandon(self, owner: Owner) -> None:
         if (record := self._end(owner)) is not None:

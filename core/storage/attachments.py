@@ -15,8 +15,15 @@ import shutil
 from contextlib import suppress
 
 from phantomdb.core.storage.file_names import ATTACHED
+from phantomdb.core.support.system import DESCRIPTORS, IS_PORTABLE
 
 FENCE, FENCE_BYTES = "FENCE", 4
+
+
+def path_by_descriptor(descriptor: int, path: str) -> str:
+    """A path of the open folder that stays right if the folder is renamed, and another database put in its place. Only
+    Linux has one; elsewhere it is `path`."""
+    return path if IS_PORTABLE else f"{DESCRIPTORS}{descriptor}"
 
 
 def end_attachments(directory: str) -> None:

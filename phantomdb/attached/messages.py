@@ -37,12 +37,11 @@ _CLOSE_ON_EXEC = getattr(socket, "MSG_CMSG_CLOEXEC", 0)
 
 
 class Welcome(Struct):
-    """The descriptors of the page, the fence, the shared numbers and the socket for notices follow it."""
+    """The descriptors of the folder, the page, the fence, the shared numbers and the socket for notices follow it."""
 
     version: str
     number: int
-    directory: str
-    run_folder: str
+    home: str
     options: dict[str, bool | StoredValue | None]
     format: int
     strong: dict[int, int]  # as in cluster/locks/messages.py

@@ -78,13 +78,14 @@ class Owner:
         if not isinstance(store, SharingStore) or store.options.file_system is not None:
             raise FeatureNotSupported("attaching to a database that is read-only, in memory, or opened by a program")
         self._database, self._store = database, store
-        self._folder = store.path(ATTACHED)
+        self.directory = store.lasting_directory
+        self._folder = os.path.join(self.directory, ATTACHED)
         self._mutex = threading.Lock()  # guards the sessions, and what the engine keeps for them
         self._sessions: dict[int, WorkerSession] = {}
         self._numbers = itertools.count(1)
         self._closed = threading.Event()
         with ExitStack() as stack:
-            end_attachments(store.directory)
+            end_attachments(self.directory)
             os.mkdir(self._folder, 0o700)
             self._fence = self._new_file(stack, FENCE, FENCE_BYTES, os.O_RDONLY)
             self._numbers_file = self._new_file(stack, "SEQUENCES", FILE_BYTES, os.O_RDWR)
@@ -143,10 +144,8 @@ class Owner:
             store.sharing_engine.publish()
             options = {item.name: getattr(store.options, item.name) for item in fields(store.options)}
             session.welcome(
-                lambda strong: Welcome(
-                    __version__, session.number, store.directory, session.run_folder, options, store.format, strong
-                ),
-                [store.sharing_engine.page_descriptor, self._fence, self._numbers_file],
+                lambda strong: Welcome(__version__, session.number, store.home, options, store.format, strong),
+                [store.folder_descriptor, store.sharing_engine.page_descriptor, self._fence, self._numbers_file],
             )
         except (OSError, PhantomError):
             session.detach()
@@ -230,7 +229,7 @@ class Owner:
     def _watch(self) -> None:
         """Counts its own rounds, not the time: workers cannot report while this process is stopped."""
         while not self._closed.wait(messages.REPORT_S):
-            is_lost = self._store.is_lost  # workers find the files by their paths
+            is_lost = self._store.is_lost  # the workers could open files of another database
             for session in self.sessions():
                 session.silent_s += messages.REPORT_S
                 if (is_lost or session.has_stalled) and not session.is_detached:

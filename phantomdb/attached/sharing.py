@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from phantomdb.cluster.locks.leading_table import LeadingTable, is_strong
 from phantomdb.core.database import Database
 from phantomdb.core.instance import Use, use
-from phantomdb.core.storage.attachments import end_attachments
+from phantomdb.core.storage.attachments import end_attachments, path_by_descriptor
 from phantomdb.core.storage.file_names import all_numbered
 from phantomdb.core.storage.locks import LockTable, Mode, Owner, Target
 from phantomdb.core.storage.store import LocalStore
@@ -63,6 +63,7 @@ class SharingStore(LocalStore):
 
     engine_class = _Engine  # type: ignore[assignment]
     on_removal: Callable[[set[int]], None] | None = None
+    folder_descriptor = -1  # from the first use of `lasting_directory` on
 
     def _before_background(self) -> None:
         self.lock_table = OwnerTable()
@@ -73,6 +74,13 @@ class SharingStore(LocalStore):
         assert isinstance(self.engine, SharingEngine)
         return self.engine
 
+    @property
+    def lasting_directory(self) -> str:
+        """Its folder, whatever name that gets from now on."""
+        if self.folder_descriptor < 0:
+            self.folder_descriptor = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
+        return path_by_descriptor(self.folder_descriptor, self.directory)
+
     def share(self) -> None:
         """Moves the memtables into shared memory, unless that was done."""
         if not self.has_workers:
@@ -82,9 +90,12 @@ class SharingStore(LocalStore):
 
     def _release(self, log_is_empty: bool) -> None:
         """Sets the fence while the folder is still this store's, since its workers may not have been detached."""
-        if self.has_workers and not self.is_lost:
+        if self.folder_descriptor >= 0:
             with suppress(OSError):
-                end_attachments(self.directory)
+                if not self.is_lost:
+                    end_attachments(self.lasting_directory)
+            descriptor, self.folder_descriptor = self.folder_descriptor, -1
+            os.close(descriptor)
         super()._release(log_is_empty)
 
     def _remove_dead_value_files(self) -> None:

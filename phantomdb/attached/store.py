@@ -22,6 +22,8 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
+from phantomdb.core.storage.attachments import path_by_descriptor
+from phantomdb.core.storage.file_names import ATTACHED
 from phantomdb.core.storage.store import LocalStore, commit_clock_ts
 from phantomdb.core.storage.store_files import as_file_system, open_tables_max
 from phantomdb.core.storage.term import Term
@@ -38,7 +40,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.feed import Feed
 
-DESCRIPTOR_COUNT = 4  # that follow the Welcome
+DESCRIPTOR_COUNT = 5  # that follow the Welcome
 NO_VALUE_LOG = 1 << 30  # as a threshold: all values stay in the writes, and the owner moves the large ones
 OWN_BUDGETS = "block_cache_bytes", "column_cache_bytes", "query_memory_bytes"  # that each process has for itself
 
@@ -60,7 +62,10 @@ class AttachedStore(LocalStore):
     def __init__(self, connection: socket.socket, process_count: int = 1) -> None:  # the base's would open the folder
         with ExitStack() as failure, ExitStack() as descriptors:
             failure.callback(connection.close)
-            welcome, (page, fence, numbers, notices) = _welcome(connection, descriptors)
+            welcome, (folder, page, fence, numbers, notices) = _welcome(connection, descriptors)
+            folder = os.dup(folder)
+            self._close_folder = weakref.finalize(self, os.close, folder)
+            self.directory, self.home = path_by_descriptor(folder, welcome.home), welcome.home
             self.process_count = process_count
             self._take_settings(welcome)
             self.numbers = SharedNumbers(numbers)
@@ -68,7 +73,8 @@ class AttachedStore(LocalStore):
             self.engine = engine  # type: ignore[assignment]
             self.link = OwnerLink(connection, engine)
             failure.callback(self.link.close)
-            engine.attach(page, fence, welcome.run_folder, self.link.open_channel, self.link.keep)
+            run_folder = os.path.join(self.directory, ATTACHED, str(welcome.number))
+            engine.attach(page, fence, run_folder, self.link.open_channel, self.link.keep)
             engine.installer, engine.row_locks = weakref.WeakMethod(self._install), RemoteRowLocks(self.link)
             self.term = Term()
             self.term.locks = self.lock_table = WorkerTable(self.link, self.term, socket.socket(fileno=os.dup(notices)))
@@ -80,7 +86,6 @@ class AttachedStore(LocalStore):
 
     def _take_settings(self, welcome: Welcome) -> None:
         self.worker_number, self.format = welcome.number, welcome.format
-        self.directory = self.home = welcome.directory
         options = Options.named(welcome.options)
         self.options = options.with_values({name: _share_of(options, name, self.process_count) for name in OWN_BUDGETS})
         self.transaction_bytes = options.transaction_bytes
@@ -174,6 +179,7 @@ class AttachedStore(LocalStore):
             self.is_closed = True
             self.engine.close(False)
             self.abandon()
+            self._close_folder()
 
     def abandon(self) -> None:
         """Detaches at once, as at the interpreter's exit."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import socket
 from contextlib import suppress
+from weakref import WeakValueDictionary
 
 from phantomdb.attached.database import AttachedDatabase
 from phantomdb.client.folder import SharedFolder
@@ -14,6 +15,7 @@ from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.sockets import ATTACH_GREETING, NO_SIGNAL, short
 
 TRIES = 3  # since a server that has just lost its last client ends
+_shared: WeakValueDictionary[str, AttachedDatabase] = WeakValueDictionary()
 
 
 def attached(target: str | os.PathLike[str], key: str = "") -> AttachedDatabase:
@@ -26,6 +28,16 @@ def attached(target: str | os.PathLike[str], key: str = "") -> AttachedDatabase:
         with suppress(ConnectionLost):
             return _attach(folder)
     return _attach(folder)
+
+
+def attached_once(folder: str) -> AttachedDatabase:
+    """attached() for connections of DB-API, which share one attachment as they share an open folder. It ends when
+    nothing refers to it. One that is lost is replaced, so a pool recovers from the end of the server."""
+    name = os.path.realpath(folder)
+    database = _shared.get(name)
+    if database is None or database.store.is_closed or database.store.engine.in_child or database.store.is_lost:
+        database = _shared[name] = attached(folder)
+    return database
 
 
 def _attach(folder: SharedFolder) -> AttachedDatabase:

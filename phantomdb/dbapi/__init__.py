@@ -132,6 +132,7 @@ def connect(
     isolation: str = "serializable",
     name: str = "main",
     shared: bool = False,
+    attach: bool = False,
     **options: Any,
 ) -> Connection:
     """Opens a connection to the database in a folder, with the options of phantomdb.open(), or to an open database.
@@ -140,7 +141,7 @@ def connect(
     one connection; ":memory:a name" is shared by all connections that give the name, and gone when they are closed.
 
     phantomdb://host:8643/name, or `shared` with a folder, is a database that other programs use, too
-    (docs/guides/clients.md).
+    (docs/guides/clients.md). With `attach`, this process reads a shared folder in place (docs/operations/workers.md).
     """
     from phantomdb.frontends.sql.settings import LEVELS
 
@@ -152,10 +153,12 @@ def connect(
             raise InterfaceError("options are for a path: this database is open already")
         return Connection(database, autocommit, level, name, owns_database=False)
     path = os.fspath(database)
-    if shared or "://" in path:
+    if shared or attach or "://" in path:
         driver = options.pop("_driver", None)  # of SQLAlchemy's asyncio dialect
         if options:
             raise InterfaceError("options cannot be given for a shared database: its server sets them")
+        if attach:
+            return Connection(_attached(path), autocommit, level, name, owns_database=False)
         from phantomdb.client.dbapi import SharedConnection
 
         return SharedConnection(path, autocommit, level, name, driver)
@@ -168,3 +171,12 @@ def connect(
     except BaseException:
         opened.close()
         raise
+
+
+def _attached(folder: str) -> Database:
+    from phantomdb.client.attaching import attached_once
+
+    try:
+        return attached_once(folder)
+    except TRANSLATED as error:
+        raise translated(error) from error

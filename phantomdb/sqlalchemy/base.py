@@ -299,6 +299,8 @@ class BaseDialect(ReflectingDialect):
         """Raises ArgumentError for an unknown option, an invalid value, or a key without a host."""
         address, query = _address_of(url)
         options = {name: _option(name, value) for name, value in query.items()}
+        if options.get("attach") and options.get("shared"):
+            raise exc.ArgumentError("an attached folder is a shared one: give attach=true alone")
         if address is not None:  # phantomdb://KEY@host:port/name
             options["database"] = address
         elif url.port or url.username or url.password:
@@ -406,7 +408,7 @@ def _option(name: str, value: str | Sequence[str]) -> Any:
     from phantomdb.core.options import Options
 
     kinds: dict[str, type] = {item.name: item.metadata["kind"] for item in dataclasses.fields(Options)}
-    kind = (kinds | {"name": str, "isolation": str, "shared": bool}).get(name, object)
+    kind = (kinds | {"name": str, "isolation": str, "shared": bool, "attach": bool}).get(name, object)
     if kind is object:
         raise exc.ArgumentError(f"there is no option {name!r}")
     if not isinstance(value, str):

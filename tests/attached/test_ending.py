@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import socket
 import struct
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 import pytest
+import sqlalchemy
 
 import phantomdb
 from phantomdb.attached import messages
@@ -19,6 +22,7 @@ from phantomdb.core._ext.sharding.batches import encode, encode_range
 from phantomdb.core._ext.storage.transactions.open_commits import log_commit
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument
 from phantomdb.core.storage.attachments import end_attachments
+from phantomdb.core.support.system import IS_PORTABLE
 from tests.support.attached import Owned, owned
 from tests.support.waiting import lock_waiters, until
 
@@ -162,6 +166,37 @@ def test_a_program_attaches_to_the_server_of_a_folder(tmp_path: Path) -> None:
         assert attached.sql("SELECT sum(twice(k)) FROM t").scalar() == 6
     with phantomdb.open(tmp_path) as db:  # the server has let go
         assert db.sql("SELECT count(*) FROM t").scalar() == 2
+
+
+def test_a_pool_shares_one_attachment_and_replaces_it_when_it_is_lost(tmp_path: Path) -> None:
+    with phantomdb.connect(tmp_path) as plain:
+        engine = sqlalchemy.create_engine(f"phantomdb:///{tmp_path}?attach=true", pool_pre_ping=True)
+        with engine.begin() as a, engine.connect() as b:
+            a.exec_driver_sql("CREATE TABLE t AS SELECT 1 AS k")
+            [database] = {one.connection.driver_connection.database for one in (a, b)}
+        assert plain.sql("TABLE t").fetchall() == [(1,)]
+        database.attached_store.link.close()
+        with engine.connect() as later:
+            assert later.exec_driver_sql("TABLE t").fetchall() == [(1,)]
+            attachment = weakref.ref(later.connection.driver_connection.database.store)
+        del a, b, later
+        engine.dispose()
+        gc.collect()
+        assert attachment() is None or attachment().is_closed
+
+
+@pytest.mark.skipif(IS_PORTABLE, reason="only Linux has a path for an open folder")
+def test_workers_go_on_in_a_renamed_folder_and_leave_its_successor_alone(tmp_path: Path) -> None:
+    with owned(tmp_path / "db") as one, owned(tmp_path / "restored") as successor:
+        early, other = one.worker(), successor.worker()
+        os.rename(tmp_path / "db", tmp_path / "renamed")
+        os.rename(tmp_path / "restored", tmp_path / "db")
+        for worker, value in ((early, b"first"), (other, b"other")):
+            worker.kv.put(b"k", value)
+            worker.flush()
+        assert early.kv.get(b"k") == one.worker().kv.get(b"k") == b"first"
+        one.close_owner()
+        assert other.kv.get(b"k") == b"other"
 
 
 def test_only_a_folder_can_be_attached_to() -> None:

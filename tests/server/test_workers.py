@@ -104,6 +104,16 @@ def test_an_http_transaction_goes_on_at_any_worker(server: Served) -> None:
         assert second.sql("SELECT 1", headers={"phantom-transaction": "999.x"}, status=404)["code"] == "not_found"
 
 
+def test_a_long_answer_is_streamed_from_the_worker_of_its_transaction(server: Served) -> None:
+    with server.http() as first, server.http() as second:
+        name = first.post("/transactions").json()["transaction"]
+        headers = {"phantom-transaction": name, "accept": "text/csv"}
+        query = {"sql": "SELECT repeat('x', 1000) FROM generate_series(1, 4000)"}
+        for client in (first, second) * 2:
+            assert len(client.post("/sql", json=query, headers=headers).text.splitlines()) == 4001
+        assert second.post(f"/transactions/{name}/rollback").status_code == 200
+
+
 def test_the_next_page_comes_at_any_worker(server: Served) -> None:
     with server.http() as first, server.http() as second:
         page = first.sql("SELECT k FROM t ORDER BY k", limit=4)

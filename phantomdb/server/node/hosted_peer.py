@@ -120,9 +120,15 @@ class HostedPeer(WirePeer):
 
     def _answer_commit(self, error: Exception | None) -> None:
         end, self._end_commit, answer, self._held = self._end_commit, None, self._held, b""
-        if end is not None:
+        if end is None:
+            return
+        try:
             end(error)
-            self._end_request(answer if error is None else b"")
+        except Exception:  # a fault of ours; the client must not wait for ever
+            self.hang_up()
+            self._end_request(b"")
+            raise
+        self._end_request(answer if error is None else b"")
 
     # ---------------------------------------------------------------- a Waiter of brief_waits.py
 

@@ -34,7 +34,7 @@ _IN_HEADER = re.compile(rb"(\d{1,9})\.")
 _HEADER = HEADER.encode()
 _OF_SCOPE = "http_version", "method", "scheme", "path", "raw_path", "query_string", "root_path", "client", "server"
 _SIZE_BYTES = 8
-_DROPPED_BYTES = 1 << 16  # at a time
+_DISCONNECT = "http.disconnect"
 
 
 class Forwarding:
@@ -82,20 +82,40 @@ class Forwarding:
             raise
 
     async def _answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        async def receive() -> Message:
-            return await _read(reader) or {"type": "http.disconnect"}
-
         async def send(message: Message) -> None:
             with suppress(ConnectionError):  # the application hears of that by receive()
                 await _write(writer, message)
 
         with closing(writer):
+            if (scope := await _read(reader)) is None:
+                return
+            scope["headers"], request = [tuple(header) for header in scope["headers"]], _Request(reader)
             try:
-                if (scope := await _read(reader)) is not None:
-                    scope["headers"] = [tuple(header) for header in scope["headers"]]
-                    await self._app({**scope, "type": "http", "asgi": {"version": "3.0"}, "state": {}}, receive, send)
+                await self._app(
+                    {**scope, "type": "http", "asgi": {"version": "3.0"}, "state": {}}, request.receive, send
+                )
             finally:
-                await _await_close(reader, writer)
+                # The other process closes first. Else a write of its own might fail, and asyncio would then drop the
+                # answer that it has not read yet.
+                with suppress(OSError):
+                    writer.write_eof()
+                while (await request.receive())["type"] != _DISCONNECT:
+                    pass
+
+
+class _Request:
+    """The messages of a forwarded request. As with any server, several tasks may wait for them, and be cancelled."""
+
+    def __init__(self, reader: asyncio.StreamReader) -> None:
+        self._reader, self._turn = reader, asyncio.Lock()
+        self._next = asyncio.ensure_future(_read(reader))
+
+    async def receive(self) -> Message:
+        async with self._turn:
+            if (message := await asyncio.shield(self._next)) is None:
+                return {"type": _DISCONNECT}
+            self._next = asyncio.ensure_future(_read(self._reader))
+            return message
 
 
 def _holder(scope: Scope) -> int | None:
@@ -119,7 +139,7 @@ async def _forward(
     async def forth() -> None:
         with suppress(ConnectionError):  # the answer has come without the whole body
             await _write(writer, {name: scope.get(name) for name in (*_OF_SCOPE, "headers")})
-            while (message := await receive())["type"] != "http.disconnect":
+            while (message := await receive())["type"] != _DISCONNECT:
                 await _write(writer, message)
             writer.write_eof()
 
@@ -134,15 +154,6 @@ async def _forward(
                 raise ConnectionResetError("the worker that had this request has ended")
         finally:
             sending.cancel()
-
-
-async def _await_close(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Drops the rest of a request until the other process closes. Were this side to close first, a write of the other
-    would fail, and asyncio would then drop the answer that it has not read yet."""
-    with suppress(OSError):
-        writer.write_eof()
-        while await reader.read(_DROPPED_BYTES):
-            pass
 
 
 async def _write(writer: asyncio.StreamWriter, message: Message) -> None:

@@ -83,7 +83,7 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
         service = app.state.service
         service.allowances, service.token_prefix = SharedAllowances(options, link), f"{store.worker_number}."
         link.handlers.serve(METRICS, lambda _: samples_of(service))
-        forwarding = Forwarding(app, database.path, store.worker_number, partial(link.call, READY, True))
+        forwarding = Forwarding(app, store.directory, store.worker_number, partial(link.call, READY, True))
         config = http_config(forwarding, admission, tls)
         config.loop = "asyncio"  # uvloop would not call the listener's accept()
         ending.is_serving = True

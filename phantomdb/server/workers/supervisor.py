@@ -70,7 +70,7 @@ class _Worker:
         self._settings = structs.replace(settings, owner=inherited.pop(None), ports=inherited)
 
     def _kill_unless_ending(self) -> None:
-        if not self.is_ending:
+        if not self.is_ending or self.session.has_stalled:
             self.process.kill()
 
     def begin(self, owner: Owner) -> None:
@@ -156,7 +156,7 @@ class Supervisor:
             self._dispatcher = Dispatcher(self._listeners, self._receivers)
             service.admission.ports.add(self._dispatcher)
 
-        return Forwarding(app, service.database.path, OWNER, dispatch)
+        return Forwarding(app, self._owner.directory, OWNER, dispatch)
 
     def leave(self, _deadline: float) -> None:
         """Called before a planned stop, while the owner still answers the workers."""
