@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 
 Q = TypeVar("Q")
 A = TypeVar("A")
-_POLL_MIN_S = 0.05
 
 
 class WorkerSession:
@@ -119,14 +118,14 @@ class WorkerSession:
         """Returns the worker's answer, or raises its error. Raises NoAnswer if it has been detached, which happens if
         it does not answer in time."""
         try:
-            return self._exchange(method, request, messages.STALL_S)
+            return self._exchange(method, request, max(messages.STALL_S - self.silent_s, messages.REPORT_S))
         except NoAnswer:
             self.detach()
             raise
 
     def poll(self, method: Method[Q, A], request: Q) -> A:
         """As ask(), for an answer that the caller can do without. It gives up earlier, and detaches nobody."""
-        return self._exchange(method, request, max(messages.POLL_S - self.silent_s, _POLL_MIN_S))
+        return self._exchange(method, request, max(messages.POLL_S - self.silent_s, messages.REPORT_S))
 
     def _exchange(self, method: Method[Q, A], request: Q, timeout_s: float) -> A:
         ours, theirs = messages.blocking_pair()
