@@ -24,6 +24,7 @@ from phantomdb.core._ext.storage.sstable.table import TableHandle
 from phantomdb.core.errors import CorruptionError, FileAlreadyExists, FileMissing, NodeFolder, StorageError
 from phantomdb.core.options import Options
 from phantomdb.core.storage.file_names import (
+    ATTACHED,
     CURRENT,
     FORMAT,
     LOCK,
@@ -126,11 +127,13 @@ class StoreFiles:
             self.file_system.sync_dir(os.path.dirname(self.directory))  # the folder's own name must be durable, too
         self._lock_file = self.file_system.lock(os.path.join(self.directory, LOCK))
         try:
-            if getattr(self._lock_file, "was_abandoned", False):
+            if options.file_system is None and os.path.isdir(self.path(ATTACHED)):
                 from phantomdb.core.storage.attachments import end_attachments
-                from phantomdb.core.support.temporary import remove_left
 
                 end_attachments(self.directory)
+            if getattr(self._lock_file, "was_abandoned", False):
+                from phantomdb.core.support.temporary import remove_left
+
                 remove_left(options.temporary_folder)
             self._open(options)
         except BaseException:

@@ -158,13 +158,13 @@ def _hash(secret: str, salt: bytes) -> bytes:
 
 class KeyRing:
     """A server's view of the keys, for one thread at a time, except for check(). While the file cannot be read, its
-    methods raise CorruptionError or StorageError."""
+    methods raise CorruptionError or StorageError. `has_existed`: another process of the server has seen the file."""
 
-    def __init__(self, file: Path) -> None:
+    def __init__(self, file: Path, *, has_existed: bool = False) -> None:
         self._file = file
         self._state: tuple[int, ...] | None = None  # of the file when it was read
         self._reported: tuple[int, ...] | None = None  # the state at the last call of have_changed()
-        self._has_existed = self._was_read = False
+        self._has_existed, self._was_read = has_existed, False
         self._keys: dict[str, Key] = {}
         self._digests: dict[Key, bytes] = {}  # of the whole text of each verified key
 

@@ -140,6 +140,7 @@ def serve(
                 certificate=certificate,
                 certificate_key=certificate_key,
                 secret=secret,
+                keys_file=keys_file,
             )
             stack.callback(supervisor.close)
         ending.is_serving = True

@@ -18,7 +18,9 @@ import pymongo
 import pytest
 
 import phantomdb
+from phantomdb.core.roles import Role
 from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.server import keys
 from tests.support.server.tokens import NOTES, bearer, key_file, token
 from tests.support.server.workers import SHORT_STALL, Served, with_workers
 from tests.support.waiting import until
@@ -243,6 +245,19 @@ def test_views_and_metrics_leave_a_stopped_worker_out(tmp_path: Path) -> None:
         assert (served.metric("phantomdb_workers "), served.metric("phantomdb_workers_lost_total")) == (1, 0)
         os.kill(of_a, signal.SIGCONT)
         until(lambda: len(a.execute(listed).fetchall()) == 2)
+
+
+@pytest.mark.long
+def test_a_new_worker_does_not_open_a_server_that_has_lost_its_file_of_keys(tmp_path: Path) -> None:
+    phantomdb.open(tmp_path).close()
+    keys.add(tmp_path, "mine", Role.ADMIN)
+    with with_workers(tmp_path, 1) as served:
+        [lost] = served.workers()
+        (tmp_path / keys.FILE_NAME).unlink()
+        os.kill(lost, signal.SIGKILL)
+        until(lambda: served.workers() - {lost})
+        with served.http() as client:
+            client.sql("SELECT 1", status=401)
 
 
 @pytest.mark.long

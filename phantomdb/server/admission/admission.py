@@ -39,9 +39,10 @@ class Admission:
         self.ports: set[Port] = set()  # beside HTTP
 
     @classmethod
-    def of_folder(cls, folder: str | Path, options: ServerOptions) -> Admission:
-        """With the keys of the database in `folder`, unless the options name another."""
-        return cls(options, KeyRing(Path(options.keys_folder or folder, FILE_NAME)))
+    def of_folder(cls, folder: str | Path, options: ServerOptions, *, requires_key: bool = False) -> Admission:
+        """With the keys of the database in `folder`, unless the options name another. With `requires_key` it admits
+        nobody while their file is missing."""
+        return cls(options, KeyRing(Path(options.keys_folder or folder, FILE_NAME), has_existed=requires_key))
 
     @property
     def all_turns(self) -> set[Turns]:

@@ -71,7 +71,7 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
         store, link = database.attached_store, database.attached_store.link
         # Its clients learn of the loss as of any server's: by the end of their connections.
         link.on_end.append(lambda: store.is_closed or os._exit(1))
-        admission = Admission.of_folder(database.path, options)
+        admission = Admission.of_folder(database.path, options, requires_key=settings.requires_key)
         stack.callback(admission.close)
         _share_cancellations(database)
         http = ports.pop(HTTP)

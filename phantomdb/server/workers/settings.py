@@ -27,3 +27,4 @@ class Settings(Struct):
     count: int  # of workers
     owner: int
     ports: dict[str, int]
+    requires_key: bool = False  # the server has had keys, so the loss of their file must not open it

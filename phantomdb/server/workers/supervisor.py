@@ -114,7 +114,9 @@ class Supervisor:
         certificate: Path | None,
         certificate_key: Path | None,
         secret: bytes,
+        keys_file: Path,
     ) -> None:
+        self._keys_file, self._has_had_keys = keys_file, False
         self._owner, self._grace_s = owner, options.shutdown_timeout_s + GRACE_S / 2
         self._settings = Settings(
             replace(options, backup_to=None),
@@ -165,7 +167,13 @@ class Supervisor:
     def _ready(self) -> list[_Worker]:
         return [worker for worker in self._workers if worker.is_ready and not worker.session.is_detached]
 
+    def _look_for_keys(self) -> None:
+        """Called for each connection and each new worker, so that one knows what its predecessors have seen."""
+        if not self._has_had_keys and os.path.exists(self._keys_file):
+            self._has_had_keys = True
+
     def _receivers(self) -> list[Receiver]:
+        self._look_for_keys()
         ready = self._ready()
         return [worker for worker in ready if worker.session.silent_s < QUIET_S] or [*ready]
 
@@ -183,11 +191,13 @@ class Supervisor:
 
     def _run_one(self) -> bool:
         """Returns at the end of a new worker, and says whether it was ever ready."""
+        self._look_for_keys()
+        settings = structs.replace(self._settings, requires_key=self._has_had_keys)
         try:
             with self._changed:
                 if self._is_closing:
                     return False
-                worker = _Worker(self._owner, self._settings, self._prepare)
+                worker = _Worker(self._owner, settings, self._prepare)
                 self._workers = [*self._workers, worker]
         except OSError as error:
             log.error("worker", extra={"facts": {"is": "not started", "error": error.strerror}})
