@@ -49,6 +49,7 @@ class LocalStore(StoreFiles):
     is_in_memory = False  # opened as :memory:, so the paths that a program names lie on another file system
 
     is_attached = False  # this process is a worker of the one that has the files (phantomdb/attached/)
+    worker_number = 0  # of such a process: from 1, and never given twice while the owner has the folder
     process_count = 1  # of a server's workers, which have the machine between them
     has_workers = False  # so has it, or has had since the opening
 

@@ -5,7 +5,7 @@
 They are never saved. So other sessions neither see them nor bind statements again because of them, and they cause no
 conflicts with other commits. Their rows are in the store like all others, under ids that only the session knows. A row
 of upkeep (core/catalog/keys.py) records these ids, so that the next opening of the database removes what a crash has
-left behind.
+left behind. The row names the worker that has the session, if any, so that the owner can do that when it loses one.
 """
 
 from __future__ import annotations
@@ -97,13 +97,18 @@ class TemporaryObjects:
         return is_new
 
 
-def mark(rows: RowTransaction, before: Objects, now: Objects) -> None:
-    """Records the ids of temporary objects for the next opening. Their counters stay: see SequenceStore.forget()."""
+def mark(rows: RowTransaction, before: Objects, now: Objects, worker: int) -> None:
+    """Records the ids of temporary objects for left_ids(). Their counters stay: see SequenceStore.forget().
+    `worker`: the number of this process, or 0 if it is no worker."""
     old, new = _ids(before), _ids(now)
     for number in new - old:
-        rows.catalog_space.put(upkeep_key(number), b"")
+        rows.catalog_space.put(upkeep_key(number), _made_by(worker))
     for number in old - new:
         _forget(rows, number, upkeep_key, statistics_key)
+
+
+def _made_by(worker: int) -> bytes:
+    return worker.to_bytes(8, "big") if worker else b""
 
 
 def _ids(objects: Objects) -> set[int]:
@@ -124,11 +129,13 @@ def _forget(rows: RowTransaction, number: int, *keys: Callable[[int], bytes]) ->
 # -------------------------------------------------------------------- after a crash
 
 
-def left_ids(tables: TableStore, timestamp: int = 0) -> list[int]:
-    """The ids of the temporary objects at a timestamp (0: now) at which none of today's sessions had any."""
+def left_ids(tables: TableStore, timestamp: int = 0, worker: int = 0) -> list[int]:
+    """The ids of the temporary objects at a timestamp (0: now) at which none of today's sessions had any, or only
+    those of a worker that has ended."""
     catalog = tables.catalogs.as_of(timestamp)
     with KeySpace(tables.store.engine, CATALOG_PREFIX).snapshot_at(timestamp) as snapshot:
-        ids = [int.from_bytes(key[1:], "big") for key, _ in snapshot.scan(UPKEEP, after(UPKEEP))]
+        marks = snapshot.scan(UPKEEP, after(UPKEEP))
+        ids = [int.from_bytes(key[1:], "big") for key, value in marks if not worker or value == _made_by(worker)]
     return [number for number in ids if catalog.get(number) is None]
 
 

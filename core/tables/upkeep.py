@@ -2,6 +2,7 @@
 
     at the start of a term     removes temporary tables left by a crash or an earlier leader     (temporary.py)
                                continues index builds that a crash or close has interrupted      (work.py)
+    after a worker's end       the same for what that worker has left
     every sweep_interval_s     removes expired rows                                              (sweep.py)
 
 The work is done in small transactions beside those of the program. An error does not end the thread: the statistics
@@ -89,6 +90,13 @@ class Upkeep:
         with self._condition:
             self._waiting += [item for item in waiting if item not in self._waiting and item not in self._running]
             self._condition.notify_all()
+
+    def remove_temporary(self, worker: int) -> None:
+        """Has the thread remove the temporary objects of a worker that can commit no more."""
+        if left := left_ids(self._tables, worker=worker):
+            with self._condition:
+                self._left = self._left + left  # a new list: the thread empties the one that it has worked on
+                self._condition.notify_all()
 
     def note_outdated(self, table: int, number: int, message: str) -> None:
         """Makes the statistics show the message as long as this key of the table is outdated."""

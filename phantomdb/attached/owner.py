@@ -188,6 +188,7 @@ class Owner:
         if not self._closed.is_set():
             with suppress(PhantomError):
                 self._upkeep.resume_builds()
+                self._upkeep.remove_temporary(session.number)
 
     def _maintain(self, what: str) -> None:
         {"flush": self._store.flush, "compact": self._store.compact, "sync": self._store.sync}[what]()

@@ -19,7 +19,9 @@ import phantomdb
 from phantomdb.attached import messages
 from phantomdb.attached.database import AttachedDatabase
 from phantomdb.core._ext.sharding.batches import encode, encode_range
+from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.open_commits import log_commit
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument
 from phantomdb.core.storage.attachments import end_attachments
 from phantomdb.core.support.system import IS_PORTABLE
@@ -113,6 +115,25 @@ def test_the_owner_finishes_the_commit_of_a_lost_worker(one: Owned, first: Attac
     one.sessions[first].has_ended.wait()
     assert one.db.kv.get(b"k") == b"1"
     first.attached_store.abandon()
+
+
+def test_the_temporary_objects_of_a_lost_worker_are_removed_and_no_others(
+    one: Owned, first: AttachedDatabase, second: AttachedDatabase
+) -> None:
+    def stored() -> set[bytes]:
+        rows, catalog = (KeySpace(one.db.store.engine, prefix) for prefix in (ROWS_PREFIX, CATALOG_PREFIX))
+        return {key for keys in (rows, catalog) for key, _ in keys.scan()}
+
+    create = "CREATE TEMP TABLE t (k serial PRIMARY KEY, v int UNIQUE); INSERT INTO t (v) VALUES (1), (2)"
+    for db in (one.db, second):
+        db.sql(create)
+    before = stored()
+    first.sql(create)
+    assert stored() > before
+    one.sessions[first].detach()
+    until(lambda: stored() == before)
+    for db in (one.db, second):
+        assert db.sql("SELECT count(*) FROM t").scalar() == 2
 
 
 def test_the_next_owner_of_the_folder_stops_the_reads_at_once(one: Owned, first: AttachedDatabase) -> None:

@@ -198,7 +198,8 @@ class DefiningSession(SessionState):
             if self.backend.statement is not None:
                 self.backend.statement.changes_definitions = True
         if self._temporary.are_used or self._temporary.schema(catalog) is not None:
-            mark(rows, self._temporary.inside(rows.catalog), self._temporary.inside(catalog))
+            before, now = self._temporary.inside(rows.catalog), self._temporary.inside(catalog)
+            mark(rows, before, now, self.engine.store.worker_number)
             self._temporary.are_used = True
             self.search_path = self.settings.search_path
         rows.catalog = catalog
