@@ -50,6 +50,7 @@ Opener = Callable[..., phantomdb.Database]
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--spread", action="store_true", help="spread every table over groups in this process")
     parser.addoption("--attached", type=int, metavar="N", help="open every database through an owner, with N workers")
+    parser.addoption("--compacting", action="store_true", help="with --attached: the owner compacts all the time")
     parser.addoption("--jitter", action="store_true", help="delay the start of each thread at random")
 
 
@@ -58,10 +59,10 @@ def pytest_configure(config: pytest.Config) -> None:
         from tests.support.shard_everything import shard_everything
 
         shard_everything(pytest.MonkeyPatch())
-    if config.getoption("--attached"):
-        from tests.support.attached import attach_everything
+    if count := config.getoption("--attached"):
+        from tests.support.attached import AttachEverything
 
-        attach_everything(pytest.MonkeyPatch(), config.getoption("--attached"))
+        config.pluginmanager.register(AttachEverything(count, compacts=config.getoption("--compacting")))
     if config.getoption("--jitter"):
         from tests.support.jitter import delay_thread_starts
 

@@ -15,6 +15,8 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.locks.table import is_timeout
 from tests.support.server.relays import Served
 
+pytestmark = pytest.mark.one_worker("a transaction knows only the neighbours in its own process")
+
 SETUP = """
 CREATE TABLE account (id integer PRIMARY KEY, code integer UNIQUE, balance integer);
 CREATE TABLE entry (id integer PRIMARY KEY, account integer REFERENCES account);

@@ -17,7 +17,7 @@ from phantomdb.core.files.loading import load as loading
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.dbapi.errors import sqlstate_of
 from phantomdb.frontends.sql.frontend import SqlSession
-from tests.support.waiting import lock_waiters, until
+from tests.support.waiting import granting_table, lock_waiters, until
 
 SETUP = """
 CREATE TABLE item (id integer PRIMARY KEY, n integer NOT NULL, grp integer, code integer UNIQUE);
@@ -239,6 +239,7 @@ def test_writers_wait_for_lock_table_and_truncate(db: phantomdb.Database, one: S
         two.execute("ROLLBACK; BEGIN ISOLATION LEVEL READ COMMITTED")
 
 
+@pytest.mark.own_store("expects a load to be installed as tables")
 def test_a_large_load_gives_way(db: phantomdb.Database, one: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(loading, "FEW_ROWS", 0)
     db.sql("CREATE TABLE wide (a int PRIMARY KEY)")
@@ -424,7 +425,7 @@ def test_concurrent_increments_at_read_committed_all_commit_and_all_count(durabi
             + [lambda seed=seed: count_otherwise(db, seed) for seed in range(2)]
         )
         assert db.sql("SELECT sum(n) FROM item").scalar() == sum(counts)
-        assert not db.store.term.locks._locks and db.verify()
+        assert not granting_table(db.store.term.locks)._locks and db.verify()
 
 
 def test_a_locked_row_is_not_changed_by_writers_without_locks() -> None:

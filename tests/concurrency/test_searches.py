@@ -14,7 +14,9 @@ from phantomdb.testing.local_groups import LocalGroups
 from tests.support.searches import assert_searches, change, create
 
 
-@pytest.mark.parametrize("is_sharded", [False, True])
+@pytest.mark.parametrize(
+    "is_sharded", [False, pytest.param(True, marks=pytest.mark.own_store("LocalGroups needs the files of the root"))]
+)
 @pytest.mark.parametrize("cache_bytes", [100_000, 8 << 20])
 def test_each_search_agrees_with_its_snapshot(
     request: pytest.FixtureRequest, is_sharded: bool, cache_bytes: int

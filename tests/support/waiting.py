@@ -24,10 +24,14 @@ def until(found: Callable[[], T]) -> T:
     return value
 
 
+def granting_table(locks: Locks) -> Locks:
+    """The lock table itself, or for a worker that of its owner: see attached.py."""
+    return getattr(locks, "granting_table", locks)
+
+
 def lock_waiters(locks: Locks) -> list[Owner]:
     """Those whose requests stand in the queues of a lock table."""
-    table = getattr(locks, "granting_table", locks)  # of a worker's owner: see attached.py
-    return [entry.owner for entry in table.listed() if not entry.is_granted]
+    return [entry.owner for entry in granting_table(locks).listed() if not entry.is_granted]
 
 
 @contextmanager

@@ -376,6 +376,7 @@ def test_arguments_that_are_not_supported_are_refused(db: phantomdb.Database) ->
             call(shard=1)
 
 
+@pytest.mark.own_store("stats() counts the snapshots of the owner")
 def test_an_aggregation_that_is_closed_gives_its_snapshot_back(db: phantomdb.Database) -> None:
     found = db.collection("many")
     found.insert_many([{"_id": i} for i in range(1000)])
@@ -427,6 +428,7 @@ def test_an_existing_index_is_kept_or_conflicts(db: phantomdb.Database) -> None:
     assert len(user.index_information()) == 4
 
 
+@pytest.mark.own_store("needs a crash image of a disk in memory")
 def test_a_power_cut_loses_no_acknowledged_call() -> None:
     disk = MemoryFileSystem()
     with phantomdb.open("/db", file_system=disk) as db:

@@ -25,6 +25,8 @@ from phantomdb.frontends.document.wire.shared import Shared
 from phantomdb.server.keys import FILE_NAME, KeyRing, add
 from phantomdb.server.node.loop import NodeServer
 
+pytestmark = pytest.mark.one_worker("a server gives all of MongoDB's connections from one address to one worker")
+
 ADD = {"update": "item", "updates": [{"q": {"_id": 1}, "u": {"$inc": {"n": 1}}, "upsert": True}]}
 COMMIT, ABORT = {"commitTransaction": 1}, {"abortTransaction": 1}
 

@@ -268,6 +268,7 @@ def test_the_schema_follows_grants(db: phantomdb.Database) -> None:
         assert (ada.graphql("{ payroll { id } }").errors is None) == is_allowed, change
 
 
+@pytest.mark.one_worker("a Python function belongs to one process")
 def test_root_fields_in_python_are_for_the_roles_that_they_name(db: phantomdb.Database) -> None:
     graphql = db.frontend("graphql")
 

@@ -77,6 +77,7 @@ def test_subscribers_hold_what_a_query_gives_after_any_history(seed: int) -> Non
         assert held["count"] == data_of(db, "{ flightAggregate { count } }")["flightAggregate"]
 
 
+@pytest.mark.one_worker("each process has its own live queries")
 def test_equal_subscriptions_share_one_response_object() -> None:
     text = "subscription ($n: Int) { flightDeltas(where: {miles: {gt: $n}}) { steps { row { miles } } } }"
     with graphql_database() as db:

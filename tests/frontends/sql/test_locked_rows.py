@@ -122,6 +122,7 @@ def test_a_dropped_attempt_gives_back_its_rows_and_advisory_locks(db: phantomdb.
         assert txn.sql("SELECT pg_advisory_unlock(1), pg_advisory_unlock(2)").fetchall() == [(False, True)]
 
 
+@pytest.mark.one_worker("a Python function belongs to one process")
 def test_a_repeated_statement_releases_an_advisory_lock_once(db: phantomdb.Database) -> None:
     commit_once_meanwhile(db, "UPDATE job SET queue = 'c' WHERE id = 1")
     session = begun(db)
@@ -132,6 +133,7 @@ def test_a_repeated_statement_releases_an_advisory_lock_once(db: phantomdb.Datab
     session.execute("ROLLBACK")
 
 
+@pytest.mark.one_worker("a Python function belongs to one process")
 def test_nothing_is_done_with_a_row_that_has_changed_before_its_lock(db: phantomdb.Database) -> None:
     commit_once_meanwhile(db, "UPDATE job SET is_done = true WHERE id = 1")
     session = begun(db)

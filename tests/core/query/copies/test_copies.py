@@ -20,6 +20,8 @@ from phantomdb.core.values import Kind
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.tables.copied import ROWS, SUM, TOTAL, ask, by_copy, files_of, fill, made, session_of, ways
 
+pytestmark = pytest.mark.one_worker("looks at the copies of one process")
+
 
 def tend(db: phantomdb.Database) -> None:
     """A round of upkeep, and the copies that it has begun."""
@@ -405,6 +407,7 @@ def test_the_feed_is_not_read_beyond_a_commit_that_outdates_the_copy(db: phantom
     assert ask(db) == [(ROWS, 4 * ROWS)]
 
 
+@pytest.mark.own_store("a worker keeps its copies in temporary files")
 def test_a_copy_whose_file_was_deleted_is_given_up(db: phantomdb.Database, tmp_path: Path) -> None:
     for file in files_of(tmp_path / "db"):
         file.unlink()
@@ -412,6 +415,7 @@ def test_a_copy_whose_file_was_deleted_is_given_up(db: phantomdb.Database, tmp_p
     assert not db.stats()["column_copies"] and by_copy(db) == TOTAL and made(db) == 2
 
 
+@pytest.mark.own_store("a worker keeps its copies in temporary files")
 def test_a_dropped_table_leaves_no_file(db: phantomdb.Database, tmp_path: Path) -> None:
     assert len(files_of(tmp_path / "db")) == 2
     db.sql("DROP TABLE t")
@@ -422,6 +426,7 @@ def test_a_dropped_table_leaves_no_file(db: phantomdb.Database, tmp_path: Path) 
 # -------------------------------------------------------------------- spread tables
 
 
+@pytest.mark.own_store("LocalGroups needs the files of the root")
 def test_a_copy_stays_right_when_its_table_is_spread(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE s (id int PRIMARY KEY, a int) PARTITION BY HASH (id)")
     db.sql("INSERT INTO s SELECT i, 1 FROM generate_series(1, 200) AS g(i)")

@@ -22,6 +22,8 @@ from phantomdb.core.query.vector import results
 from phantomdb.core.query.vector.connections import DuckConnection
 from tests.support.tables.copied import ROWS, TOTAL, ask, by_copy, files_of, fill, made, ways
 
+pytestmark = pytest.mark.own_store("a worker keeps its copies in temporary files")
+
 
 @pytest.fixture
 def folder(db: phantomdb.Database, tmp_path: Path) -> Path:

@@ -27,6 +27,7 @@ from tests.support.shard_everything import shard_everything
 from tests.support.tables.copied import ROWS, ask, by_copy, made, session_of
 
 KEYS = 150
+LOCK_TIMEOUT_S = 0.05  # all sessions have one thread, so a wait for another's definition can only time out
 START = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
 TABLE = "CREATE TABLE h (id int, tag text, a int, x numeric, at timestamptz{})"
 PRIMARY_KEYS = (", PRIMARY KEY (id)", ", PRIMARY KEY (tag, id)", "")
@@ -91,10 +92,13 @@ class History:
             if other is not sql and other.session.in_transaction and other.session.run(takes_locks, writes=False):
                 with contextlib.suppress(RetryableConflict):
                     other.execute("COMMIT")
+        settings = sql.session.settings
+        usual_s, settings.lock_timeout_s = settings.lock_timeout_s, LOCK_TIMEOUT_S
         try:
             sql.execute(text)
         except PhantomError:
             sql.execute("ROLLBACK")
+        settings.lock_timeout_s = usual_s
 
     def row(self, key: int) -> tuple[int, str, int, str, datetime.datetime]:
         digits = self.random.choice(["5"] * 50 + ["0" * 18 + "1"])
@@ -298,6 +302,7 @@ BY_STATISTICS = (
 
 @pytest.mark.usefixtures("eager")
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20))])
+@pytest.mark.own_store("counts the versions of a copy that outlives a close")
 def test_statistics_of_row_groups_give_no_stale_answer(
     seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

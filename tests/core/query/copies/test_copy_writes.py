@@ -12,6 +12,8 @@ from phantomdb.core.query.copies import writes
 from phantomdb.core.query.vector.connections import DuckConnection
 from tests.support.tables.copied import ROWS, ask, by_copy, made, session_of
 
+pytestmark = pytest.mark.one_worker("looks at the copies of one process")
+
 
 @pytest.fixture
 def statements(monkeypatch: pytest.MonkeyPatch) -> list[str]:
@@ -102,6 +104,7 @@ def test_a_large_copy_is_not_updated_in_place(
 
 
 @pytest.mark.usefixtures("eager")
+@pytest.mark.own_store("the owner keeps the versions that a worker's feed has yet to read")
 def test_rows_are_replaced_if_their_earlier_versions_are_gone(tmp_path: Path, statements: list[str]) -> None:
     with phantomdb.open(tmp_path / "db", durability="none", retention_s=0.0) as db:
         db.sql("CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t VALUES (1, 1), (2, 1)")

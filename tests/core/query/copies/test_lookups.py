@@ -14,6 +14,8 @@ from phantomdb.core.query.copies import lookups
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.tables.copied import ROWS, ask, by_copy, made, session_of, ways
 
+pytestmark = pytest.mark.one_worker("looks at the copies of one process")
+
 SEVEN = "SELECT id FROM t WHERE s = '7'"
 
 

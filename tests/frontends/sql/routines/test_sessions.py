@@ -125,6 +125,7 @@ def test_statement_timeout_covers_a_whole_do_block_and_cannot_be_caught(session:
         )
 
 
+@pytest.mark.one_worker("each process has its own plans")
 def test_statements_are_planned_once(session: Callable[[], SqlSession], monkeypatch: pytest.MonkeyPatch) -> None:
     sql, bound = session(), list[str]()
     sql.execute("""CREATE TABLE t (a int PRIMARY KEY, b text); CREATE FUNCTION f(n int) RETURNS text LANGUAGE plpgsql AS
