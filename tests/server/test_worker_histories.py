@@ -22,13 +22,16 @@ from tests.support.storage.serializability import Transaction, check_history
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.long
-KEYS = 60
+KEYS, HOT_KEYS = 60, 6
 SMALL = "--memtable-bytes", "262144", "--level0-compaction-count", "2", "--retention-s", "0"
+READ = "SELECT elements FROM list WHERE k = %s"
+REPLACE = "UPDATE list SET elements = %s::int[], padding = %s WHERE k = %s"
 APPEND = "UPDATE list SET elements = elements || %s::int, padding = %s WHERE k = %s RETURNING elements"
 
 
 class Clients:
-    """They append to lists. At READ COMMITTED they read only what they have locked, which is serializable too."""
+    """They append to lists, in transactions and by single statements. At READ COMMITTED they read only what they have
+    locked, which is serializable too."""
 
     def __init__(self) -> None:
         self.committed: list[Transaction] = []
@@ -44,20 +47,28 @@ class Clients:
             time.sleep(0.05)
 
     def _one(self, connection: psycopg.Connection, chance: random.Random) -> None:
-        is_serializable, name = chance.random() < 0.6, next(self._names)
+        level, name = chance.choice(("SERIALIZABLE", "SERIALIZABLE", "READ COMMITTED", None)), next(self._names)
         one, is_committing = Transaction(name, time.monotonic(), math.inf), False
         try:
-            connection.execute(f"BEGIN ISOLATION LEVEL {'SERIALIZABLE' if is_serializable else 'READ COMMITTED'}")
-            for k in chance.sample(range(KEYS), 3):
-                if is_serializable and chance.random() < 0.6:
-                    [(seen,)] = connection.execute("SELECT elements FROM list WHERE k = %s", [k]).fetchall()
-                    one.reads[b"%d" % k] = tuple(seen)
+            if level is not None:
+                connection.execute(f"BEGIN ISOLATION LEVEL {level}")
+            for k in chance.sample(range(chance.choice((HOT_KEYS, KEYS))), 1 if level is None else 3):
+                key, filling = b"%d" % k, chance.randbytes(chance.choice((900, 1900, 5000)))
+                if level == "SERIALIZABLE" and chance.random() < 0.6:
+                    [(seen,)] = connection.execute(READ, [k])
+                    one.reads[key] = tuple(seen)
+                    continue
+                one.appends[key], is_committing = (name,), level is None
+                if level is not None and chance.random() < 0.5:  # only the lock keeps this from losing an element
+                    [(seen,)] = connection.execute(f"{READ} FOR UPDATE", [k])
+                    connection.execute(REPLACE, [[*seen, name], filling, k])
+                    one.reads[key] = tuple(seen)
                 else:
-                    filling = chance.randbytes(chance.choice((900, 1900, 5000)))
                     [(seen,)] = connection.execute(APPEND, [name, filling, k])
-                    one.reads[b"%d" % k], one.appends[b"%d" % k] = tuple(seen[:-1]), (name,)
-            is_committing = True
-            connection.execute("COMMIT")
+                    one.reads[key] = tuple(seen[:-1])
+            if level is not None:
+                is_committing = True
+                connection.execute("COMMIT")
             self.committed.append(replace(one, returned=time.monotonic()))
         except (psycopg.errors.SerializationFailure, psycopg.errors.DeadlockDetected, psycopg.errors.LockNotAvailable):
             connection.execute("ROLLBACK")

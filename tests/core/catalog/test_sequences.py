@@ -197,6 +197,7 @@ def test_one_thread_reserves_at_a_time(db: phantomdb.Database, monkeypatch: pyte
 
 @settings(max_examples=25, deadline=None)
 @given(st.lists(st.tuples(st.sampled_from(["take", "crash", "close", "rows", "id"]), st.integers(1, 80)), max_size=12))
+@pytest.mark.own_store("needs a crash image of a disk in memory")
 def test_no_value_is_given_out_twice_across_crashes(steps: list[tuple[str, int]]) -> None:
     """A crash is a copy of the disk without what was not synced; the database is opened again on it."""
     disk = MemoryFileSystem()
