@@ -28,7 +28,10 @@ CLOSE = Method("feeds.close", int, type(None))
 
 
 class _Served:
-    """A cursor, and a snapshot where its reader stands, which keeps the rows as they were before each batch."""
+    """A cursor, and a snapshot where its reader stands, which keeps the rows as they were before each batch.
+
+    A cursor that begins before the log stands at the present while it returns the older batches. So its position is
+    the reader's only when it has no batch left."""
 
     def __init__(self, store: LocalStore, cursor: Feed) -> None:
         self.mutex, self.cursor = threading.Lock(), cursor
@@ -45,7 +48,9 @@ class _Served:
         batches: list[Batch] = []
         count = size = 0
         try:
-            while count < CHANGES_MAX and size < BYTES_MAX and (batch := self.cursor.next_batch()) is not None:
+            while count < CHANGES_MAX and size < BYTES_MAX:
+                if (batch := self.cursor.next_batch()) is None:
+                    return batches, self.cursor.position_ts
                 batches.append(batch)
                 count += len(batch[1])
                 size += sum(len(value) for _, value, _ in batch[1] if value)
@@ -53,8 +58,7 @@ class _Served:
             if not batches:
                 raise
             self._error = error
-            return batches, batches[-1][0]
-        return batches, self.cursor.position_ts
+        return batches, batches[-1][0]
 
     def _stand_at(self, timestamp: int) -> None:
         before, self._behind = self._behind, None
@@ -82,7 +86,8 @@ class ServedFeeds:
     def _open(self, request: tuple[int, int | None, int]) -> tuple[int, int]:
         number, cursor = next(self._numbers), open_feed(self._store, *request)
         self._feeds[number] = _Served(self._store, cursor)
-        return number, cursor.position_ts
+        from_ts = request[1]
+        return number, cursor.position_ts if from_ts is None else min(from_ts, cursor.position_ts)
 
     def _fetch(self, request: tuple[int, int]) -> tuple[list[Batch], int]:
         if (feed := self._feeds.get(request[0])) is None:

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from phantomdb.attached import feeds
 from phantomdb.attached.database import AttachedDatabase
 from phantomdb.attached.owner import Owner
 from phantomdb.attached.sharing import SharingDatabase
@@ -164,6 +165,22 @@ def test_the_feed_of_a_worker_has_the_commits_of_all(
     second.kv.put(b"a", b"x" * 500)
     one.db.kv.delete(b"a")
     assert [batch.changes for batch in batches] == [((b"a", b"x" * 500, None),), ((b"a", None, None),)]
+
+
+@pytest.mark.parametrize("changes_per_answer", [2, 1000])
+def test_the_feed_of_a_worker_has_the_commits_that_the_log_has_no_more(
+    opened: Opener, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, changes_per_answer: int
+) -> None:
+    monkeypatch.setattr(feeds, "CHANGES_MAX", changes_per_answer)
+    with opened(retention_s=3600) as db:
+        db.kv.put(b"before", b"")
+        since = db.timestamp
+        for number in range(5):
+            db.kv.put(key(number), b"")
+    with owned(tmp_path / "db", retention_s=3600) as one:
+        worker = one.worker()
+        assert worker.store.feed_start()[0] > since
+        assert [batch.changes[0].key for batch in worker.watch(since, timeout_s=0)] == list(map(key, range(5)))
 
 
 def test_a_change_stream_goes_on_at_another_worker(first: AttachedDatabase, second: AttachedDatabase) -> None:
