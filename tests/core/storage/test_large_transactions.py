@@ -45,6 +45,7 @@ def fill(txn: Any, numbers: range, value: bytes = b"new") -> None:
 
 
 @PARTITIONS
+@pytest.mark.own_store("looks at the files on a disk in memory")
 def test_a_large_transaction_appears_at_once(partitions: int) -> None:
     disk = MemoryFileSystem()
     expected = {key(number): b"new" for number in range(COUNT)}
@@ -168,6 +169,7 @@ def test_a_feed_delivers_a_large_transaction_as_one_batch() -> None:
 
 
 @pytest.mark.parametrize("mode", ["lost", "kept", "torn"])
+@pytest.mark.own_store("looks at the files on a disk in memory")
 def test_a_power_cut_leaves_all_or_nothing(mode: Any) -> None:
     disk = MemoryFileSystem()
     db = opened(disk, durability="commit")
