@@ -252,7 +252,9 @@ class LockHolder(Owner, eq=False, kw_only=True):
     def note_obstacle(self, number: int) -> None:
         """Notes whom to wait for, before a fast statement is undone because the transaction `number` is in its way."""
         if not thread.may_wait and isinstance(self.table, Watchable):
-            self.obstacle = Obstacle(self.table, self._wanted_of(number) or b"%d" % number, number)
+            keys = self._unvalidated()  # the key only names a queue, so a worker need not ask about a single one
+            key = keys[0] if len(keys) == 1 else self._wanted_of(number)
+            self.obstacle = Obstacle(self.table, key or b"%d" % number, number)
 
     # ---------------------------------------------------------------- tables and definitions
 
