@@ -43,6 +43,9 @@ class MovingConversation(Protocol):
         """Calls `offer` if these bytes name a hash slot, and returns its answer. It is called as answer_at_once() is,
         before that. None: they need receive()."""
 
+    def is_brief(self, data: bytes) -> bool:
+        """Whether these bytes are a query or change that answer_at_once() would try."""
+
     def take_unhandled(self) -> bytes:
         """Returns and forgets the bytes that receive() has left after an offer was taken."""
 

@@ -151,6 +151,9 @@ class PostgresConversation:
         except (NotLearned, *AT_ONCE_ERRORS):
             return None
 
+    def is_brief(self, data: bytes) -> bool:
+        return not self._received and self._backend is not None and self._backend.fast.is_brief(data)
+
     def take_unhandled(self) -> bytes:
         data, self._unhandled = self._unhandled, b""
         return data

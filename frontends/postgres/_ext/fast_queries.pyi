@@ -79,6 +79,8 @@ class FastQueries:
         """Forgets all that was learned: the same texts may mean something else now."""
     def answer(self, data: bytes) -> bytes | None:
         """The answer to these bytes. None: they need a thread, and nothing has happened."""
+    def is_brief(self, data: bytes) -> bool:
+        """Whether these bytes are a query or change that answer() would try."""
     def request(self, data: bytes) -> Request | None:
         """None: these bytes are not exactly one cached request."""
     def step(self, received: bytearray) -> Request | None:

@@ -63,7 +63,11 @@ class AcrossNodes:
                 self._waker.wake()
 
     def resume(self) -> None:
+        """Called when `woken` is readable."""
         self._waker.clear()
+        self.run_granted()
+
+    def run_granted(self) -> None:
         while self._granted:
             arrived, has_tick = self._granted.popleft()
             for resume in arrived:

@@ -1,8 +1,9 @@
 """One client of a plug-in that runs its requests through a Host (hosting.py), such as PostgreSQL's protocol.
 
-The loop's thread runs what the conversation can answer at once. Two kinds of such requests have to wait, and need no
-thread for that: a commit, whose answer is held back until the disk has it (changes.py), and a change of a locked row,
-which runs again when the row is free (brief_waits.py). The connection is busy meanwhile.
+The loop's thread runs what the conversation can answer at once. Three kinds of such requests have to wait, and need no
+thread for that: a commit, whose answer is held back until the disk has it (changes.py); a change of a locked row, which
+runs again when the row is free (brief_waits.py); and in a cluster a statement whose snapshot needs a timestamp grant
+(across_nodes.py). The connection is busy meanwhile.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.errors.statements import SessionTerminated
+from phantomdb.core.frontends.moving import MovingConversation
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
@@ -37,7 +39,8 @@ class HostedPeer(WirePeer):
     def __init__(self, server: ServerState, connection: socket.socket, origin: Origin, plugin: HostedFrontend) -> None:
         super().__init__(server, connection, origin, plugin)
         self._hosted = plugin
-        self._blocked: bytes | None = None  # the request that waits for a row
+        self._moving: MovingConversation | None = None  # the conversation, if it can do more in a cluster
+        self._blocked: bytes | None = None  # the request that waits for a row or a grant
         self._end_commit: Callable[[Exception | None], None] | None = None
         self._held = b""  # the answer to that commit
         self._committing = b""  # its request
@@ -48,6 +51,8 @@ class HostedPeer(WirePeer):
 
         self._host = NodeHost(self._server, self.client, self, is_encrypted=hasattr(self.connection, "cipher"))
         self._own = self._hosted.converse(self._host)
+        if self._server.across_nodes is not None and isinstance(self._own, MovingConversation):
+            self._moving = self._own
         conversation = HostedConversation(self._host, self._own)
         self._own_answer = conversation.answer_at_once
         return conversation
@@ -61,7 +66,7 @@ class HostedPeer(WirePeer):
                 self._held, self._committing = answer, data
             return True
         if (obstacle := self._host.take_obstacle()) is None:
-            return False
+            return self._await_grant(data)
         self._blocked, self._is_busy = data, True
         self._server.soon(partial(self._server.brief_waits.add, self, obstacle))
         return True
@@ -130,14 +135,32 @@ class HostedPeer(WirePeer):
             raise
         self._end_request(answer if error is None else b"")
 
+    # ---------------------------------------------------------------- timestamp grants
+
+    def _await_grant(self, data: bytes) -> bool:
+        """Lets a request wait for the node's next grant, if it lacks nothing else. Returns whether it waits."""
+        across, moving = self._server.across_nodes, self._moving
+        if across is None or moving is None or not (self._host.lacks_only_grant() and moving.is_brief(data)):
+            return False
+        self._host.note_request(True)
+        self._blocked, self._is_busy = data, True
+        across.await_tick(partial(self._run_with_grant, data))
+        return True
+
+    def _run_with_grant(self, data: bytes, has_grant: bool) -> None:
+        if data is not self._blocked:  # it has taken a thread, and the grant is too old for a later request
+            return
+        if (obstacle := self.run_again(has_grant)) is not None:
+            self._server.brief_waits.add(self, obstacle)
+
     # ---------------------------------------------------------------- a Waiter of brief_waits.py
 
-    def run_again(self) -> Obstacle | None:
+    def run_again(self, has_grant: bool = False) -> Obstacle | None:
         if self._blocked is None:
             return None
         answer = None
         try:
-            if self._host.may_answer_at_once():
+            if self._host.may_answer_at_once(has_grant):
                 answer = self._own_answer(self._blocked)
         except WouldBlock:  # it needs another node, and so a thread
             pass

@@ -44,6 +44,10 @@ class Line(Protocol):
     def await_outcome(self, end: Callable[[Exception | None], None]) -> Callable[[Exception | None], None]: ...
 
 
+def _has_short_timeout(session: Session) -> bool:
+    return (session.settings.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S
+
+
 class NodeHost:
     """Belongs to one connection, which has one session. In a cluster that session ends with a term, unless it is idle
     and has no transaction, lock, cursor or temporary table then."""
@@ -187,24 +191,35 @@ class NodeHost:
 
     # ---------------------------------------------------------------- in the loop's thread
 
-    def may_answer_at_once(self) -> bool:
+    def may_answer_at_once(self, has_grant: bool = False) -> bool:
         """Whether the caller's key is as it was at its last request, and this node has all commits that a statement
-        can read without asking another node."""
+        can read without asking another node. `has_grant`: a timestamp grant was asked for after the request came, and
+        is here."""
         return (
             self._generation == self._keys.generation
             and self._has_term
             and self.ending is None
-            and (self._replica is None or self._replica.strict_ts() > 0 or self._has_leases())
+            and (self._replica is None or self._replica.strict_ts() > 0 or self._has_leases(has_grant))
         )
 
-    def _has_leases(self) -> bool:
-        """Whether the next statement needs no timestamp grant at this follower. One whose snapshot lasts needs a grant,
-        since later statements may read any group."""
+    def _has_leases(self, has_grant: bool) -> bool:
+        """Whether the next statement needs no further timestamp grant at this follower. One whose snapshot lasts needs
+        a grant, since later statements may read any group."""
         if self._session is None or self._member is None:
             return False
         state = self._session.transaction_state
-        return not state.takes_lasting_snapshot and self._member.has_leases(
+        return (has_grant or not state.takes_lasting_snapshot) and self._member.has_leases(
             self._term, in_transaction=state.rows is not None
+        )
+
+    def lacks_only_grant(self) -> bool:
+        """Whether the next statement takes a snapshot that lasts, and may wait for its grant without a thread."""
+        session = self._session
+        return (
+            session is not None
+            and session.transaction_state.takes_lasting_snapshot
+            and not _has_short_timeout(session)
+            and self.may_answer_at_once(True)
         )
 
     def take_obstacle(self) -> Obstacle | None:
@@ -213,11 +228,7 @@ class NodeHost:
         if session is None or session.transaction_state.rows is None:
             return None
         obstacle = session.transaction_state.rows.transaction.take_obstacle()
-        if (
-            obstacle is None
-            or session.settings.lock_timeout_s < EXACT_LOCK_S
-            or (session.settings.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S
-        ):
+        if obstacle is None or session.settings.lock_timeout_s < EXACT_LOCK_S or _has_short_timeout(session):
             return None
         self.note_request(True)
         return obstacle

@@ -232,6 +232,9 @@ class NodeServer(ServerState):
         ):
             self._run_tasks()
             self.brief_waits.expire()
+            if self.across_nodes is not None:
+                self.across_nodes.run_granted()
+                self.across_nodes.hand_over()
             time.sleep(0.01)
         self.changes.close()
         self._run_tasks()

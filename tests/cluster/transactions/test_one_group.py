@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -19,6 +20,8 @@ from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.server.node.across_nodes import AcrossNodes
+from phantomdb.server.node.hosting import NodeHost
 from tests.support.cluster.lock_clients import lead_root, lock_table
 from tests.support.cluster.servers import eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster
@@ -184,6 +187,55 @@ def test_a_snapshot_that_lasts_has_the_commits_of_all_groups(shop: Shop, level: 
         link.execute(AMOUNT, [shop.w, 0])
         assert link.execute(AMOUNT, [shop.far, 0]).fetchall() == [(100 - n,)]
         link.execute("COMMIT")
+
+
+@pytest.mark.parametrize("node", [HOME, 3])
+@pytest.mark.parametrize("level", LEVELS[1:])
+def test_a_snapshot_that_lasts_gets_its_grant_without_a_thread(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch, level: str, node: int
+) -> None:
+    link, far, in_threads, run = shop.regular(level, node=node), shop.connect(3), [], NodeHost.run
+    monkeypatch.setattr(NodeHost, "run", lambda *given: (in_threads.append(given[1]), run(*given))[1])
+    taken = itertools.count(1)
+
+    def needs_no_thread() -> bool:
+        far.execute(TAKE, [shop.far, 0])
+        link.execute("BEGIN")
+        in_threads.clear()
+        link.execute(AMOUNT, [shop.w, 0])
+        count = len(in_threads)
+        assert link.execute(AMOUNT, [shop.far, 0]).fetchall() == [(100 - next(taken),)]
+        link.execute("COMMIT")
+        return not count
+
+    for _ in range(5):
+        eventually(needs_no_thread, PATIENCE_S)
+
+
+def test_a_grant_serves_only_the_statement_that_has_asked_for_it(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first statement is cancelled while it waits, and its grant arrives while the next one waits."""
+    link, far, held = shop.regular("serializable"), shop.connect(3), []
+    monkeypatch.setattr(AcrossNodes, "await_tick", lambda across, resume: held.append(resume))
+
+    def waiting_read() -> Future[Any] | None:
+        link.execute("COMMIT")
+        link.execute("BEGIN")
+        before, future = len(held), threads.submit(link.execute, AMOUNT, [shop.w, 0])
+        eventually(lambda: future.done() or len(held) > before)
+        return None if future.done() else future
+
+    with ThreadPoolExecutor(1) as threads:
+        first = eventually(waiting_read, PATIENCE_S)
+        link.cancel_safe()
+        assert isinstance(first.exception(PATIENCE_S), psycopg.errors.QueryCanceled)
+        far.execute(TAKE, [shop.far, 0])
+        second, peer = eventually(waiting_read, PATIENCE_S), held[0].func.__self__
+        peer._server.soon(lambda: held[0](True))
+        peer._server.soon(lambda: held.append(peer._blocked))
+        eventually(lambda: len(held) == 3)
+        peer._server.soon(lambda: held[1](False))
+        assert held[2] is not None and second.result(PATIENCE_S).fetchall() == [(100,)]
+    assert link.execute(AMOUNT, [shop.far, 0]).fetchall() == [(99,)]
 
 
 @pytest.mark.parametrize("level", LEVELS)

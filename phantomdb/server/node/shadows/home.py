@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import CommitUnknown, CorruptionError
 from phantomdb.core.errors.statements import SessionTerminated
-from phantomdb.core.frontends.moving import MovingConversation
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
 from phantomdb.server.node.hosted_peer import HostedPeer
@@ -47,7 +46,6 @@ class RoutedPeer(HostedPeer):
     def __init__(self, links: Links, connection: socket.socket, origin: Origin, plugin: HostedFrontend) -> None:
         super().__init__(links.server, connection, origin, plugin)
         self._all_links = links
-        self._moving: MovingConversation | None = None
         self._is_sharded = False  # as of the last request in a thread, where any that needs another node ends up
         self._links: dict[int, Link] = {}  # by node
         self._departure: _Departure | None = None  # from the offer to the first answer
@@ -56,8 +54,8 @@ class RoutedPeer(HostedPeer):
 
     def _begin(self) -> Conversation:
         conversation = super()._begin()
-        if isinstance(self._own, MovingConversation):
-            self._moving, self._own.offer = self._own, self._offer
+        if self._moving is not None:
+            self._moving.offer = self._offer
         return conversation
 
     # ---------------------------------------------------------------- leaving

@@ -122,10 +122,8 @@ class ShadowPeer(HostedPeer):
             raise Unauthorized
         self.client.stand_in(caller, hello.address)
         conversation = self._conversation = super()._begin()
-        assert isinstance(self._own, MovingConversation)
         session = self._host.begin_session(self._server.database.session(hello.database, caller.name, caller.role))
         session.backend.become_shadow(hello.pid, hello.started_s)
-        self._moving = self._own
         self._moving.begin_as_shadow(session)
         self._counterpart, self._own_answer = self._moving.counterpart(), self._answer_own
         self._note_login(b"")
