@@ -327,6 +327,8 @@ class Connection:
         if answer[1] != _FAILURE:
             return answer
         described = Failure.of(answer).error
+        if taken := described.pop("taken_values", None):
+            self.session.taken_values = dict(taken)
         error = error_of(described)
         if isinstance(error, CommitUnknown):
             error.id = f"{self.identity.hex()}-{answer[0]}"

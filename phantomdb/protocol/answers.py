@@ -51,7 +51,7 @@ class Answer(Struct):
 
 
 class Failure(Answer):
-    """`error` is what errors.described() makes, and the session's "state"."""
+    """`error` is what errors.described() makes, the session's "state", and perhaps "taken_values" as in Rows."""
 
     status = "error"
     error: dict[str, Any]

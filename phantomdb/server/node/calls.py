@@ -15,7 +15,7 @@ import os
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
-from phantomdb.core.errors import InvalidArgument, LimitExceeded, NotLeader, SnapshotClosed
+from phantomdb.core.errors import InvalidArgument, LimitExceeded, NotLeader, OwnSessionNeeded, SnapshotClosed
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role, role_named
@@ -217,8 +217,10 @@ class Calls(SessionCalls):
 
     def failed(self, error: BaseException) -> Wire:
         """The answer that reports this error."""
-        self.take_values()  # they are not for the next borrower
-        return Failure(described(error) | {"state": self.state}).wire()
+        fields, taken = described(error) | {"state": self.state}, self.take_values()
+        if taken and not isinstance(error, OwnSessionNeeded):  # after that the statement runs again
+            fields["taken_values"] = taken
+        return Failure(fields).wire()
 
     def after_call(self) -> None:
         """Called between two calls."""

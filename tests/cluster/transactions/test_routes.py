@@ -20,7 +20,7 @@ from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.core.errors.statements import CheckViolation, UniqueViolation
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 from tests.support.cluster.tenants import HERE, TABLES, lead_everywhere, number_of, tenants_at
@@ -140,6 +140,15 @@ def test_a_routed_statement_has_its_errors_and_needs_no_coordinator(
     for key in (1, 2, 3, "4"):
         with pytest.raises(UniqueViolation):
             db.sql("INSERT INTO item VALUES (?)", [key])
+
+
+def test_a_routed_statement_that_fails_keeps_lastval(db: Any) -> None:
+    db.sql("CREATE TABLE item (id bigint PRIMARY KEY, n bigserial, ok bool CHECK (ok)) PARTITION BY HASH (id)")
+    for key in range(40):
+        (taken,) = db.sql("INSERT INTO item (id, ok) VALUES (?, ?) RETURNING n", [key, True]).fetchone()
+        with pytest.raises(CheckViolation):
+            db.sql("INSERT INTO item (id, ok) VALUES (?, ?) RETURNING n", [key + 100, False])
+        assert db.sql("SELECT lastval(), currval('item_n_seq')").fetchone() == (taken + 1, taken + 1)
 
 
 def test_routed_statements_keep_lastval_and_see_the_open_transaction(db: Any) -> None:
