@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY
-from phantomdb.core.catalog.sharding import set_shard_columns
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
+from phantomdb.core.catalog.sharding import set_shard_columns, shard_names
 from phantomdb.core.errors.statements import InvalidDefinition
+from phantomdb.core.query.planning.routes import hash_slot_function
+from phantomdb.core.values import Kind
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.storage.documents import translated
 from phantomdb.frontends.document.storage.names import check_name, create, find
 from phantomdb.frontends.document.storage.tables import document_table
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -36,6 +37,30 @@ def shard(session: Session, rows: RowTransaction, table: Table, key: object) -> 
             session.define(rows, partial(set_shard_columns, table=table.id, columns=names))
     except InvalidDefinition as error:
         raise BadValue(str(error)) from error
+
+
+def shard_fields(table: object) -> list[str]:
+    """Returns the paths of a collection's shard key; none for anything but a sharded collection."""
+    return shard_names(table) if isinstance(table, Table) and table.is_flexible and table.spread_by else []
+
+
+def hash_slot_in(document: Mapping[str, object], fields: Sequence[str]) -> int | None:
+    """Returns the hash slot that a document or a filter names by these fields of a shard key, or None if it names none.
+    Stored receipts are found by the result, so it must stay the same in later releases."""
+    values = []
+    for field in fields:
+        value: object = document
+        for step in [field] if field in document else field.split("."):
+            value = value.get(step) if isinstance(value, dict) else None
+        if isinstance(value, dict):
+            value = value.get("$eq")
+        if value is None or isinstance(value, dict | list):
+            return None
+        values.append(value)
+    try:
+        return hash_slot_function([int(Kind.ANY)] * len(values))(values)
+    except (TypeError, ValueError, OverflowError):
+        return None
 
 
 def run_command(session: Session, document: Mapping[str, object]) -> dict[str, object]:

@@ -2,6 +2,7 @@
 
     prefetch()   a caller that knows its next keys and ranges has them fetched in one trip
     rehearse()   any other runs its reads once without waiting: each stops where it would ask, and names its keys
+    expected     a key that is read after the statement travels with the statement's own first trip
     otherwise    after many single trips to one table, the table is fetched whole if that costs no more than they did
 
 What a thread has fetched stays until it reads at another snapshot. At one snapshot nothing can change.
@@ -64,6 +65,7 @@ class Fetching(threading.local):
     def __init__(self, router: Router, rules: Rules, large: dict[bytes, tuple[int, float]]) -> None:
         self._router, self._rules = router, rules
         self.local_hash_slots = 0  # a bit for each that LocalReads has read without this object
+        self.expected: bytes | None = None
         self._large = large  # of all threads: table -> (more rows than this, until)
         self._wanted: tuple[list[bytes], list[Range]] | None = None  # in a rehearsal
         self._forget(0)
@@ -117,6 +119,9 @@ class Fetching(threading.local):
         first = self._pages.get((start, stop, is_reverse))
         if first is None:
             self._miss([], [(start, stop, is_reverse)])
+            if self._missing_expected() and hash_slots.bit_count() == 1:
+                self.prefetch((), snapshot, [(start, stop, is_reverse)])
+                first = self._pages.get((start, stop, is_reverse))
         pages = Pages(
             self._router,
             hash_slots & ALL_HASH_SLOTS,
@@ -193,9 +198,13 @@ class Fetching(threading.local):
             self._wanted[1].extend(ranges)
             raise Missed
 
+    def _missing_expected(self) -> list[bytes]:
+        return [] if self.expected is None or self.expected in self._rows else [self.expected]
+
     def _fetch(self, keys: list[bytes], ranges: list[Range]) -> Iterable[int]:
         """Returns the groups that it has asked."""
         snapshot, owners = self._snapshot, self._router.owners()
+        keys = list({*keys, *expected}) if (expected := self._missing_expected()) else keys
         shares = divide(
             encode([(key, None) for key in keys]),
             owners,

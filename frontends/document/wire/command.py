@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.frontends.document.cursor import refuse_others
 from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse, InvalidOptions
@@ -27,6 +27,22 @@ _OF_SERVERS = (
     "recoveryToken",
     "bypassEmptyTsReplacement",
 )  # an empty timestamp always stays empty
+# By the name of a write: the keys that lead to its first document or filter.
+_SUBJECTS: dict[str, tuple[str | int, ...]] = {
+    "insert": ("documents", 0),
+    "update": ("updates", 0, "q"),
+    "delete": ("deletes", 0, "q"),
+    "findAndModify": ("query",),
+    "findandmodify": ("query",),
+}
+
+
+class Subject(NamedTuple):
+    """What a write is about: its collection, and its first document or filter."""
+
+    database: str
+    collection: str
+    document: Document
 
 
 class Command:
@@ -72,6 +88,18 @@ class Command:
 
     def peek(self, name: str) -> Any:
         return self._options.get(name)
+
+    def subject(self) -> Subject | None:
+        """None if the command is no write of one collection, or is malformed."""
+        found: Any = self._options
+        try:
+            for key in _SUBJECTS[self.name]:
+                found = found[key]
+        except (LookupError, TypeError):
+            return None
+        if not (isinstance(found, dict) and isinstance(self.value, str)):
+            return None
+        return Subject(str(self.database), self.value, dict(found))  # a copy, since an insert may add an _id
 
     def take_variables(self) -> Document | None:
         """The variables of `let`, which are constants or constant expressions."""

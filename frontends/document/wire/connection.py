@@ -264,13 +264,14 @@ class DocumentConnection:
 
     def _run_once(self, session: ClientSession, context: Context, command: Command, run: Run, number: int) -> Document:
         """Runs a retryable write: the driver sends it again with the same number if the answer is lost."""
-        options = command.all()
+        subject, options = command.subject(), command.all()
+        context.session.name = command.database
 
         def work() -> Document:
             command.give(options)  # after a conflict it runs again
             return self._start(run, context, command)
 
-        return session.write(self._node, context, number, work)
+        return session.write(self._node, context, number, work, subject)
 
     def _run_inside(
         self, session: ClientSession, context: Context, command: Command, run: Run, number: int

@@ -9,6 +9,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
+    from phantomdb.frontends.document.wire.command import Subject
     from phantomdb.frontends.document.wire.messages import Request
 
 
@@ -42,7 +43,8 @@ class Node(Protocol):
         not answer."""
 
     def newest_receipt(self, session: Session, name: bytes) -> int:
-        """The number of the session's last committed write or transaction; -1: there is none."""
+        """The number of the session's last committed write or transaction; -1: there is none. Receipts that lie
+        with sharded documents do not count: run_once() finds them by the write's `subject`."""
 
     def run_once(
         self,
@@ -51,6 +53,7 @@ class Node(Protocol):
         number: int,
         work: Callable[[], Document],
         failed: Callable[[BaseException], Document],
+        subject: Subject | None = None,
     ) -> Document | None:
         """Runs `work`, or gives the answer that its receipt has. None: it has run, and its answer is not kept."""
 

@@ -27,6 +27,7 @@ from phantomdb.frontends.document.wire.failures import (
 if TYPE_CHECKING:
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
+    from phantomdb.frontends.document.wire.command import Subject
     from phantomdb.frontends.document.wire.context import Context
     from phantomdb.frontends.document.wire.node import Node
 
@@ -82,12 +83,14 @@ class ClientSession:
             self._number, self._is_committed = number, False
         return self._is_committed or number == committed
 
-    def write(self, node: Node, context: Context, number: int, work: Callable[[], Document]) -> Document:
+    def write(
+        self, node: Node, context: Context, number: int, work: Callable[[], Document], subject: Subject | None
+    ) -> Document:
         """Runs a retryable write, or repeats its answer."""
         self._advance(node, context, number)
         if self.transaction is not None:
             raise ConflictingOperationInProgress(f"txnNumber {number} belongs to a transaction of this session")
-        reply = node.run_once(context.session, self.name, number, work, failure)
+        reply = node.run_once(context.session, self.name, number, work, failure, subject)
         if reply is None:
             raise IncompleteTransactionHistory
         return reply

@@ -3,7 +3,7 @@
     client --> any node --> console, /health, /metrics ...: answered here
                         '-> reads with the header Phantom-Read: nearest, too
                         '-> statements outside transactions, too, once tables are sharded
-                        '-> SQL that names one hash slot --> the leader of its group
+                        '-> SQL, or a write of documents, that names one hash slot --> the leader of its group
                         '-> the next page of a result --> the node that has it
                         '-> all else, when another node leads --> the leader, with the same headers, key and body
 
@@ -178,7 +178,7 @@ class Relay:
                 await send(message)
 
         if body.is_buffered and PASSED_ON not in dict(scope["headers"]):
-            scope["state"]["offer"] = partial(_offer, member)  # for routes/sql.py
+            scope["state"]["offer"] = partial(_offer, member)  # for routes/sql.py and routes/documents.py
         while True:
             may_repeat = time.monotonic() < deadline
             try:

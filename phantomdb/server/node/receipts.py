@@ -212,8 +212,8 @@ class Receipts:
 
 class DriverReceipts(Receipts):
     """The receipts of a session that has no connection of its own, as with MongoDB's drivers. Such a session cannot be
-    fenced when it comes to another node. Instead its one receipt is always in the root, and each commit validates that
-    nobody else has made its call."""
+    fenced when it comes to another node. Instead its receipt has a fixed place, and each commit validates that nobody
+    else has made its call. That place is the root, except for the writes of mongo/receipts.py."""
 
     def __init__(self, database: Database, session: Session, identity: bytes, answer_bytes_max: int) -> None:
         super().__init__(database, session, identity)
@@ -221,14 +221,23 @@ class DriverReceipts(Receipts):
         self._written: set[bytes] = set()  # a call may make several transactions
 
     def _put(self, transaction: KeyTransaction | TransactionCore, answer: bytes) -> None:
-        key, root = self._key(self._number), TransactionKeySpace(_core(transaction), PREFIX)
+        core = _core(transaction)
         if _has_peers(self._database):
-            row = root.get_validated(key)
-            if row is not None and row not in self._written and head(row)[0] >= self._number:
-                raise CommitUnknown("another node has run this write meanwhile")
+            self._require_first(TransactionKeySpace(core, PREFIX), self._key(self._number))
         row = _row(self._number, clock.unix_s(), answer)  # the fraction tells it from another node's
         self._written.add(row)
-        root.put(key, row)
+        self._put_row(core, row)
+
+    def _put_row(self, core: TransactionCore, row: bytes) -> None:
+        TransactionKeySpace(core, PREFIX).put(self._key(self._number), row)
+
+    def _require_first(self, keys: TransactionKeySpace, key: bytes) -> None:
+        if (row := keys.get_validated(key)) is not None and self._is_of_another(row):
+            raise CommitUnknown("another node has run this write meanwhile")
+
+    def _is_of_another(self, row: bytes) -> bool:
+        """Whether this is the receipt of another copy of the call, or of a later call."""
+        return row not in self._written and head(row)[0] >= self._number
 
 
 class TokenReceipt:

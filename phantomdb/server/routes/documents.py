@@ -23,6 +23,7 @@ from bson.errors import BSONError
 from pymongo.errors import PyMongoError
 from starlette.responses import Response
 
+from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA
 from phantomdb.core.errors import PhantomError
 from phantomdb.server.failures import Invalid, NotFound, RequestError
 from phantomdb.server.routes.bodies import decoder_for
@@ -150,6 +151,8 @@ METHODS = {
     "drop_search_index": Method({"name": str}, lambda _: {}),
     "drop": Method({}, lambda _: {}),
 }
+# How the names of the writes begin that go to the leader of their documents. A read takes only one trip from any node.
+_ROUTED = "insert_one", "update_", "replace_", "delete_", "find_one_and_"
 
 
 def call_method(session: Session, collection: str, method: str, arguments: Mapping[str, object]) -> Any:
@@ -169,9 +172,26 @@ def _checked(work: Callable[[], object]) -> Any:
         raise Invalid(str(error)) from None
 
 
+def _offer(call: Call[Any], collection: str, document: object) -> None:
+    """Tells the relay of a sharded cluster the hash slot that a write's document or filter names. Raises if another
+    node answers."""
+    if (offer := call.request.scope["state"].get("offer")) is None or not isinstance(document, dict):
+        return
+    from phantomdb.frontends.document.sharding import hash_slot_in, shard_fields
+
+    catalog = call.service.database.queries.tables.catalogs.local()
+    database = catalog.database(DEFAULT_DATABASE)
+    schema = database and catalog.schema(database.id, DEFAULT_SCHEMA)
+    fields = schema and shard_fields(catalog.find([schema.id], collection))
+    if fields and (hash_slot := hash_slot_in(document, fields)) is not None:
+        offer(hash_slot, False)
+
+
 async def _answer(
     call: Call[Any], collection: str, method: str, arguments: Document, limit: int | None = None
 ) -> Response:
+    if method.startswith(_ROUTED):
+        _offer(call, collection, arguments.get("filter", arguments.get("document")))
     to_answer = METHODS[method].to_answer
     if to_answer is None:
         media_type = wanted(call.request.headers.get("accept", ""), MEDIA_TYPES)

@@ -80,7 +80,8 @@ cdef class DocumentWriter:
 
     def insert(self, TransactionCore core not None, list documents not None):
         cdef RowWriter writer = self.writer(core)
-        cdef bint is_asked = len(documents) > 1 and core.engine.has_router and is_sharded(writer)
+        cdef bint is_asked = (core.engine.has_router and (len(documents) > 1 or bool(self.inserting.indexes))
+                              and is_sharded(writer))
         cdef Py_ssize_t i
         cdef Work work
         try:

@@ -15,6 +15,7 @@ from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.protocol.errors import AnswerLost
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
+from phantomdb.server.node.mongo.receipts import ShardedReceipts
 from phantomdb.server.node.mongo.relay import WireRelay
 from phantomdb.server.node.receipts import SESSION_BYTES, DriverReceipts
 
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
+    from phantomdb.frontends.document.wire.command import Subject
     from phantomdb.frontends.document.wire.messages import Request
     from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.member import Member
@@ -104,10 +106,11 @@ class WireNode:
 
     # ---------------------------------------------------------------- receipts
 
-    def _receipts(self, session: Session, name: bytes) -> DriverReceipts:
-        return DriverReceipts(
-            self._server.database, session, blake2b(name, digest_size=SESSION_BYTES).digest(), MESSAGE_BYTES_MAX
-        )
+    def _receipts(self, session: Session, name: bytes, subject: Subject | None = None) -> DriverReceipts:
+        database, identity = self._server.database, blake2b(name, digest_size=SESSION_BYTES).digest()
+        if subject is not None and database.store.replica is not None:
+            return ShardedReceipts(database, session, identity, subject)
+        return DriverReceipts(database, session, identity, MESSAGE_BYTES_MAX)
 
     def newest_receipt(self, session: Session, name: bytes) -> int:
         return self._receipts(session, name).newest
@@ -119,6 +122,7 @@ class WireNode:
         number: int,
         work: Callable[[], Document],
         failed: Callable[[BaseException], Document],
+        subject: Subject | None = None,
     ) -> Document | None:
         def kept(answer: Document) -> tuple[str, bytes]:
             return "done", bson.encode(answer, codec_options=OPTIONS)
@@ -126,7 +130,7 @@ class WireNode:
         if self._server.sessions.is_sweep_due:
             self._server.submit(self._server.sessions.sweep)
         try:
-            _, answer = self._receipts(session, name).run(
+            _, answer = self._receipts(session, name, subject).run(
                 number, lambda: kept(work()), lambda error: kept(failed(error))
             )
         except AnswerLost:
