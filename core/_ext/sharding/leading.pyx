@@ -233,7 +233,7 @@ cdef int require_parents(Engine root, const ReadSet *reads, uint64_t stamp, bint
 
 cdef int require_free(const Intents *first, Checks checks) noexcept nogil:
     """CONFLICT if another transaction is in the way of the locks among the reads."""
-    cdef uint64_t holder = holder_of_locks(first, checks.validation.own, checks.locks, checks.validation.reads)
+    cdef uint64_t holder = holder_of_locks(first, checks.validation.own, checks.locks, checks.validation.reads, False)
     if holder:
         return fail(CONFLICT, "another open transaction holds a row that this one changes; run it again", NULL, holder)
     return 0
@@ -601,7 +601,7 @@ cdef class LeadingEngine:
             own = find_intents(engine, checks.holder) or spare
             status = INTENTS_LOST if own == NULL else 0
         if status == 0:
-            holder = holder_of_locks(engine.intents, own, checks.locks, reads)
+            holder = holder_of_locks(engine.intents, own, checks.locks, reads, True)
         if status == 0 and holder == 0:
             status = copy_locks(own, checks.locks) or lock_ranges(own, reads, True)
             list_intents(engine, own)

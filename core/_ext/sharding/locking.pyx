@@ -15,19 +15,20 @@ cdef inline size_t key_count(const ReadSet *keys) noexcept nogil:
 
 
 cdef uint64_t holder_of_locks(const Intents *first, const Intents *own, const ReadSet *keys,
-                              const ReadSet *ranges) noexcept nogil:
-    """A range waits only for prepared writers, which nothing could refuse any more."""
+                              const ReadSet *ranges, bint are_locked) noexcept nogil:
     cdef const Intents *other = first
     cdef const char *key
     cdef const char *stop
     cdef size_t key_size, stop_size, i
     cdef uint64_t hash_value, holder = 0
     cdef uint32_t hash_prefix
+    cdef bint is_met
     for i in range(key_count(keys)):
         read_set_key(keys, i, &key, &key_size, &hash_value, &hash_prefix)
         holder = holder or intents_holder_for(first, own, key, key_size, keys.keys[i].flags)
     while other != NULL and holder == 0:
-        for i in range(read_set_range_count(ranges) if other != own else 0):
+        is_met = other.number == PREPARED or (are_locked and other != own)
+        for i in range(read_set_range_count(ranges) if is_met else 0):
             read_set_range(ranges, i, &key, &key_size, &stop, &stop_size)
             if intents_cover(other, key, key_size, stop, stop_size):
                 return other.number
