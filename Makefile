@@ -53,6 +53,16 @@ SPREAD_TESTS := $(SPREAD_SAMPLE) $(call tests,concurrency,read_committed) $(call
   $(call tests,frontends/sql/definitions,alter_type statements) \
   $(call tests,frontends/sql/routines,callers names sessions stored) \
   $(call tests,frontends/sql/syntax,deep_statements spellings) $(call tests,postgresql,answers recorded_answers)
+# Tests that run once more with their sessions at four workers: a sample in CI, and all in test-long. The sample runs
+# while the owner compacts.
+ATTACHED_SAMPLE := $(call tests,concurrency,hot_rows invariants serializable) $(call tests,core/tables,change_feed) \
+  $(call tests,frontends/document,collections index_reads semantics) \
+  $(call tests,frontends/graphql,mutations queries subscriptions) $(call tests,frontends/sql,changes cursors locking) \
+  $(call tests,frontends/sql/definitions,temporary_tables) $(call tests,frontends/sql/routines,triggers)
+ATTACHED_TESTS := tests/concurrency tests/core/query/copies $(addprefix tests/frontends/,document graphql sql) \
+  $(call tests,core/access,feeds locks_and_changes subscriptions) $(call tests,core/catalog,references sequences) \
+  $(call tests,core/query,live) $(call tests,core/storage,large_transactions locks) \
+  $(call tests,core/tables,change_feed) $(call tests,frontends/postgres,fast_calls messages notifications waiting)
 RANGE_TOOLS := httpx hypothesis pytest pytest-xdist
 # Tests go to all processors, but for those with threads of their own. `lint` has run its own two.
 PARALLEL := -n logical --dist worksteal --ignore=tests/concurrency --ignore=tests/test_tidy.py \
@@ -64,8 +74,8 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-fast test-long test-long-sample test-debug \
-        test-shortcuts test-spread test-portable test-jitter test-address test-lowest test-newest test-python \
-        engines lint format bench docs wheel debug lock upgrade clean distclean
+        test-shortcuts test-spread test-attached test-portable test-jitter test-address test-lowest test-newest \
+        test-python engines lint format bench docs wheel debug lock upgrade clean distclean
 
 help:
 	@sed -n '3,15s/^# *//p' Makefile
@@ -143,6 +153,11 @@ test-spread: build-tested
 	@echo "== tests, a sample with every table spread"
 	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_SAMPLE)
 
+test-attached: export HYPOTHESIS_PROFILE ?= ci
+test-attached: build-tested
+	@echo "== tests, a sample over four workers, with compactions"
+	@$(BIN)/pytest -q --attached 4 --compacting -n logical --dist worksteal $(ATTACHED_SAMPLE)
+
 # What runs on macOS in place of Linux's own calls (core/support/system.py).
 test-portable: build-tested
 	@echo "== tests, fast tier, with the portable twins"
@@ -153,10 +168,12 @@ test-jitter: build-tested
 	@echo "== tests, fast tier, with random delays where threads start"
 	@PYTEST_ADDOPTS=--jitter $(MAKE) --no-print-directory test-fast
 
-test-long: lint engines $(VENV)/.cross test-shortcuts test-portable test-jitter test-debug test-address test-newest \
-           test-python
+test-long: lint engines $(VENV)/.cross test-shortcuts test-attached test-portable test-jitter test-debug test-address \
+           test-newest test-python
 	@echo "== tests, with every table spread"
 	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_TESTS)
+	@echo "== tests, over four workers"
+	@$(BIN)/pytest -q --attached 4 -n logical --dist worksteal $(ATTACHED_TESTS)
 	@if $(BIN)/python -c 'import sys; sys.exit(sys.version_info >= (3, 13))'; then $(MAKE) test-lowest; fi
 	@echo "== tests, all: threads"
 	@$(BIN)/pytest -q $(DURATIONS) -m "long or not long" tests/concurrency
@@ -184,7 +201,8 @@ test-address: build-tested
 	@echo "== tests, fast tier, under AddressSanitizer"
 	@export LD_PRELOAD="$$($(CC) -print-file-name=libasan.so) $$($(CC) -print-file-name=libstdc++.so.6)" \
 	  ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYTHONPATH=build/address/lib; \
-	  $(BIN)/pytest -q tests/concurrency && $(BIN)/pytest -q $(PARALLEL) $(ENGINE_TESTS)
+	  $(BIN)/pytest -q tests/concurrency && $(BIN)/pytest -q $(PARALLEL) $(ENGINE_TESTS) \
+	  && $(BIN)/pytest -q --attached 4 --compacting -n logical --dist worksteal $(ATTACHED_SAMPLE)
 
 # The oldest versions, as they stand in requirements/lowest.txt, and the newest of today, each in an environment of its
 # own. The oldest have no wheels for Python 3.13 and later.

@@ -82,6 +82,7 @@ def test_live_queries_follow_their_role_when_row_security_is_enabled(db: Any) ->
 
 
 @pytest.mark.parametrize("condition", ["until > now()", "is_early(until)"])
+@pytest.mark.one_worker("sets the clock of one process")
 def test_a_live_query_drops_rows_when_a_time_based_policy_expires(db: Any, condition: str) -> None:
     from datetime import UTC, datetime, timedelta
 

@@ -389,6 +389,7 @@ def blocked(db: phantomdb.Database, admission: Admission, monkeypatch: pytest.Mo
 
 
 @pytest.mark.parametrize("ending, expected", [("COMMIT", 281), ("ROLLBACK", 280), ("ROLLBACK TO s", 280)])
+@pytest.mark.one_worker("a server's loop hears of ended transactions only through its own store")
 def test_waiting_changes_run_in_the_order_of_their_arrival(
     db: phantomdb.Database, begun: Callable[[], Wire], blocked: Callable[..., None], ending: str, expected: int
 ) -> None:
@@ -405,6 +406,7 @@ def test_waiting_changes_run_in_the_order_of_their_arrival(
     assert db.sql(READ.format(1)).scalar() == expected
 
 
+@pytest.mark.one_worker("a server's loop hears of ended transactions only through its own store")
 def test_a_waiting_update_checks_the_new_row(begun: Callable[[], Wire], blocked: Callable[..., None]) -> None:
     first, second, third = begun(), begun(), begun()
     ask(first, "simple", ADD, 600, 1)
@@ -480,6 +482,7 @@ def test_no_update_is_lost(db: phantomdb.Database, begun: Callable[[], Wire], le
 
 
 @pytest.mark.parametrize("last", [("COMMIT",), (ADD, 1, 2)])
+@pytest.mark.own_store("needs a crash image of a disk in memory")
 def test_a_commit_is_answered_when_the_disk_has_it(last: tuple[Any, ...]) -> None:
     disk = MemoryFileSystem()
     faulty = FaultyFileSystem(disk)
