@@ -27,6 +27,8 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.storage.attachments import FENCE, FENCE_BYTES, end_attachments
 from phantomdb.core.storage.file_names import ATTACHED
 from phantomdb.core.storage.locks import Target
+from phantomdb.core.storage.locks.table import CHECK_S
+from phantomdb.core.support import stopping
 from phantomdb.core.version import __version__
 from phantomdb.protocol._ext.attached.holders import Holders
 from phantomdb.protocol._ext.attached.numbers import FILE_BYTES, SharedNumbers
@@ -213,7 +215,8 @@ class Owner:
             try:
                 session.locks.collect(relation, partial(session.ask, lock_messages.STRONG, Strong(0, relation)))
             except NoAnswer:
-                session.has_ended.wait()
+                while not session.has_ended.wait(CHECK_S):
+                    stopping.check()  # the request may be that worker's own, for which its end waits
         return True
 
     def _announce(self, target: Target) -> None:

@@ -18,6 +18,7 @@ import sqlalchemy
 import phantomdb
 from phantomdb.attached import messages
 from phantomdb.attached.database import AttachedDatabase
+from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.core._ext.sharding.batches import encode, encode_range
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.open_commits import log_commit
@@ -64,6 +65,20 @@ def test_a_worker_without_reports_is_detached_and_holds_no_versions(
     assert one.db.stats()["snapshots"] == 0
     with pytest.raises(DatabaseClosed):
         snapshot.get(b"k")
+
+
+def test_a_worker_ends_although_its_own_request_waits_for_its_table_locks(
+    one: Owned, first: AttachedDatabase, second: AttachedDatabase, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def no_answer(*_: object) -> None:
+        raise NoAnswer
+
+    first.sql("CREATE TABLE t (k int PRIMARY KEY)")
+    monkeypatch.setattr(one.sessions[first], "_exchange", no_answer)
+    with pytest.raises(DatabaseClosed):
+        first.sql("BEGIN ISOLATION LEVEL READ COMMITTED; LOCK t")
+    until(one.sessions[first].has_ended.is_set)
+    second.sql("DROP TABLE t")
 
 
 def test_a_silent_program_is_detached_early_only_if_it_holds_a_lock(
