@@ -418,6 +418,7 @@ def test_a_waiting_update_checks_the_new_row(begun: Callable[[], Wire], blocked:
     assert second.ask()[0].fields["C"] == "23514"
 
 
+@pytest.mark.one_worker("a server's loop hears of ended transactions only through its own store")
 def test_a_client_that_leaves_while_it_waits_frees_its_rows(
     db: phantomdb.Database, begun: Callable[[], Wire], blocked: Callable[..., None]
 ) -> None:
@@ -430,6 +431,7 @@ def test_a_client_that_leaves_while_it_waits_frees_its_rows(
     assert db.sql("SELECT n FROM t ORDER BY id").fetchall() == [(1,), (5,)]
 
 
+@pytest.mark.one_worker("a server's loop hears of ended transactions only through its own store")
 def test_a_waiting_change_can_be_cancelled(port: int, begun: Callable[[], Wire], blocked: Callable[..., None]) -> None:
     first, second = begun(), begun()
     ask(first, "simple", ADD, 1, 1)

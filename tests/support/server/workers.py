@@ -28,7 +28,8 @@ class Served:
 
     def workers(self) -> set[int]:
         """The ids of its workers' processes."""
-        listed = subprocess.run(["ps", "-A", "-o", "pid=,ppid="], capture_output=True, text=True, check=True).stdout
+        without_sanitizer = {**os.environ, "LD_PRELOAD": ""}  # under which ps hangs
+        listed = subprocess.check_output(["ps", "-A", "-o", "pid=,ppid="], text=True, env=without_sanitizer)
         return {int(pid) for pid, parent in map(str.split, listed.splitlines()) if int(parent) == self.process.pid}
 
     def postgres(self) -> psycopg.Connection:
