@@ -463,12 +463,10 @@ def serve(
     ] = None,
     flight_port: Annotated[
         int | None,
-        typer.Option(
-            metavar="PORT", help="Serve Arrow Flight SQL, for Spark and ADBC.", min=0, max=65535, show_default=False
-        ),
+        typer.Option(metavar="PORT", help="Flight SQL, for Spark and ADBC.", min=0, max=65535, show_default=False),
     ] = None,
     workers: Annotated[
-        int, typer.Option(metavar="N", help="Serve clients from N processes, to use that many cores.", min=0, max=256)
+        int, typer.Option(metavar="N", help="Serve from N processes, on N cores.", min=0, max=256, show_default=False)
     ] = 0,
     peer_port: Annotated[
         int | None,
