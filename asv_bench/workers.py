@@ -75,7 +75,7 @@ def report_graphql(folder: Path, options: argparse.Namespace) -> None:
     with ExitStack() as stack:
         with filled() as source:
             sides = {
-                name: (graphql_http.ours(stack, folder / name, source, "--workers", count), QUERY)
+                name: (graphql_http.ours(stack, Path(tempfile.mkdtemp(dir=folder)), source, "--workers", count), QUERY)
                 for name, count in (("two workers", "2"), ("one worker", "1"))
             }
         print()
