@@ -65,6 +65,7 @@ class AttachedStore(LocalStore):
             welcome, (folder, page, fence, numbers, notices) = _welcome(connection, descriptors)
             folder = os.dup(folder)
             self._close_folder = weakref.finalize(self, os.close, folder)
+            self._close_folder.atexit = False  # other threads may still open its files then
             self.directory, self.home = path_by_descriptor(folder, welcome.home), welcome.home
             self.process_count = process_count
             self._take_settings(welcome)

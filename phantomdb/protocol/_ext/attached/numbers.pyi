@@ -13,7 +13,7 @@ class SharedNumbers:
 
     def __new__(cls, descriptor: int) -> Self: ...
     def take(self, sequence: int, definition: int, count: int = 1) -> int | None:
-        """The next value, or None if none is on offer."""
+        """The first of the next `count` values, or None if fewer are on offer."""
 
     def take_back(self, sequence: int, definition: int, value: int) -> None:
         """Offers a value again, if it is the last that was taken."""
