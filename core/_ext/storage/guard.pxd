@@ -26,6 +26,10 @@ cdef struct Deferred:
     size_t size                      # bytes that it frees, for accounting
     Deferred *next
 
+cdef struct RunningBatch:            # on the stack of the thread that frees the batch
+    uint64_t number
+    RunningBatch *next
+
 cdef struct Guard:
     GuardStripe stripes[GUARD_STRIPES]
     uint32_t parity                  # which of readers[2] new readers use
@@ -35,10 +39,10 @@ cdef struct Guard:
     uint32_t drained                 # bit i: readers[i] was seen at zero since `draining` was filled
     size_t deferred_bytes
     size_t deferred_count
-    # batches are numbered: started >= detached >= finished, never more than one apart each
+    # batches are numbered: started >= detached, never more than one apart
     uint64_t started                 # moved from waiting to draining
     uint64_t detached                # drained, taken out by the thread that frees it
-    uint64_t finished                # freed
+    RunningBatch *running            # detached, and not all freed yet
     uint64_t requested               # start batches up to this one, even empty ones (guard_synchronize)
 
 cdef inline uint32_t guard_enter(Guard *guard) noexcept nogil:

@@ -1,5 +1,7 @@
 """Read guard: frees unlinked memory once nobody can be reading it any more."""
 
+from collections.abc import Callable
+
 class GuardProbe:
     """A guard of its own, for tests: enter, leave and defer by hand, or hammer it from threads."""
     def enter(self) -> int:
@@ -8,6 +10,8 @@ class GuardProbe:
         """Leaves; a token may be used once."""
     def defer(self, size: int = 0) -> None:
         """Defers one item that counts itself in `freed`."""
+    def defer_call(self, function: Callable[[], object]) -> None:
+        """Defers a call of `function`, which the caller keeps alive until then."""
     def poll(self) -> None:
         """Frees what can be freed now."""
     def synchronize(self) -> None:

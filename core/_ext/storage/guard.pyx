@@ -22,6 +22,9 @@ Why it ends. A side that newcomers still use might never be seen empty. When the
 the old parity before the flip and counts itself in after it merely delays the batch. That is why
 both sides must be seen, not only the old one.
 
+Batches are freed side by side. One that deletes large files takes many milliseconds, in which a reader evicts tens of
+megabytes from the cache: if those had to wait for their turn, memory would have no bound.
+
 The idea is sleepable RCU: McKenney, "Sleepable Read-Copy Update", 2006.
 """
 from libc.stdint cimport uint32_t, uint64_t
@@ -45,6 +48,8 @@ cdef enum:
     YIELDS = 64
     SLEEP_US = 50
     BOTH_SIDES = 3
+    # a deferred function may defer more and so free another batch; this bounds the depth of its stack
+    MOST_RUNNING = 16
 
 
 cdef Guard *guard_new() noexcept nogil:
@@ -99,6 +104,23 @@ cdef bint _side_is_empty(Guard *guard, uint32_t side) noexcept nogil:
     return True
 
 
+# Counts the batches up to the number `last` that are being freed. Under the mutex.
+cdef int _count_running(Guard *guard, uint64_t last) noexcept nogil:
+    cdef RunningBatch *batch = guard.running
+    cdef int count = 0
+    while batch != NULL:
+        count += batch.number <= last
+        batch = batch.next
+    return count
+
+
+cdef void _remove_running(Guard *guard, RunningBatch *batch) noexcept nogil:
+    cdef RunningBatch **link = &guard.running
+    while link[0] != batch:
+        link = &link[0].next
+    link[0] = batch.next
+
+
 # Checks the counters once, under the mutex. 1: a batch has drained, and the caller receives it in `out`.
 cdef bint _advance(Guard *guard, Deferred **out) noexcept nogil:
     cdef uint32_t side
@@ -120,8 +142,8 @@ cdef bint _advance(Guard *guard, Deferred **out) noexcept nogil:
         if guard.drained & (1 << (1 - side)):
             set_relaxed_u32(&guard.parity, 1 - side)
         return False
-    if guard.detached != guard.finished:
-        return False                 # the previous batch is being freed; its thread will also free this one
+    if _count_running(guard, guard.detached) == MOST_RUNNING:
+        return False                 # the first thread to finish its batch will also free this one
     out[0] = guard.draining
     guard.draining = NULL
     guard.detached += 1
@@ -129,14 +151,18 @@ cdef bint _advance(Guard *guard, Deferred **out) noexcept nogil:
 
 
 cdef void guard_poll(Guard *guard) noexcept nogil:
-    cdef Deferred *batch = NULL
+    cdef Deferred *items = NULL
+    cdef RunningBatch batch
     cdef size_t size, count
     mutex_lock(&guard.mutex)
-    while _advance(guard, &batch):
+    while _advance(guard, &items):
+        batch.number = guard.detached
+        batch.next = guard.running
+        guard.running = &batch
         mutex_unlock(&guard.mutex)
-        size = _run(batch, &count)
+        size = _run(items, &count)
         mutex_lock(&guard.mutex)
-        guard.finished += 1
+        _remove_running(guard, &batch)
         guard.deferred_bytes -= size
         guard.deferred_count -= count
     mutex_unlock(&guard.mutex)
@@ -174,7 +200,7 @@ cdef void guard_synchronize(Guard *guard) noexcept nogil:
     while True:
         guard_poll(guard)
         mutex_lock(&guard.mutex)
-        done = guard.finished >= target
+        done = guard.detached >= target and _count_running(guard, target) == 0
         mutex_unlock(&guard.mutex)
         if done:
             return
@@ -191,6 +217,11 @@ cdef void _count_call(void *argument) noexcept nogil:
     add_u64(<uint64_t *> argument, 1)
 
 
+cdef void _call_object(void *function) noexcept nogil:
+    with gil:
+        (<object> function)()
+
+
 cdef struct Cell:                    # what the hammer publishes and unlinks
     uint64_t value
     uint64_t check                   # ~value; anything else means that freed memory was read
@@ -204,7 +235,7 @@ cdef void _spoil_cell(void *argument) noexcept nogil:
 cdef class GuardProbe:
     """A guard of its own, for tests: enter, leave and defer by hand, or hammer it from threads."""
     cdef Guard *guard
-    cdef uint64_t *calls             # how many deferred items were freed; changed by one freeing thread at a time
+    cdef uint64_t *calls             # how many deferred items were freed
     cdef void *shared                # the cell that hammer() publishes
 
     def __cinit__(self):
@@ -231,6 +262,10 @@ cdef class GuardProbe:
         """Defers one item that counts itself in `freed`."""
         with nogil:
             guard_defer(self.guard, _count_call, self.calls, size)
+
+    def defer_call(self, function):
+        """Defers a call of `function`, which the caller keeps alive until then."""
+        guard_defer(self.guard, _call_object, <void *> function, 0)
 
     def poll(self):
         """Frees what can be freed now."""

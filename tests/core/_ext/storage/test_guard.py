@@ -137,6 +137,54 @@ def test_synchronize_waits_for_readers_inside_even_with_nothing_deferred() -> No
     guard.leave(later)
 
 
+def test_a_slow_item_holds_back_no_later_one_but_synchronize_waits_for_it() -> None:
+    """The slow item is a table whose file is deleted, and the later ones are blocks that a reader evicts."""
+    guard = GuardProbe()
+    begun, may_end, synchronized = threading.Event(), threading.Event(), threading.Event()
+
+    def slow() -> None:
+        begun.set()
+        may_end.wait(120)
+
+    guard.defer_call(slow)
+    threads = [
+        threading.Thread(target=guard.synchronize),
+        threading.Thread(target=lambda: (guard.synchronize(), synchronized.set())),
+    ]
+    threads[0].start()
+    try:
+        assert begun.wait(120)
+        guard.defer(2 << 20)
+        assert (guard.freed, guard.deferred_bytes) == (1, 0)
+        threads[1].start()
+        assert not synchronized.wait(0.05)
+    finally:
+        may_end.set()
+    for thread in threads:
+        thread.join()
+    assert guard.deferred_count == 0
+
+
+def test_items_that_defer_more_are_freed_at_a_bounded_depth() -> None:
+    guard = GuardProbe()
+    depths: list[int] = []
+    depth = 0
+
+    def defer_next() -> None:
+        nonlocal depth
+        depth += 1
+        depths.append(depth)
+        if len(depths) < 200:
+            guard.defer_call(defer_next)
+            guard.poll()
+        depth -= 1
+
+    guard.defer_call(defer_next)
+    guard.poll()
+    assert len(depths) == 200
+    assert max(depths) <= 16
+
+
 def test_concurrent_readers_never_see_a_freed_item() -> None:
     guard = GuardProbe()
     results: list[tuple[int, int]] = []
