@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from tests.support.installing import BUILD, locked
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.long
@@ -25,16 +26,17 @@ WORKLOAD = ROOT / "tests" / "support" / "storage" / "workload.py"
 def build(flavour: str) -> Path:
     """The folder to put on PYTHONPATH. Compiles only what changed since it was built last."""
     chosen = {"debug": {"PHANTOMDB_DEBUG": "1"}, "address": {"PHANTOMDB_SANITIZE": "address"}}[flavour]
-    done = subprocess.run(
-        [sys.executable, "setup.py", "-q", "build"],
-        cwd=ROOT,
-        env={**os.environ, **chosen},
-        capture_output=True,
-        text=True,
-        check=False,
-    )
+    with locked(BUILD / flavour):
+        done = subprocess.run(
+            [sys.executable, "setup.py", "-q", "build"],
+            cwd=ROOT,
+            env={**os.environ, **chosen},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
     assert done.returncode == 0, done.stderr
-    return ROOT / "build" / flavour / "lib"
+    return BUILD / flavour / "lib"
 
 
 def run(folder: Path, rounds: int, **environment: str) -> dict[str, Any]:

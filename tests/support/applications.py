@@ -15,7 +15,6 @@ tables between the migrations and the day, as years of use would have.
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import os
 import re
@@ -33,9 +32,10 @@ from typing import Any, NamedTuple
 import psycopg
 import pytest
 
-from tests.support.paths import ROOT, TESTS
+from tests.support import installing
+from tests.support.paths import TESTS
 
-ENVIRONMENTS = ROOT / "build" / "applications"
+ENVIRONMENTS = installing.BUILD / "applications"
 PROGRAMS = TESTS / "applications" / "programs"
 INSTALL_S = 1200
 RUN_S = 900
@@ -89,15 +89,16 @@ def installed(script: str, packages: Sequence[str]) -> list[str | Path]:
     digest = hashlib.sha256(" ".join([sys.version, *packages]).encode()).hexdigest()[:12]
     folder, is_python = ENVIRONMENTS / f"{source.stem}-{digest}", source.suffix == ".py"
     need(is_python or shutil.which("npm") is not None, "Node and npm")
-    folder.mkdir(parents=True, exist_ok=True)
-    with (folder / "lock").open("w") as lock:  # tests may run side by side
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (folder / "complete").exists():
-            for command in _pip(folder, packages) if is_python else _npm(folder, packages):
-                subprocess.run(command, check=True, timeout=INSTALL_S)
-            (folder / "complete").touch()
-        if is_python:
-            return [folder / "bin" / "python", "-E", source]
+
+    def install(folder: Path) -> None:
+        folder.mkdir()
+        for command in _pip(folder, packages) if is_python else _npm(folder, packages):
+            subprocess.run(command, check=True, timeout=INSTALL_S)
+
+    installing.installed(folder, install)
+    if is_python:
+        return [folder / "bin" / "python", "-E", source]
+    with installing.locked(folder):
         shutil.copy(PROGRAMS / "common.mjs", folder)
         return ["node", shutil.copy(source, folder)]  # Node looks for packages beside the script
 

@@ -6,7 +6,6 @@ It runs with this interpreter and its packages.
 
 from __future__ import annotations
 
-import fcntl
 import os
 import shutil
 import subprocess
@@ -15,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.installing import BUILD, installed
 from tests.support.paths import ROOT
 
 BEFORE_GROUPS = "799e944"
@@ -32,12 +32,7 @@ class Release:
 
 def built(commit: str) -> Release:
     """Skips the test if git's history does not have the commit."""
-    release = Release(ROOT / "build" / "released" / commit)
-    release.folder.parent.mkdir(parents=True, exist_ok=True)
-    with open(release.folder.with_suffix(".lock"), "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # tests run side by side
-        if not (release.folder / "BUILT").exists():
-            _build(commit, release.folder)
+    release = Release(installed(BUILD / "released" / commit, lambda folder: _build(commit, folder)))
     found = _run(*release.python, "-c", "import phantomdb; print(phantomdb.__file__)", cwd=ROOT)
     assert Path(found.strip()).is_relative_to(release.folder), found
     return release
@@ -51,13 +46,11 @@ def _build(commit: str, folder: Path) -> None:
         ).returncode
     ):
         pytest.skip(f"the released commit {commit} is only in a git clone with the whole history")
-    shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
     _run("git", "archive", "--output", folder / "source.tar", commit, cwd=ROOT)
     _run("tar", "-xf", "source.tar", cwd=folder)
     # Without metadata of its own it would load the frontends that the present version's entry points name.
     _run(sys.executable, "setup.py", "-q", "egg_info", "build_ext", "--inplace", cwd=folder)
-    (folder / "BUILT").touch()
 
 
 def _run(*command: str | Path, cwd: Path) -> str:

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import fcntl
 import shutil
 import subprocess
 import tempfile
 from pathlib import Path
 
-from tests.support.paths import ROOT
+from tests.support.installing import BUILD, installed
 
 PROGRAMS = Path("/usr/lib/postgresql/15/bin")
 _PACKAGE = "postgresql-15"
@@ -25,14 +24,12 @@ def fetched() -> Path:
     if not (PROGRAMS.exists() and _APT_SOURCES.exists()):
         raise Unavailable(f"PostgreSQL's own tests need Debian's package {_PACKAGE}")
     version = subprocess.check_output(["dpkg-query", "-W", "-f", "${Version}", _PACKAGE], text=True)
-    tests = ROOT / "build" / f"postgresql-{version}"
-    tests.parent.mkdir(exist_ok=True)
-    with open(tests.parent / "postgresql.lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # tests run in several processes
-        if not tests.exists():
-            with tempfile.TemporaryDirectory(dir=tests.parent) as folder:
-                shutil.move(_unpacked(Path(folder), version), tests)
-    return tests
+
+    def fetch(tests: Path) -> None:
+        with tempfile.TemporaryDirectory(dir=BUILD) as folder:
+            shutil.move(_unpacked(Path(folder), version), tests)
+
+    return installed(BUILD / f"postgresql-{version}", fetch)
 
 
 def _unpacked(folder: Path, version: str) -> Path:

@@ -12,22 +12,20 @@ from pathlib import Path
 import pymongo
 import pytest
 
-from tests.support.paths import ROOT
+from tests.support.installing import from_conda_forge
 
-BUILD = ROOT / "build"
 SERVER = "mongodb=8.0"  # documents have the semantics of this version
 
 
 def program(name: str, package: str, version: str = "") -> str:
     """The path of a program whose --version has `version`. Skips the test if it cannot be had."""
-    prefix = BUILD / "conda" / package.partition("=")[0]
-    for path in (shutil.which(name), shutil.which(name, path=prefix / "bin")):
-        if path and version in subprocess.check_output([path, "--version"], text=True):
-            return path
-    if not shutil.which("micromamba"):
+    path = shutil.which(name)
+    if path and version in subprocess.check_output([path, "--version"], text=True):
+        return path
+    folder = from_conda_forge(package.partition("=")[0], package)
+    if folder is None:
         pytest.skip(f"needs {name} {version} on PATH, or micromamba to install it")
-    subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", package], check=True)
-    return str(prefix / "bin" / name)
+    return str(folder / name)
 
 
 @contextmanager

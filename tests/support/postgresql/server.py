@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import pwd
 import shutil
@@ -14,7 +13,7 @@ from typing import Any
 
 import psycopg
 
-from tests.support.paths import ROOT
+from tests.support.installing import from_conda_forge
 
 _DEBIAN = Path("/usr/lib/postgresql")
 # texts are sorted by code point, as ours are, and have upper and lower case beyond ASCII
@@ -41,14 +40,7 @@ def folder_of_programs() -> Path | None:
 
 def folder_with_pgvector() -> Path | None:
     """The programs of conda-forge's PostgreSQL, since Debian 12 has no pgvector. None: micromamba is missing."""
-    prefix = ROOT / "build" / "conda" / "pgvector"
-    prefix.parent.mkdir(parents=True, exist_ok=True)
-    with prefix.with_suffix(".lock").open("w") as lock:  # tests may run side by side
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not prefix.exists() and shutil.which("micromamba"):
-            packages = ["postgresql=18", "pgvector=0.8.1"]
-            subprocess.run(["micromamba", "create", "-qy", "-p", prefix, "-c", "conda-forge", *packages], check=True)
-    return prefix / "bin" if prefix.exists() else None
+    return from_conda_forge("pgvector", "postgresql=18", "pgvector=0.8.1")
 
 
 class PostgresServer:
