@@ -11,13 +11,12 @@ import pytest
 import phantomdb
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.server.cluster.member import Member
-from tests.support.cluster.lock_clients import Clients, NodeClient, lead_root
+from tests.support.cluster.lock_clients import AT_THEIR_ROWS, Clients, NodeClient, lead_root
 from tests.support.cluster.servers import eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import SETUP
 
 # way: the tables that are sharded, and the nodes of a test's clients. Node 1 leads the root.
-AT_THEIR_ROWS = "node 2 leads all groups"
 WAYS = {
     "followers": ((), (2, 3, 1)),
     "spread": (("account", "entry", "note"), (2, 3, 1)),

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.core.errors import RetryableConflict
-from tests.support.cluster.lock_clients import Clients, NodeClient
+from tests.support.cluster.lock_clients import AT_THEIR_ROWS, Clients, NodeClient
 from tests.support.cluster.servers import eventually
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import LEVELS, ROW, SCHEDULES, WAITING_LEVELS
@@ -71,7 +71,7 @@ def test_each_node_shows_all_locks_and_who_waits_for_whom(client: Clients) -> No
 
 
 def test_reading_and_optimistic_transactions_ask_for_no_lock(
-    cluster: Cluster, client: Clients, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, way: str, client: Clients, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     follower = next(one for one in (client(), client()) if one.node == 2)
     eventually(lambda: not cluster.nodes[2].host.member.term.locks.strong)
@@ -87,8 +87,11 @@ def test_reading_and_optimistic_transactions_ask_for_no_lock(
     follower("BEGIN ISOLATION LEVEL SERIALIZABLE", "INSERT INTO entry VALUES (1, 1, 101)", "COMMIT")
     assert +sent == {}
     follower("BEGIN", "SELECT FROM account WHERE id = 2 FOR NO KEY UPDATE", "DELETE FROM entry", "COMMIT")
-    eventually(lambda: sent["locks.release"])
-    assert +sent == {"locks.enter": 1, "lock": 1, "locks.release": 1}
+    if way == AT_THEIR_ROWS:  # the node locks its own rows, and holds its tables under its lease
+        assert +sent == {}
+    else:
+        eventually(lambda: sent["locks.release"])
+        assert +sent == {"locks.enter": 1, "lock": 1, "locks.release": 1}
 
 
 def test_a_statement_that_waits_in_one_group_holds_nothing_in_the_others(one: NodeClient, two: NodeClient) -> None:

@@ -27,11 +27,13 @@ def test_simulated_faults_during_splits_break_no_promise() -> None:
 def test_constraints_hold_across_groups(runs: int) -> None:
     """No node needs to fail for two statements to pass each other, so these runs have many commits instead. About one
     run in four notices a missing wait, and which one changes with the code."""
+    commits = []
     for seed in range(runs):
         simulation = TransactionSimulation(seed)
         simulation.constrained_share = 1.0
         simulation.faults.begin = lambda: None
-        assert simulation.run(4.0).outcomes["committed"] > 30
+        commits.append(simulation.run(4.0).outcomes["committed"])
+    assert min(commits) > 20 and sum(commits) > 40 * runs  # or the runs would show little
 
 
 def test_a_seed_gives_the_same_run_each_time() -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+
 import pytest
 
 from tests.support.server.flight import ACCOUNTS, ROOT, SPARK_JOB, TOTAL, run, transfers
@@ -22,6 +24,7 @@ def test_spark_reads_one_moment_and_writes_rows(server: Server, engine: str) -> 
             server.keys["admin"],
             engine="pyspark" * (engine == "jvm"),
             SPARK_LOCAL_IP="127.0.0.1",
+            PYSPARK_PYTHON=sys.executable,  # or its workers would be the `python3` of PATH
         )
     assert printed.splitlines() == [f"sum {TOTAL} {ACCOUNTS}"] * 3
     assert server.db.sql("SELECT min(id), count(*) FROM numbers").fetchone() == (80, 10)

@@ -14,7 +14,7 @@ from sqlalchemy.testing import provision
 for _name, _module, _dialect in (
     ("phantomdb", "sqlalchemy", "PhantomDialect"),
     ("phantomdb.phantomdb", "sqlalchemy", "PhantomDialect"),
-    ("phantomdb.asyncio", "sqlalchemy_async", "AsyncPhantomDialect"),
+    ("phantomdb.asyncio", "sqlalchemy.awaited", "AsyncPhantomDialect"),
 ):
     registry.register(_name, f"phantomdb.{_module}", _dialect)
 for _name in (
