@@ -75,6 +75,7 @@ Row = tuple[object, ...]
 MOST_COST = 4000.0
 TABLE_SHARE = 0.02
 MOST_REJECTED = 10_000  # rows that plain comparisons drop while DuckDB would plan; they come on top
+SET_COST = 4.0  # times the square of a statement's set operations: DuckDB's planning of 800 takes a second
 UNBATCHED_COST = 20.0  # the limit with a function over batches, which gets each row alone here
 READ_FACTOR = 4  # a run gives up after reading this many times the rows of the limit
 OVERRUN_FACTOR = 2  # a run that reads this many times its cost casts doubt on the estimates
@@ -152,6 +153,8 @@ def prepare(
         if asks & BATCHES and not is_forced and root.cost > UNBATCHED_COST:
             return None
         most = MOST_COST + TABLE_SHARE * sum(statistics.row_count for statistics in preparer.table_statistics.values())
+        if root.cost + root.once > most:
+            most += SET_COST * sum(isinstance(part, plan.SetOperation) for part in walk(query.plan)) ** 2
         if (
             preparer.cost_without_lookup <= most and len(preparer.table_statistics) > 1
         ):  # a join may spare it the column copy

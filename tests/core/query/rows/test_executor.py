@@ -200,6 +200,13 @@ def test_a_large_join_takes_the_vector_executor_and_a_small_count_does_not(shop:
     assert "Executor: rows" in explained(shop, "SELECT count(*) FROM customer")
 
 
+@pytest.mark.parametrize("word", ["UNION", "UNION ALL", "INTERSECT"])
+def test_many_small_parts_of_a_set_operation_take_the_row_executor(shop: SqlSession, word: str) -> None:
+    """DuckDB's time to plan them grows with the square of their number."""
+    part = "SELECT id FROM customer WHERE id < 20"
+    assert "Executor: rows" in explained(shop, f" {word} ".join([part] * 300))
+
+
 def test_the_row_executor_gives_up_a_run_that_reads_too_much(shop: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
     query = "SELECT id FROM orders WHERE customer_id >= ? AND state = 'done' ORDER BY id"
     monkeypatch.setattr(executor, "MOST_COST", 5000.0)
