@@ -3,8 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from pathlib import Path
 from typing import Annotated
+
+import pytest
+
+if sys.version_info >= (3, 14):
+    pytest.skip("Beanie 2.2 does not install on Python 3.14", allow_module_level=True)
 
 from beanie import Document, Indexed, Link, init_beanie
 from pydantic import BaseModel

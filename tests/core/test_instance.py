@@ -144,9 +144,8 @@ if not (child := os.fork()):
     sys.exit(3)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
 """
-    ended = subprocess.run(
-        [sys.executable, "-c", program, tmp_path], check=False, capture_output=True, text=True, timeout=60
-    )
+    python = [sys.executable, "-W", "ignore:This process:DeprecationWarning"]  # from 3.12 on, of a fork beside threads
+    ended = subprocess.run([*python, "-c", program, tmp_path], check=False, capture_output=True, text=True, timeout=60)
     assert (ended.returncode, ended.stderr) == (3, "")
 
 

@@ -408,7 +408,7 @@ def test_numbers_stay_exact() -> None:
 
 
 def test_the_scanner_of_json_refuses_what_is_nested_too_deep() -> None:
-    depth = 20_000
+    depth = 1_000_000  # Python 3.14 goes as deep as the stack allows
     with pytest.raises(RecursionError):
         json_text.read("[" * depth + "]" * depth, int, str)
     loop: list[object] = []

@@ -14,6 +14,8 @@ from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import Client
 from tests.support.waiting import PATIENCE_S, until
 
+AT_THEIR_ROWS = "node 2 leads all groups"  # one of the ways in tests/cluster/locks/conftest.py
+
 
 class NodeClient(Client):
     """It has a thread of its own, since each thread of a program has its own session."""
