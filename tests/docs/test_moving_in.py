@@ -12,7 +12,8 @@ from pathlib import Path
 import pymongo
 import pytest
 
-from tests.support.documents.programs import mongodb, program
+from tests.support.documents.programs import mongodb
+from tests.support.installing import program
 from tests.support.pages import Terminal, blocks, commands, is_as_shown
 from tests.support.paths import ROOT
 from tests.support.postgresql.server import PostgresServer, folder_of_programs

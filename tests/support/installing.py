@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
+
 from tests.support.paths import ROOT
 
 BUILD = ROOT / "build"
@@ -40,3 +42,15 @@ def from_conda_forge(name: str, *packages: str) -> Path | None:
         return None
     command = ["micromamba", "create", "-qy", "-c", "conda-forge", "-p", str(prefix), *packages]
     return installed(prefix, lambda _: subprocess.run(command, check=True)) / "bin"
+
+
+def program(name: str, package: str, version: str = "") -> str:
+    """The path of a program: on PATH, if its --version has `version`, or else from a package of conda-forge. Skips the
+    test if it cannot be had."""
+    path = shutil.which(name)
+    if path and (not version or version in subprocess.check_output([path, "--version"], text=True)):
+        return path
+    folder = from_conda_forge(package.partition("=")[0], package)
+    if folder is None:
+        pytest.skip(f"needs {name} {version} on PATH, or micromamba to install it")
+    return str(folder / name)

@@ -1,10 +1,9 @@
-"""Backups in a real S3 server on loopback: SeaweedFS, whose program `weed` must be on the PATH."""
+"""Backups in a real S3 server on loopback: SeaweedFS."""
 
 from __future__ import annotations
 
 import json
 import random
-import shutil
 import socket
 import subprocess
 import sys
@@ -23,15 +22,11 @@ from phantomdb.core.backups.places import place_at
 from phantomdb.core.backups.restore import restore
 from phantomdb.core.backups.writer import Writer
 from phantomdb.core.errors import StorageError
+from tests.support.installing import program
 from tests.support.server.served import serving
 from tests.support.waiting import until
 
-pytestmark = [
-    pytest.mark.long,
-    pytest.mark.skipif(
-        shutil.which("weed") is None, reason="needs `weed`: conda-forge has it in the package seaweedfs"
-    ),
-]
+pytestmark = pytest.mark.long
 KEY, SECRET = "backups", "only-for-this-test"
 
 
@@ -59,7 +54,7 @@ def port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
         (folder / "log").open("w") as log,
         subprocess.Popen(
             [
-                "weed",
+                program("weed", "seaweedfs"),
                 "server",
                 f"-dir={folder}",
                 "-ip=127.0.0.1",

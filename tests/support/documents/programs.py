@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -10,22 +9,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pymongo
-import pytest
 
-from tests.support.installing import from_conda_forge
+from tests.support.installing import program
 
 SERVER = "mongodb=8.0"  # documents have the semantics of this version
-
-
-def program(name: str, package: str, version: str = "") -> str:
-    """The path of a program whose --version has `version`. Skips the test if it cannot be had."""
-    path = shutil.which(name)
-    if path and version in subprocess.check_output([path, "--version"], text=True):
-        return path
-    folder = from_conda_forge(package.partition("=")[0], package)
-    if folder is None:
-        pytest.skip(f"needs {name} {version} on PATH, or micromamba to install it")
-    return str(folder / name)
 
 
 @contextmanager
