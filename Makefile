@@ -4,7 +4,8 @@
 #   make serve      a server with that data and the world's cities, until Ctrl-C
 #   make cluster    five servers with the flights spread over them; one is killed in the middle of transfers
 #   make test       build, lint, types, layers, and the fast tests
-#   make test-long  every test: crash sweeps, long runs, packaging; the fast ones also on the checked builds
+#   make test-slow  the tests that take seconds each: real servers and clusters, crashes, random cases
+#   make test-long  every test, for many hours: sweeps, long runs, packaging, the checked builds, other Pythons
 #   make bench      asv suite, then PhantomDB beside SQLite, LMDB, LevelDB and RocksDB
 #   make docs       the manual as a site, in build/site; a broken link fails
 #   make wheel      a manylinux wheel for this Python and processor, in dist
@@ -67,18 +68,21 @@ RANGE_TOOLS := httpx hypothesis pytest pytest-xdist
 # Tests go to all processors, but for those with threads of their own. `lint` has run its own two.
 PARALLEL := -n logical --dist worksteal --ignore=tests/concurrency --ignore=tests/test_tidy.py \
   --ignore=tests/test_stubs.py
+# What `test-fast` runs. The variants (portable, jitter, python) add the slow tests.
+SELECTION := -m "not long and not slow"
+WITH_SLOW := -m "not long"
 BENCH_ARGS ?= --engines lmdb,plyvel,rocksdict,phantomdb --scale 0.2 --runs 3
 # what a caller set for another environment must not leak into ours
 unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help build extensions build-tested demo serve cluster test test-fast test-long test-long-sample test-debug \
-        test-shortcuts test-spread test-attached test-portable test-jitter test-address test-lowest test-newest \
-        test-python engines lint format bench docs wheel debug lock upgrade clean distclean
+.PHONY: help build extensions build-tested demo serve cluster test test-fast test-slow test-long test-long-sample \
+        test-debug test-shortcuts test-spread test-attached test-portable test-jitter test-address test-lowest \
+        test-newest test-python engines lint format bench docs wheel debug lock upgrade clean distclean
 
 help:
-	@sed -n '3,15s/^# *//p' Makefile
+	@sed -n '3,16s/^# *//p' Makefile
 
 # The environment: build tools first, since the project is built without isolation (its extensions are compiled once,
 # here, and not again in a temporary folder).
@@ -134,14 +138,18 @@ lint: build-tested
 	@echo "== tidy, stubs";   $(BIN)/pytest -q tests/test_tidy.py tests/test_stubs.py
 
 # Random cases are the same in every run; test-long draws new ones.
-test-fast: export HYPOTHESIS_PROFILE ?= ci
+test-fast test-slow: export HYPOTHESIS_PROFILE ?= ci
 test-fast: build-tested
 	@echo "== tests, fast tier: threads"
-	@$(BIN)/pytest -q tests/concurrency
+	@$(BIN)/pytest -q $(SELECTION) tests/concurrency
 	@echo "== tests, fast tier: all others"
-	@$(BIN)/pytest -q $(DURATIONS) $(PARALLEL)
+	@$(BIN)/pytest -q $(DURATIONS) $(PARALLEL) $(SELECTION)
 
 test: lint test-fast
+
+test-slow: build-tested
+	@echo "== tests, slow tier"
+	@$(BIN)/pytest -q $(DURATIONS) $(PARALLEL) -m "slow and not long"
 
 test-shortcuts: export HYPOTHESIS_PROFILE ?= ci
 test-shortcuts: build-tested
@@ -160,13 +168,13 @@ test-attached: build-tested
 
 # What runs on macOS in place of Linux's own calls (core/support/system.py).
 test-portable: build-tested
-	@echo "== tests, fast tier, with the portable twins"
-	@PHANTOMDB_PORTABLE=1 $(MAKE) --no-print-directory test-fast
+	@echo "== tests, fast and slow, with the portable twins"
+	@PHANTOMDB_PORTABLE=1 $(MAKE) --no-print-directory test-fast SELECTION='$(WITH_SLOW)'
 
 # Finds tests that pass only while threads start in the usual order (tests/support/jitter).
 test-jitter: build-tested
-	@echo "== tests, fast tier, with random delays where threads start"
-	@PYTEST_ADDOPTS=--jitter $(MAKE) --no-print-directory test-fast
+	@echo "== tests, fast and slow, with random delays where threads start"
+	@$(MAKE) --no-print-directory test-fast SELECTION='$(WITH_SLOW) --jitter'
 
 test-long: lint engines $(VENV)/.cross test-shortcuts test-attached test-portable test-jitter test-debug test-address \
            test-newest test-python
@@ -190,7 +198,7 @@ debug: build-tested
 	@PHANTOMDB_DEBUG=1 $(BIN)/python setup.py -q build_py --force build
 
 test-debug: debug
-	@echo "== tests, fast tier, on the invariants build"
+	@echo "== tests, fast and slow, on the invariants build"
 	@PYTHONPATH=build/debug/lib $(BIN)/pytest -q tests/concurrency
 	@PYTHONPATH=build/debug/lib $(BIN)/pytest -q $(PARALLEL) $(ENGINE_TESTS)
 
@@ -198,7 +206,7 @@ test-debug: debug
 test-address: build-tested
 	@echo "== AddressSanitizer build"
 	@PHANTOMDB_SANITIZE=address $(BIN)/python setup.py -q build_py --force build
-	@echo "== tests, fast tier, under AddressSanitizer"
+	@echo "== tests, fast and slow, under AddressSanitizer"
 	@export LD_PRELOAD="$$($(CC) -print-file-name=libasan.so) $$($(CC) -print-file-name=libstdc++.so.6)" \
 	  ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYTHONPATH=build/address/lib; \
 	  $(BIN)/pytest -q tests/concurrency && $(BIN)/pytest -q $(PARALLEL) $(ENGINE_TESTS) \
@@ -225,7 +233,8 @@ build/python/bin/python$(NEWEST_PYTHON):
 	else $(PIP) install -q uv && $(BIN)/uv venv -q --python $(NEWEST_PYTHON) build/python; fi
 
 test-python: build-tested | build/python/bin/python$(NEWEST_PYTHON)
-	@$(MAKE) --no-print-directory test-fast PYTHON=build/python/bin/python$(NEWEST_PYTHON) VENV=build/python-venv
+	@$(MAKE) --no-print-directory test-fast SELECTION='$(WITH_SLOW)' \
+	  PYTHON=build/python/bin/python$(NEWEST_PYTHON) VENV=build/python-venv
 
 # Spark with its JVM, and Ray: too large for every test run. pyspark would overwrite the files of pyspark-client.
 build/engines/.installed: $(LOCK) | build-tested

@@ -19,6 +19,8 @@ import phantomdb
 from phantomdb.client.folder import is_served
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.slow
+
 CLI = [sys.executable, "-m", "phantomdb.cli"]
 JDBC_DRIVER = Path("/usr/share/java/postgresql.jar")
 

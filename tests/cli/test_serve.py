@@ -31,6 +31,8 @@ from tests.support.frontends import installed
 from tests.support.server.served import serving
 from tests.support.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 
 def refused(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], *arguments: str | Path) -> str:
     """What `phantomdb serve` says when it does not begin."""

@@ -121,6 +121,7 @@ def test_input_is_split_where_statements_end(text: str, statements: list[str], r
     assert by_line.pending == rest
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from(["'", '"', "$$", "--", "/*", "*/", "\\", "E'", ";", "a", " ", "\n"])))
 def test_splitting_input_loses_no_text(parts: list[str]) -> None:
     """And lines give the same as the whole text."""
@@ -354,6 +355,7 @@ def command_line(folder: Path, *arguments: str) -> list[str]:
     return [sys.executable, "-m", "phantomdb.cli", "shell", str(folder), *arguments]
 
 
+@pytest.mark.slow
 def test_a_piped_script_runs_and_its_error_sets_the_status(tmp_path: Path) -> None:
     done = run(tmp_path / "db", text="\ufeffcreate table t (a int); insert into t values (1);\nselect a from t")
     assert (done.returncode, done.stderr) == (0, "")
@@ -383,6 +385,7 @@ def test_commands_given_by_option_run_in_order(
     assert "use one of" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("ctrl_c")  # the child would ignore what we do
 def test_interrupt_ends_the_statement(tmp_path: Path) -> None:
     """In a pipe, so the shell ends with status 1. The statement would take hours."""

@@ -138,6 +138,7 @@ def test_a_large_result_comes_in_pages(db: Any) -> None:
     assert [row[0] for row in result] == list(range(1, 25001))
 
 
+@pytest.mark.slow
 def test_large_results_have_the_same_values(db: Any) -> None:
     """Whatever way they come."""
     text = """

@@ -68,6 +68,7 @@ def keys(db: Any, count: int) -> None:
     db.kv.put(b"%d" % count, b"")
 
 
+@pytest.mark.slow
 def test_writers_go_on_while_the_server_is_killed(tmp_path: Path) -> None:
     steps = one_by_one, in_transactions, plain, documents, keys
     counts, stop = [0] * len(steps), threading.Event()
@@ -99,6 +100,7 @@ def test_writers_go_on_while_the_server_is_killed(tmp_path: Path) -> None:
         assert len(list(db.kv.scan())) == counts[4]
 
 
+@pytest.mark.slow
 def test_pymongos_writers_go_on_while_the_server_is_killed(tmp_path: Path) -> None:
     """It sends a change a second time by itself."""
     count, stop = 0, threading.Event()

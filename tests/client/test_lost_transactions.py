@@ -45,6 +45,7 @@ def test_nothing_runs_in_a_lost_transaction(served: Served, relay: Relay, write:
     assert served.ids() == [4]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["ROLLBACK", "/* all */ abort work;", "ROLLBACK; SELECT 1", "COMMIT", "-- done\nend"])
 @pytest.mark.parametrize("write", WRITES)
 def test_nothing_runs_after_begin_was_lost(served: Served, relay: Relay, write: str, end: str) -> None:

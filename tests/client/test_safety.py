@@ -172,6 +172,7 @@ run.serve(Path(sys.argv[1]), "127.0.0.2", 0, ServerOptions(), node_port=0, start
 """
 
 
+@pytest.mark.slow
 def test_a_server_for_other_machines_tells_its_url(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(link, "CONNECT_TIMEOUT_S", 120.0)  # it tells them before it has loaded all that it needs
     key = keys.add(tmp_path, "shop", Role.WRITER)
@@ -325,6 +326,7 @@ def test_unsent_answers_stay_bounded_while_a_client_does_not_read(served: Served
     line.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_sealed", [False, True])
 def test_a_client_that_does_not_read_gets_no_fast_answers(served: Served, is_sealed: bool) -> None:
     """Its calls are a few bytes each, and their answers are large."""

@@ -186,6 +186,7 @@ def end_program(folder: Path) -> None:
     subprocess.run([sys.executable, "-c", program, folder], check=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "use",
     [

@@ -145,6 +145,7 @@ def test_after_its_server_was_killed_a_folder_gets_a_new_url(folder: Path) -> No
     assert answer(phantomdb.url(folder)) == 7
 
 
+@pytest.mark.slow
 def test_the_owner_needs_no_key_of_a_running_server(tmp_path: Path) -> None:
     phantomdb.open(tmp_path).close()
     keys.add(tmp_path, "shop", Role.READER)

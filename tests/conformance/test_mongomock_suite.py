@@ -27,6 +27,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.values import order_key
 
+pytestmark = pytest.mark.slow
+
 OTHERWISE = {
     reason: frozenset(names.split())
     for reason, names in {

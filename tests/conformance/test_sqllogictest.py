@@ -2,7 +2,7 @@
 
 A script is a sequence of records: statements that must succeed or fail, and queries with the values they give, one
 a line, sorted as the record says, or their number and MD5. `skipif postgresql` and `onlyif` of others are left out.
-The fast tier runs every statement of most scripts and a sample of their queries; the long tier runs all.
+The slow tier runs every statement of most scripts and a sample of their queries; the long tier runs all.
 """
 
 from __future__ import annotations
@@ -22,9 +22,11 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 
+pytestmark = pytest.mark.slow
+
 SCRIPTS = sorted((Path(__file__).parent / "sqllogictest").glob("*.test.xz"))
 DIALECT = "postgresql"
-SAMPLE = 0.02  # of the queries, in the fast tier
+SAMPLE = 0.02  # of the queries, in the slow tier
 # What PostgreSQL refuses as well: (part of a script's name, beginning of a statement, SQLSTATE).
 REFUSED = [
     ("index_view", "DROP VIEW", "2BP01"),  # of a view that another one uses

@@ -92,6 +92,7 @@ def test_an_open_transaction_stays_with_the_original(original: phantomdb.Databas
         assert (rows(copy), rows(original), copy.list_collection_names()) == ([(1,)], [(2,)], ["item"])
 
 
+@pytest.mark.slow
 def test_copies_made_among_commits_have_whole_transactions(original: phantomdb.Database, place: Place) -> None:
     original.sql("CREATE TABLE item (id serial PRIMARY KEY)")
     is_over = threading.Event()
@@ -112,6 +113,7 @@ def test_copies_made_among_commits_have_whole_transactions(original: phantomdb.D
         writer.join()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_a_copy_as_of_a_moment_has_the_keys_of_then(place: Place, seed: int) -> None:
     choose, model, states = random.Random(seed), {}, {}

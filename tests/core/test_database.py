@@ -584,6 +584,7 @@ def test_a_forked_child_is_refused_and_does_no_harm(opened: Opener) -> None:
     assert list(db.kv.scan()) == [(b"a", b"1"), (b"t", b"1")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["", "sys.exit(0)", "del db", "gc.collect()", "db.close()", "snapshot.close()"])
 def test_a_process_that_exits_with_open_handles_keeps_its_data(tmp_path: Path, ending: str) -> None:
     script = f"""
@@ -607,6 +608,7 @@ def test_a_process_that_exits_with_open_handles_keeps_its_data(tmp_path: Path, e
         assert len(list(db.kv.scan())) == 3000
 
 
+@pytest.mark.slow
 def test_a_garbage_collected_database_unlocks_its_folder(tmp_path: Path, small: dict[str, Any]) -> None:
     for number in range(3):
         db = phantomdb.open(tmp_path / "db", **small)

@@ -208,6 +208,7 @@ def test_a_forgotten_transaction_lets_go_of_its_locks(tmp_path: Path) -> None:
             gc.enable()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -229,6 +230,7 @@ def test_a_statement_leaves_no_transaction_to_the_garbage_collector(text: str) -
             gc.enable()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("ctrl_c")
 @pytest.mark.parametrize("delay_s", [0.0, 0.02, 0.1])
 def test_closing_goes_on_after_ctrl_c(tmp_path: Path, delay_s: float) -> None:
@@ -247,6 +249,7 @@ def test_closing_goes_on_after_ctrl_c(tmp_path: Path, delay_s: float) -> None:
         assert sum(1 for _ in again.kv.scan()) == 100_000
 
 
+@pytest.mark.slow
 def test_a_closed_database_leaves_nothing_in_memory(tmp_path: Path) -> None:
     """Whatever languages have kept for it: a process may open thousands, one after the other."""
     db = phantomdb.open(tmp_path / "db")

@@ -14,8 +14,10 @@ from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.filesystems import MemoryFileSystem
 from tests.support.storage.sweep import ROOT, SMALL, State
 
+pytestmark = pytest.mark.slow
+
 OPTIONS: dict[str, Any] = {**SMALL, "value_threshold_bytes": 64, "level0_compaction_count": 4}
-SAMPLE = 60  # flips of each file in the fast tier
+SAMPLE = 60  # flips of each file in the slow tier
 KINDS = {
     "table": r"\d{12}\.table",
     "values": r"\d{12}\.values",

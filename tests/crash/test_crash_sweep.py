@@ -14,7 +14,9 @@ from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage import limits
 from tests.support.storage.sweep import ROOT, SCENARIOS, SMALL, Run, Scenario, check_recovery, count_operations, sweep
 
-SAMPLE = 16  # operations of each scenario at which the fast tier looks
+pytestmark = pytest.mark.slow
+
+SAMPLE = 16  # operations of each scenario at which the slow tier looks
 ALL = [pytest.param(scenario, id=scenario.name) for scenario in SCENARIOS]
 
 

@@ -26,8 +26,10 @@ from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.storage.sweep import ROOT, SMALL
 
+pytestmark = pytest.mark.slow
+
 ROWS = 40
-SAMPLE = 6  # operations of each scenario at which the fast tier looks
+SAMPLE = 6  # operations of each scenario at which the slow tier looks
 BUILD_TIMEOUT_S = 60.0
 OPTIONS = {**SMALL, "durability": "commit"}
 STOCK = (

@@ -170,6 +170,7 @@ def nth_sync_fails(name: str, n: int, path: str, *, count: int | None, seed: int
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [errno.EIO, errno.ENOSPC], ids=["EIO", "ENOSPC"])
 @pytest.mark.parametrize("name", NAMES)
 def test_a_failing_operation_loses_nothing_acknowledged(name: str, number: int) -> None:
@@ -182,6 +183,7 @@ def test_a_failing_operation_loses_nothing_acknowledged(name: str, number: int) 
     assert any(hits)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in NAMES if name != "commit-none"])
 def test_a_failing_sync_loses_nothing_acknowledged(name: str) -> None:
     hits = [
@@ -227,6 +229,7 @@ def fill(run: Run, value_bytes: int) -> None:
     assert caught.value.code == "disk_full" and caught.value.retry
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("durability", "value_bytes", "options"),
     [
@@ -293,6 +296,7 @@ def test_read_errors_are_raised_and_reads_succeed_once_the_disk_is_healed() -> N
             assert db.kv.multi_get(list(rows)) == list(rows.values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("operation", ["open", "pread", "size", "list_dir", "lock", "sync", "exists"])
 def test_opening_fails_and_leaves_nothing_locked(operation: str) -> None:
     disk = FaultyFileSystem(MemoryFileSystem())

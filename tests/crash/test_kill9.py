@@ -142,6 +142,7 @@ CASES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how, threads, options", CASES)
 def test_kill_9_loses_nothing_acknowledged(tmp_path: Path, how: str, threads: int, options: dict[str, Any]) -> None:
     rounds(tmp_path / "db", how, threads, 3, **options)

@@ -18,6 +18,8 @@ from phantomdb.core.storage.tree import Edit
 from phantomdb.core.storage.verification import operations_of
 from tests.support.storage.sweep import SMALL
 
+pytestmark = pytest.mark.slow
+
 OPTIONS: dict[str, Any] = {
     **SMALL,
     "memtable_bytes": 1 << 20,

@@ -16,6 +16,8 @@ from websockets.sync.client import connect
 import phantomdb
 from tests.support.server.served import serving
 
+pytestmark = pytest.mark.slow
+
 CLIENTS = 4
 
 

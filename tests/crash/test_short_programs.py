@@ -18,6 +18,8 @@ from phantomdb.core.storage.memory_disk import CrashMode
 from tests.support.storage.replicas import Node
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 RUNS = 2 * limits.SHORT_SEGMENTS + 5
 MIB = 1 << 20
 # Each run is a forked child, so that Python starts only once.

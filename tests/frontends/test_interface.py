@@ -44,6 +44,7 @@ def test_frontends_import_only_the_listed_extensions() -> None:
     assert not {(name, module) for name, module in found if not module.startswith((*allowed, "phantomdb.frontends"))}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     [

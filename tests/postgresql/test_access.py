@@ -16,6 +16,8 @@ from phantomdb.core.errors.statements import QueryError
 from tests.support.postgresql import random_access
 from tests.support.postgresql.server import PostgresServer
 
+pytestmark = pytest.mark.slow
+
 Run = Callable[[str], tuple[object, int]]
 # Where no policy admits a row, PostgreSQL's planner drops the other side of a join, and with it the check of its
 # rights. These policies admit no row either, but the planner cannot tell.

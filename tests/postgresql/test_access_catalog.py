@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
+import pytest
 
 import phantomdb
 from tests.support.postgresql.server import PostgresServer
@@ -71,6 +72,7 @@ def shown_by(db: phantomdb.Database) -> list[object]:
         return shown(connection)
 
 
+@pytest.mark.slow
 def test_system_tables_equal_postgresqls_also_after_a_dump(postgresql: PostgresServer, tmp_path: Path) -> None:
     with postgresql.connect() as connection, connection.transaction(force_rollback=True):
         connection.execute(ROLES + RULES)

@@ -20,6 +20,8 @@ from tests.support.postgresql.random_statements import Queries
 from tests.support.postgresql.sample_tables import TABLES, definitions
 from tests.support.postgresql.server import PostgresServer
 
+pytestmark = pytest.mark.slow
+
 QUERIES, CHANGES = 120, 40  # of a seed
 
 

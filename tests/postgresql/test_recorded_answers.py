@@ -14,7 +14,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.postgresql.answers import Answer, Refusal, difference, ours
 
-SAMPLE = 5  # one of so many scripts, in the fast tier
+SAMPLE = 5  # one of so many scripts, in the slow tier
 SCRIPTS: dict[str, list[list[Any]]] = {
     f"{path.name.split('.')[0]}/{name}": statements
     for path in sorted((Path(__file__).parent / "recorded").glob("*.json.xz"))
@@ -40,6 +40,7 @@ def complaints(statements: list[list[Any]]) -> list[str]:
     return wrong
 
 
+@pytest.mark.slow
 def test_sampled_scripts_give_the_recorded_answers() -> None:
     wrong = {name: found for name in list(SCRIPTS)[::SAMPLE] if (found := complaints(SCRIPTS[name]))}
     assert not wrong, "\n".join(f"{name}: {text}" for name, found in wrong.items() for text in found[:3])

@@ -13,6 +13,8 @@ from tests.support.postgresql.answers import Answer, complaint, judge_of, ours, 
 from tests.support.postgresql.random_routines import DEFINITIONS, TABLES, Routines
 from tests.support.postgresql.server import PostgresServer
 
+pytestmark = pytest.mark.slow
+
 LEVELS = ("read committed", "repeatable read", "serializable")
 FUNCTIONS, TRIGGERS, STATEMENTS = 6, 2, 25  # of a seed
 

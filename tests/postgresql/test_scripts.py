@@ -17,6 +17,8 @@ from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.postgresql.answers import complaint, judge_of, ours, theirs
 from tests.support.postgresql.server import PostgresServer
 
+pytestmark = pytest.mark.slow
+
 SCRIPTS = sorted((Path(__file__).parent / "scripts").glob("*.sql"))
 
 RUNS = [(path, "auto") for path in SCRIPTS] + [

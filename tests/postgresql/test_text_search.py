@@ -101,6 +101,7 @@ def operations(rng: Random, _: str) -> Iterator[str]:
     yield f"to_tsquery('{random_query(rng).replace('cup', 'the').replace('pot', 'tea-pots')}')"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [40, pytest.param(1000, marks=pytest.mark.long)])
 @pytest.mark.parametrize("cases", [searches, odd_texts, odd_queries, operations])
 def test_random_calls_give_postgresqls_answers(

@@ -26,6 +26,8 @@ from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.rows import executor, scans
 from phantomdb.frontends.sql.frontend import SqlSession
 
+pytestmark = pytest.mark.slow
+
 COLUMNS = (
     "a integer",
     "b text",

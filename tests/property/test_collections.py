@@ -184,6 +184,7 @@ class Collections(RuleBasedStateMachine):
                 self.db.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_plain", [True, False], ids=["plain", "rows"])
 def test_collections_agree_with_a_dict(is_plain: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     if not is_plain:

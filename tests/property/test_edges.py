@@ -2,7 +2,7 @@
 or error, or hands the query back.
 
 The calls come from the registry (tests/support/query/edges.py), so a new function is covered unasked. Their arguments
-are columns with the edges of each type. Numerics are compared by value, and floats to 12 digits. The fast tier takes a
+are columns with the edges of each type. Numerics are compared by value, and floats to 12 digits. The slow tier takes a
 fixed sample of the types of each function; the long tier takes all, with more rows, drawn anew in each run.
 """
 
@@ -23,6 +23,8 @@ from phantomdb.core.functions.registry import FunctionKind
 from phantomdb.core.query.query_executor import is_handed_back
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.query.edges import DEFINITIONS, EDGES, Signature, signatures
+
+pytestmark = pytest.mark.slow
 
 SIGNATURES = signatures()
 PARTS = 8  # tests among which the functions are divided

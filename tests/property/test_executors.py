@@ -33,6 +33,8 @@ from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.query.queries import Maker, Query
 from tests.support.tables.schemas import Table, literal_of
 
+pytestmark = pytest.mark.slow
+
 QUERIES_PER_SCHEMA = 6
 EXECUTORS = ("auto", "vector", "copy", "row")
 

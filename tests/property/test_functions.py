@@ -57,6 +57,8 @@ from phantomdb.core.values import (
 )
 from phantomdb.core.values.numbers import round_half_away, to_real
 
+pytestmark = pytest.mark.slow
+
 NOW = context.StatementContext(
     now=datetime.datetime(2024, 2, 29, 12, 30, tzinfo=datetime.UTC), timezone="Europe/Berlin"
 )

@@ -18,6 +18,8 @@ import phantomdb
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
 
+pytestmark = pytest.mark.slow
+
 TABLES = """
 CREATE TABLE a (id integer PRIMARY KEY, n integer, s text);
 CREATE TABLE b (id integer PRIMARY KEY, a_id integer REFERENCES a, n integer, s text);

@@ -27,6 +27,8 @@ from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
 
+pytestmark = pytest.mark.slow
+
 OPTIONS: dict[str, Any] = {
     "memtable_bytes": 256 << 10,
     "block_bytes": 512,

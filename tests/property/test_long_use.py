@@ -21,6 +21,8 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import InvalidDatetime, InvalidTextRepresentation
 from phantomdb.core.filesystems import MemoryFileSystem
 
+pytestmark = pytest.mark.slow
+
 Request = tuple[str, Any, Any]  # language, text or filter, parameters or options
 DAYS = [datetime.date(2024, 2, 29), datetime.date(1999, 12, 31), datetime.date(2000, 1, 1)]
 TEXTS = ["", "a", "ab", "abc", "A", "a%", "it's", "ü", "7", "2024-02-29", "x" * 70, "null"]

@@ -23,6 +23,8 @@ from tests.support.storage.histories import random_operations, shortest
 from tests.support.storage.model import Operation
 from tests.support.storage.regressions import REGRESSIONS
 
+pytestmark = pytest.mark.slow
+
 # Options that make the same history take different ways through the engine.
 OPTION_SETS: dict[str, dict[str, Any]] = {
     "small": {},

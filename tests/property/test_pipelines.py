@@ -80,6 +80,7 @@ def comparable(value: Any) -> Any:
     return type(value).__name__, value
 
 
+@pytest.mark.slow
 @settings(
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large],
     max_examples=100,

@@ -20,6 +20,8 @@ from tests.support.postgresql.wire import SYNC, Wire, bind, execute, parse, serv
 from tests.support.server.served import shared_database
 from tests.support.type_samples import SAMPLES, SETUP, STORED_AS_OID
 
+pytestmark = pytest.mark.slow
+
 EXTENSIONS = sorted({definition.extension for definition in registry.all_types()} - {""})
 PREPARATION = "".join(f'CREATE EXTENSION "{name}";' for name in EXTENSIONS) + SETUP
 OPERATORS = {"=": int.__eq__, "<>": int.__ne__, "<": int.__lt__, "<=": int.__le__, ">": int.__gt__, ">=": int.__ge__}

@@ -20,6 +20,8 @@ from tests.support.server.tokens import ask, bearer, key_file
 from tests.support.server.wallets import WALLETS
 from tests.support.tables.grants import OBJECTS, random_grants
 
+pytestmark = pytest.mark.slow
+
 ROOTS = "{ __schema { queryType { fields { name } } mutationType { fields { name } } } }"
 
 

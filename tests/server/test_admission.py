@@ -29,6 +29,8 @@ from tests.support.server.protocols import (
 )
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.slow
+
 Serve = Callable[..., Server]
 each_protocol = pytest.mark.parametrize("kind", CLIENTS, ids=lambda kind: kind.protocol)
 with_transactions = pytest.mark.parametrize(

@@ -11,6 +11,8 @@ from typing import Any
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 # Each runs in the server's process; `when_serving` calls a function with the server and its DatabaseHost.
 PRELUDE = """
 import os, signal, sys, time

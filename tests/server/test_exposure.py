@@ -117,6 +117,7 @@ def test_documents_have_nothing_of_a_hidden_schema(tmp_path: Path) -> None:
         assert list(db.collection("memo").find()) == [memo]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("below", ["", "/graphql"])
 @pytest.mark.parametrize(("route", "has_graphql"), [("graphql", True), ("/collections", False)])
 def test_a_closed_route_takes_a_key(tmp_path: Path, route: str, has_graphql: bool, below: str) -> None:

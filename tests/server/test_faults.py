@@ -23,6 +23,7 @@ from tests.support.waiting import until
 Serve = Callable[..., Server]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("message", "number"),
     [

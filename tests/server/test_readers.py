@@ -74,6 +74,7 @@ def test_a_stalled_reader_holds_no_turn(serve: Serve) -> None:
     change_all(server)
 
 
+@pytest.mark.slow
 def test_results_of_readers_displace_none_of_writers(serve: Serve) -> None:
     server = serve(results_max=4)
     text = "SELECT repeat('x', 1000) FROM generate_series(1, 1000000)"

@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 PROGRAM = """
 import sys
 import phantomdb
@@ -21,6 +23,7 @@ with phantomdb.open(":memory:") as db:
 """
 
 
+@pytest.mark.slow
 def test_statements_after_the_warm_up_load_no_module_of_the_engine() -> None:
     done = subprocess.run([sys.executable, "-W", "error", "-c", PROGRAM], capture_output=True, text=True, check=True)
     assert (done.stdout.strip(), done.stderr) == ("[]", "")

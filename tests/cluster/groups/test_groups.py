@@ -21,6 +21,8 @@ from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, Server, are_equal, eventually, groups_are_whole, spread, status
 from tests.support.cluster.sharded_nodes import Cluster
 
+pytestmark = pytest.mark.slow
+
 
 def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -> None:
     assert status(three.any)["spread"] is None

@@ -27,6 +27,8 @@ from phantomdb.server.cluster.metrics import ClusterMetrics
 from tests.support.cluster.servers import Nearby, eventually, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, SMALL_LOG, Cluster
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def cluster(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> Cluster:

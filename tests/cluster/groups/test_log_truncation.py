@@ -15,6 +15,8 @@ from phantomdb.cluster.replica import LocalReplica
 from tests.support.cluster.servers import eventually
 from tests.support.cluster.sharded_nodes import Cluster
 
+pytestmark = pytest.mark.slow
+
 
 def log_files(replica: LocalReplica) -> int:
     return len(list(Path(replica.store.directory).glob("*.log")))

@@ -24,6 +24,8 @@ from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import eventually, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
 
+pytestmark = pytest.mark.slow
+
 
 def command(cluster: Cluster, name: str, *words: object) -> str:
     result = CliRunner().invoke(app, ["cluster", name, cluster.any.address, *map(str, words)], catch_exceptions=False)

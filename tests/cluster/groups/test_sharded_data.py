@@ -24,6 +24,8 @@ from tests.support.cluster.servers import eventually, groups_are_whole, spread, 
 from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
 from tests.support.paths import TESTS
 
+pytestmark = pytest.mark.slow
+
 TOTALS = ACCOUNTS, 100 * ACCOUNTS
 
 

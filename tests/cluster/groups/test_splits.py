@@ -63,6 +63,7 @@ def test_a_fifth_node_doubles_the_groups(three: Cluster) -> None:
     eventually(three.is_whole)
 
 
+@pytest.mark.slow
 def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
     three: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

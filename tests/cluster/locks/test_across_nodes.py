@@ -18,6 +18,8 @@ from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import LEVELS, ROW, SCHEDULES, WAITING_LEVELS
 from tests.support.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 MANY = "INSERT INTO note SELECT n, 0 FROM generate_series(1, 24) n"
 
 # A sample of test_as_on_one_server.py, which is long.

@@ -28,6 +28,8 @@ from phantomdb.cluster.replica import ROOT, LocalReplica
 from phantomdb.testing.linearizability import Call, is_linearizable
 from tests.support.cluster import node_process
 
+pytestmark = pytest.mark.slow
+
 
 class Process:
     def __init__(self, folder: Path, replica: int) -> None:

@@ -28,6 +28,7 @@ def complaint(pattern: str, first: int = 0) -> str:
     raise AssertionError(f"no seed says: {pattern}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MUTANTS)
 def test_the_checkers_find_each_mutant(name: str) -> None:
     mutant = MUTANTS[name]
@@ -35,6 +36,7 @@ def test_the_checkers_find_each_mutant(name: str) -> None:
         assert "seed" in complaint(mutant.complaint, mutant.seed)
 
 
+@pytest.mark.slow
 def test_replicas_that_apply_different_entries_are_found() -> None:
     hasty = Mutant(Raft, "_append_entries", "self._learn_commit(message.committed)", "self.commit(last)", "")
     with hasty.patch(), mock.patch.object(Invariants, "_check_leader"):

@@ -6,6 +6,8 @@ import pytest
 
 from phantomdb.testing.simulation import Simulation
 
+pytestmark = pytest.mark.slow
+
 # Seeds that have shown a mistake, with their seconds. They pass now, and have to go on passing.
 FAILED_ONCE: list[tuple[int, float]] = [(130, 30.0), (102881, 10.0), (204854, 5.0), (10395, 10.0), (12187, 20.0)]
 

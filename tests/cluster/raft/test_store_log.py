@@ -29,6 +29,7 @@ def run(seed: int, seconds: float = 2.0) -> None:
             machine.log.db.store.abandon()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [*range(11), 46])  # in the last a replica takes entries back
 def test_simulated_faults_break_no_invariant_of_the_real_log(seed: int) -> None:
     run(seed)

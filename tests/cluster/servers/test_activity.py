@@ -18,6 +18,7 @@ from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 from tests.support.query.activity import LOCK, SETUP, SLEEP, pid_of
 
 
+@pytest.mark.slow
 def test_sessions_are_seen_and_stopped_from_another_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Member, "keeps", lambda *_: True)
     with ThreadPoolExecutor() as pool, ExitStack() as stack:

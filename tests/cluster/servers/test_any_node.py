@@ -28,6 +28,8 @@ from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread, status
 from tests.support.waiting import lock_waiters
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module", params=["in the root", "spread"])
 def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Nearby]]:

@@ -20,6 +20,8 @@ from phantomdb.server.cluster.digest import slice_digest
 from phantomdb.server.cluster.metrics import ClusterMetrics
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 
+pytestmark = pytest.mark.slow
+
 ROWS = {b"key %04d" % number: b"right %04d" % number for number in range(300)}
 
 

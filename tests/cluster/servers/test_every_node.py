@@ -54,6 +54,7 @@ def rows(client: httpx.Client, sql: str, **headers: str) -> Any:
     return answer.json()["rows"]
 
 
+@pytest.mark.slow
 def test_a_follower_serves_sql_documents_graphql_and_the_console(follower: httpx.Client) -> None:
     assert rows(follower, "SELECT name FROM item WHERE id = 1") == [["cup"]]
     answer = follower.post("/sql", json={"sql": "SELEC"})
@@ -171,6 +172,7 @@ def test_a_page_of_another_origin_is_refused(follower: httpx.Client) -> None:
     assert (answer.status_code, answer.json()["error"]["code"]) == (403, "forbidden")
 
 
+@pytest.mark.slow
 def test_a_joined_node_enforces_api_keys_and_roles(tmp_path: Path) -> None:
     (tmp_path / "1").mkdir()
     keys = {role: add(tmp_path / "1", role.name.lower(), role) for role in (Role.ADMIN, Role.READER)}
@@ -197,6 +199,7 @@ def test_a_joined_node_enforces_api_keys_and_roles(tmp_path: Path) -> None:
             server.kill()
 
 
+@pytest.mark.slow
 def test_a_new_certificate_is_shown_without_a_restart(tmp_path: Path) -> None:
     """By all nodes, which believe each other's; one that is broken is not taken."""
 

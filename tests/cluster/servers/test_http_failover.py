@@ -144,6 +144,7 @@ def test_a_transaction_is_gone_when_its_leader_returns(cluster: Cluster, isolati
     assert cluster.sql(3, "SELECT * FROM note").json()["rows"] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("number", "how"), [(1, "transfer"), (3, "transfer"), (3, "silence")])
 def test_a_leader_change_closes_websockets_and_event_streams(cluster: Cluster, number: int, how: str) -> None:
     url, query = f"{cluster.servers[number - 1].http}/graphql", {"query": "subscription { item { id } }"}

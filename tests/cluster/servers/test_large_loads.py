@@ -34,6 +34,7 @@ def table(ids: list[int]) -> pa.Table:
     return pa.table({"id": ids, "name": ["x" * 100] * len(ids)})
 
 
+@pytest.mark.slow
 def test_a_large_load_arrives_everywhere(db: Any) -> None:
     assert db.load("item", table(list(range(ROWS)))) == ROWS
     assert db.sql("SELECT count(*), max(id) FROM item").fetchall() == [(ROWS, ROWS - 1)]

@@ -33,6 +33,8 @@ from phantomdb.server.node import server_state
 from phantomdb.server.parts import application
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_cluster_survives_a_change_of_all_addresses(nodes: list[Nearby], tmp_path: Path) -> None:
     """First of each by itself, then of two at once."""

@@ -24,6 +24,8 @@ from phantomdb.server.cluster.outdated import NodeOutdated
 from phantomdb.server.listening import reserve
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def ports() -> Iterator[tuple[int, int]]:

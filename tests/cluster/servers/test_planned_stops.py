@@ -20,6 +20,8 @@ from phantomdb.server.node.calls import Calls
 from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
 
+pytestmark = pytest.mark.slow
+
 LEVELS = "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"
 HOUR_S = 3600
 

@@ -29,6 +29,8 @@ from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.gate import public_of
 from tests.support.cluster.servers import Nearby, Server, are_equal, eventually, status
 
+pytestmark = pytest.mark.slow
+
 CLIENTS = 6
 
 

@@ -16,6 +16,8 @@ from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 from tests.support.waiting import lock_waiters
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def db(nodes: list[Nearby]) -> Iterator[Any]:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from contextlib import ExitStack, closing
 from pathlib import Path
 
+import pytest
+
 import phantomdb
 from tests.support.cluster.servers import Nearby, are_equal, eventually
 
@@ -13,6 +15,7 @@ def have(nodes: list[Nearby], **options: object) -> bool:
     return all(getattr(node.host.database.options, name) == value for node in nodes for name, value in options.items())
 
 
+@pytest.mark.slow
 def test_an_option_named_at_one_node_holds_on_all(tmp_path: Path) -> None:
     phantomdb.open(tmp_path / "a", retention_s=86400).close()
     with ExitStack() as stack:

@@ -87,6 +87,7 @@ def ahead_s(monkeypatch: pytest.MonkeyPatch) -> dict[int, float]:
     return offsets
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("offset_s", [2 * HOUR_S, -2 * HOUR_S])
 def test_statements_sweeps_and_commits_go_by_the_clusters_time(
     tmp_path: Path, ahead_s: dict[int, float], offset_s: float
@@ -116,6 +117,7 @@ def test_statements_sweeps_and_commits_go_by_the_clusters_time(
             assert offset_s < 0 or is_now(moment_of(db.timestamp))  # commits from before the cluster may be later
 
 
+@pytest.mark.slow
 def test_a_leader_whose_clock_jumps_stamps_nothing_by_it_and_hands_over(
     tmp_path: Path, ahead_s: dict[int, float]
 ) -> None:

@@ -18,6 +18,8 @@ from tests.support.server.tokens import NOTES, ask, bearer, heard, key_file, soc
 from tests.support.server.wallets import WALLETS
 from tests.support.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 LIST = {"query": "{ note { id } }"}
 REQUESTS = 20  # of a user in a minute
 

@@ -24,6 +24,8 @@ from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.cluster.tenants import http_of
 from tests.support.server.mongo_sessions import Session
 
+pytestmark = pytest.mark.slow
+
 PRIMARY, FOLLOWER, GROUPS = 1, 2, 3  # the root's leader, a node that leads nothing, and the leader of all groups
 TENANT = {"tenant": 3}
 ADD = {"$inc": {"n": 1}}

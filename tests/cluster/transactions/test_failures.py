@@ -620,6 +620,7 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
 FIRSTS = {mutant.complaint: name for name, (mutant, _) in reversed(MUTANTS.items())}.values()  # one for each checker
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.long] * (name not in FIRSTS)) for name in MUTANTS]
 )

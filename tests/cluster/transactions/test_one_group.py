@@ -27,6 +27,8 @@ from tests.support.cluster.servers import eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.waiting import PATIENCE_S, lock_waiters
 
+pytestmark = pytest.mark.slow
+
 HOME = 2  # a follower of the root
 TABLES = """DROP TABLE IF EXISTS line, stock, item; DROP ROLE IF EXISTS clerk; CREATE ROLE clerk;
     CREATE TABLE item (i int PRIMARY KEY, price int); INSERT INTO item SELECT generate_series(0, 9), 10;

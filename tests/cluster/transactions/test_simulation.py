@@ -8,6 +8,8 @@ import pytest
 
 from phantomdb.testing.transactions.simulation import TransactionSimulation
 
+pytestmark = pytest.mark.slow
+
 
 def test_simulated_faults_break_no_promise() -> None:
     outcomes: Counter[str] = Counter()

@@ -281,6 +281,7 @@ def test_a_feed_follows_a_table_into_the_groups_and_back(cluster: list[Nearby]) 
                 assert sorted(rows) == [1, 2, 3, 11, 12, 13]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", [inside, connect])
 @pytest.mark.parametrize("clause", ["", "PARTITION BY HASH (id)"])
 def test_ddl_completes_despite_steady_writes(

@@ -66,6 +66,7 @@ def fresh(session: Any) -> dict[int, int]:
     return dict(session.sql("SELECT id, org FROM task").fetchall())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(len(POLICIES)))
 def test_a_copy_is_what_a_fresh_query_gives(db: Any, seed: int) -> None:
     db.sql(f"ALTER POLICY ours ON task USING ({POLICIES[seed]})")

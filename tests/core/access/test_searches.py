@@ -13,6 +13,8 @@ from tests.support.indexes import column
 from tests.support.searches import SEARCHES, create, watch_methods, write
 from tests.support.texts import bm25
 
+pytestmark = pytest.mark.slow
+
 HIDDEN = [key for key in range(900) if key % 20]
 RULES = """
     CREATE ROLE member; CREATE VIEW shown AS SELECT id, body, words, v FROM doc WHERE id % 20 < 1;

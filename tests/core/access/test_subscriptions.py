@@ -34,6 +34,7 @@ def applied(rows: list[Any], update: Any) -> list[Any]:
     return rows
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seed", "sharing"), [(1, SHARING), (2, BY_FUNCTION)])
 def test_each_subscriber_holds_what_a_fresh_query_gives(db: Any, seed: int, sharing: str) -> None:
     db.sql(f"{sharing}; CREATE ROLE staff; CREATE POLICY staff ON note TO staff USING (id % 2 = 0)")

@@ -168,6 +168,7 @@ def test_a_policy_follows_its_function(db: Any) -> None:
     assert state_of(db, "DROP FUNCTION auth.uid()") == "2BP01"
 
 
+@pytest.mark.slow
 @EXECUTORS
 @pytest.mark.parametrize("policy", ["", SHARING, "ALTER POLICY own ON note USING (id IN (SELECT 1 UNION SELECT 3))"])
 def test_conditions_that_fail_never_meet_a_hidden_row(db: Any, executor: str, policy: str) -> None:

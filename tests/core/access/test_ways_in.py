@@ -17,6 +17,8 @@ from tests.support.server.protocols import Http, Mongo, Node, Server, all_protoc
 from tests.support.tables.notes import NOTES, error_of, ids, state_of
 from tests.support.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 BY_NAME = "CREATE POLICY by_name ON note TO member USING (owner = current_user)"
 
 

@@ -90,6 +90,7 @@ COPIES: dict[str, Callable[[Path, Path], object]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", COPIES)
 def test_a_copy_is_the_same_database_with_a_history_of_its_own(shop: Path, place: Folder, way: str) -> None:
     COPIES[way](shop, copy := shop.with_name("copy"))

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from unittest import mock
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -28,6 +29,8 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.values import INT
 from tests.support.storage import disks
+
+pytestmark = pytest.mark.slow
 
 NAMES = ("a", "b", "c")
 

@@ -195,6 +195,7 @@ def test_one_thread_reserves_at_a_time(db: phantomdb.Database, monkeypatch: pyte
     assert sorted(values) == [1, 2] and reserved == [(1, BLOCK)]
 
 
+@pytest.mark.slow
 @settings(max_examples=25, deadline=None)
 @given(st.lists(st.tuples(st.sampled_from(["take", "crash", "close", "rows", "id"]), st.integers(1, 80)), max_size=12))
 @pytest.mark.own_store("needs a crash image of a disk in memory")

@@ -80,6 +80,7 @@ def test_an_included_dump_is_read_in_its_encoding(tmp_path: Path, data: bytes) -
         assert db.sql("TABLE city").fetchall() == [("Łódź",)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("encoding", "words"), [("utf-16", "größe"), ("cp1252", "not UTF-8")])
 def test_a_piped_script_is_decoded_or_refused(encoding: str, words: str) -> None:
     done = subprocess.run(

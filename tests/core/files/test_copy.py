@@ -305,6 +305,7 @@ KINDS = {
 }
 
 
+@pytest.mark.slow
 @given(
     data=st.lists(st.tuples(*[kind | st.none() for kind in KINDS.values()]), max_size=8),
     form=st.sampled_from(["text", "csv", "jsonl", "parquet"]),

@@ -224,6 +224,7 @@ def test_string_to_array_splits_and_marks_nulls(
     assert call("string_to_array", (TEXT, text), (TEXT, separator), (TEXT, null_text)) == expected
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(0, 5) | st.none(), max_size=6), st.integers(0, 5) | st.none())
 def test_array_position_remove_and_any_agree_with_array_positions(items: list[int | None], wanted: int | None) -> None:
     positions = call("array_positions", (INTS, items), (INT, wanted))

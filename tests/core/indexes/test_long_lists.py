@@ -9,6 +9,7 @@ import phantomdb
 ROWS = 3500
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("steps", [[1], [1, 2], [1, 97], [2, 3, 5], [1, 7, 499], [3, 1000]])
 @pytest.mark.parametrize("in_transaction", [False, True])
 def test_a_search_finds_each_row_once(steps: list[int], in_transaction: bool) -> None:

@@ -64,6 +64,7 @@ def fill(db: phantomdb.Database, count: int, prefix: bytes = PREFIX) -> KeySpace
     return space
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_the_pieces_equal_a_scan(opened: Opener, seed: int) -> None:
     db, rng, moments = opened(retention_s=600, block_cache_bytes=8 << 20), random.Random(seed), []

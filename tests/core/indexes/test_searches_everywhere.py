@@ -16,6 +16,8 @@ from phantomdb.testing.local_groups import LocalGroups
 from tests.support.indexes import column
 from tests.support.searches import RARE, SEARCHES, assert_searches, change, create, watch_methods, write
 
+pytestmark = pytest.mark.slow
+
 each_method = pytest.mark.parametrize("name", SEARCHES)
 PARTITIONS = """PARTITION BY RANGE (id); CREATE TABLE low PARTITION OF doc FOR VALUES FROM (-9) TO (500);
     CREATE TABLE high PARTITION OF doc DEFAULT"""

@@ -80,6 +80,7 @@ def ids(db: Any, text: str, *parameters: object) -> list[int]:
 # -------------------------------------------------------------------- recall
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", OPERATORS)
 @pytest.mark.parametrize(("type_", "dimensions"), [("vector", 3), ("halfvec", 100), ("vector", 384)])
 def test_each_class_finds_the_nearest_and_reads_few_rows(
@@ -100,6 +101,7 @@ def test_the_taxicab_distance_finds_the_nearest_among_elements_of_any_size(db: p
     assert recall(db, vectors[30:], vectors[:30], "l1") >= 0.98
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dimensions", [1, 33, 480, 1536, pytest.param(16000, marks=pytest.mark.long)])
 def test_an_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, taken: list[bytes], dimensions: int) -> None:
     vectors = clustered(400 if dimensions > 2000 else 1500, dimensions) + 50  # a narrow cone
@@ -115,6 +117,7 @@ def test_an_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, taken:
     assert db.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("many_centres")
 @pytest.mark.parametrize("kind", ["l2", "cosine", "ip"])
 @pytest.mark.parametrize("is_grown", [False, True])
@@ -138,6 +141,7 @@ def test_many_centres_find_the_nearest_also_under_a_filter(
     assert db.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("many_centres")
 @pytest.mark.parametrize(("kind", "is_scaled"), [("l2", False), ("cosine", False), ("ip", False), ("ip", True)])
 def test_topics_that_drift_are_found(db: phantomdb.Database, kind: str, is_scaled: bool) -> None:
@@ -150,6 +154,7 @@ def test_topics_that_drift_are_found(db: phantomdb.Database, kind: str, is_scale
     assert recall(db, vectors, np.concatenate([part[:10] for part in parts]), kind) >= 0.97
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("many_centres")
 @pytest.mark.parametrize("kind", ["l2", "cosine", "ip"])
 def test_a_query_that_is_unlike_all_rows_scans_more_lists(
@@ -349,6 +354,7 @@ def sorts(db: Any, query: np.ndarray, source: str = "item") -> list[tuple[int, f
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("many_centres")
 @pytest.mark.parametrize(("seed", "cache_bytes"), [(0, 8 << 20), (1, 8 << 20), (2, 0)])
 def test_random_histories_equal_a_sort(seed: int, cache_bytes: int) -> None:

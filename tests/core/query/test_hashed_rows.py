@@ -12,6 +12,8 @@ import phantomdb
 from phantomdb.core.types.json import Json
 from tests.support.query.edges import DEFINITIONS, EDGES
 
+pytestmark = pytest.mark.slow
+
 TYPES = ("integer", "double precision", "numeric", "character(4)", "citext", "interval", "json", "jsonb", "text[]")
 
 

@@ -66,6 +66,7 @@ def many(tmp_path: Path) -> Any:
         yield many
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["find", "aggregate"])
 def test_documents_are_sorted_in_bounded_memory(many: Any, way: str) -> None:
     tracemalloc.start()

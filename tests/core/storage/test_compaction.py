@@ -247,6 +247,7 @@ def deeper_ranges(data: Data, count: int) -> list[tuple[bytes, bytes]]:
     return [(keys[i], keys[min(i + size, len(keys)) - 1]) for i in range(0, len(keys), size)]
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(plan=plans)
 @example(

@@ -123,6 +123,7 @@ ACTIONS = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(ACTIONS, st.sampled_from((1, 3)))
 def test_any_history_equals_a_dictionary(actions: list[tuple[str, int, int]], partitions: int) -> None:

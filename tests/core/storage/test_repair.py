@@ -72,6 +72,7 @@ def check_repair(name: str, offset: int, image: MemoryFileSystem, state: State) 
             assert entry.losses, where
 
 
+@pytest.mark.slow
 @PARTITIONS
 def test_repair_keeps_all_but_what_is_damaged(partitions: int) -> None:
     disk, state = build(partitions)
@@ -221,6 +222,7 @@ def test_a_missing_table_is_told_with_its_keys(partitions: int) -> None:
     assert (entry.losses[0].after, entry.losses[0].before) == (table.smallest, table.largest)
 
 
+@pytest.mark.slow
 def test_a_crash_during_repair_costs_nothing_more() -> None:
     disk, _ = build(2)
     for name in (files_of(disk, ".table")[0], files_of(disk, ".values")[0]):

@@ -80,6 +80,7 @@ def test_a_checkpoint_takes_the_place_of_a_database() -> None:
     leader.close()
 
 
+@pytest.mark.slow
 def test_a_crash_leaves_one_of_the_two_databases() -> None:
     leader, follower = leader_with_rows(), old_follower()
     arrival = IncomingCheckpoint(follower.disk_files, "/db")

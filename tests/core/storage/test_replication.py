@@ -120,6 +120,7 @@ def test_a_commit_that_makes_progress_does_not_time_out(monkeypatch: pytest.Monk
     pytest.fail(f"they ended with {errors}")
 
 
+@pytest.mark.slow
 def test_large_values_count_for_the_limit_of_a_commit() -> None:
     node = Node()
     node.lead(1)
@@ -580,6 +581,7 @@ class Cluster:
             node.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_nodes_agree_and_lose_no_commit_under_random_crashes_and_elections(seed: int) -> None:
     Cluster(seed).run(150)

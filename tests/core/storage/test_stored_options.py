@@ -62,6 +62,7 @@ def test_compaction_without_options_keeps_the_history(tmp_path: Path) -> None:
         assert db.kv.snapshot(then).get(b"price") == b"10"
 
 
+@pytest.mark.slow
 def test_copies_and_commands_keep_stored_options(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "data", **NAMED) as db:
         db.kv.put(b"a", b"1")

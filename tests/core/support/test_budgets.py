@@ -28,6 +28,7 @@ def tree(depth: int) -> list[object]:
     return [tree(depth - 1) for _ in range(10 if depth else 0)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "work",
     [

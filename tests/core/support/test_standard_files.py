@@ -11,6 +11,8 @@ import pytest
 
 import phantomdb
 
+pytestmark = pytest.mark.slow
+
 EMBEDDED = """
 import os, sys, phantomdb
 with phantomdb.open(sys.argv[1]) as db:

@@ -85,6 +85,7 @@ def test_copies_of_a_plan_node_are_equal_and_replace_recomputes_facts() -> None:
         assert again in {call}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("leaf", "around"),
     [

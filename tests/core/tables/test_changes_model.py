@@ -16,6 +16,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession
 
+pytestmark = pytest.mark.slow
+
 Row = dict[str, Any]
 Key = Callable[[Row], Any]  # None: the row needs no key of its own
 COLUMNS = ("id", "up", "n", "name", "twice")

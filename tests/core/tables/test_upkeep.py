@@ -468,6 +468,7 @@ def test_sweeping_can_be_switched_off(opened: Any) -> None:
     assert not upkeep_of._thread.is_alive()
 
 
+@pytest.mark.slow
 def test_a_database_nobody_holds_ends_its_thread(tmp_path: Any) -> None:
     db = phantomdb.open(tmp_path / "db")
     thread = db.queries.upkeep._thread

@@ -73,6 +73,7 @@ def test_patterns_of_paths_take_no_exponential_time_and_no_stack(db: phantomdb.D
         db.sql("SELECT ?::ltxtquery", ["(" * 5000 + "a" + ")" * 5000])
 
 
+@pytest.mark.slow
 def test_indexes_of_paths_and_pairs_find_what_a_scan_finds(db: phantomdb.Database) -> None:
     random = Random(0)
 

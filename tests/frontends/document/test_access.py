@@ -36,6 +36,7 @@ SHAPES: dict[str, Any] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", SHAPES)
 def test_a_cached_access_serves_lists_of_another_length(db: phantomdb.Database, shape: str) -> None:
     """What was chosen for a filter is kept for the next one like it."""
@@ -171,6 +172,7 @@ PARTS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "filter_",
     [

@@ -240,6 +240,7 @@ def test_the_collation_of_a_collection_holds_where_a_call_names_none(people: Any
     assert labels.delete_one({"_id": "rED"}).deleted_count == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_an_index_with_a_collation_changes_no_answer(people: Any, seed: int) -> None:
     random, values = Random(seed), [*NAMES, "", 1, 2.5, None, ["bob", "Zoë"], [], {"x": "ADA"}]

@@ -281,6 +281,7 @@ SMALL = st.recursive(
 DOCUMENTS = st.dictionaries(NAMES, SMALL, max_size=4)
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, FILTERS)
 @settings(max_examples=600, deadline=None)
 @example({"a": [[1, 2], [3]]}, {"a.0": 1})
@@ -412,6 +413,7 @@ def test_a_filter_is_split_into_conjuncts(filter_: dict[str, Any], conjuncts: li
     assert list(compile_filter(filter_).conjuncts) == [Conjunct(*conjunct) for conjunct in conjuncts]
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, FILTERS)
 @settings(max_examples=150, deadline=None)
 def test_conjuncts_hold_where_the_filter_does(document: dict[str, Any], filter_: dict[str, Any]) -> None:

@@ -14,6 +14,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.functions.text import expressions
 from phantomdb.frontends.document.collection import Collection
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def db() -> Iterator[phantomdb.Database]:

@@ -22,6 +22,7 @@ from phantomdb.frontends.document import values
 from tests.support.documents.values import BSON_LEAVES, LEAVES, ONLY_IN_DOCUMENTS, documents
 
 
+@pytest.mark.slow
 @given(documents(LEAVES), documents(LEAVES))
 @settings(max_examples=400, deadline=None)
 def test_bytes_and_objects_have_one_order(a: Any, b: Any) -> None:

@@ -126,6 +126,7 @@ PLAIN = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(
     st.dictionaries(st.sampled_from("abc"), PLAIN, max_size=3),
     st.dictionaries(st.sampled_from(["a", "b", "c.a", "c.b"]), st.just(1), min_size=1),

@@ -54,6 +54,7 @@ def test_expressions_give_mongodbs_values(client: Any, expression: Any, expected
     assert are_same(client.shop.item.find_one({}, {"r": expression})["r"], expected)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expression", "code"),
     [

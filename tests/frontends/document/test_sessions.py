@@ -165,6 +165,7 @@ def test_a_durable_write_concern_syncs_the_log(concern: WriteConcern) -> None:
         assert not unsynced()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "grow",
     [

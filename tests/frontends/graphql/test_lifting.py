@@ -101,6 +101,7 @@ def _answers(db: phantomdb.Database) -> list[tuple[str, Any]]:
     return [(text, db.graphql(text)) for text in texts]
 
 
+@pytest.mark.slow
 def test_lifting_literals_changes_no_response(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     lifted = _answers(db)
     monkeypatch.setattr(DocumentLifter, "lift", lambda *_: None)

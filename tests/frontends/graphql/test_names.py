@@ -148,6 +148,7 @@ def meanings(db: phantomdb.Database) -> dict[str, Any]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_random_names_stay_distinct_and_stable(seed: int) -> None:
     choose = random.Random(seed)

@@ -128,6 +128,7 @@ def test_a_mutation_of_too_many_rows_says_what_to_do(db: phantomdb.Database) -> 
     assert db.sql("SELECT FROM airline WHERE name = 'Same'").fetchall() == []
 
 
+@pytest.mark.slow
 def test_bad_requests_end_in_time(db: phantomdb.Database) -> None:
     """Whatever a text does to be slow is refused, or done, within a few seconds."""
     deep = "{ flight { airlineByAirlineCode " * 200

@@ -14,6 +14,8 @@ import phantomdb
 from phantomdb.frontends.graphql.limits import Limits
 from tests.support.graphql import Example, codes_of, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.slow
+
 TABLES = """
 CREATE EXTENSION vector;
 CREATE TABLE shelf (id integer PRIMARY KEY);

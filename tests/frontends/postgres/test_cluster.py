@@ -18,6 +18,8 @@ from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 from tests.support.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def nodes(tmp_path: Path) -> Iterator[list[Nearby]]:

@@ -122,6 +122,7 @@ def threads_taken(admission: Admission, call: Callable[[], object]) -> int:
     return count() - before
 
 
+@pytest.mark.slow
 @each_way
 @pytest.mark.parametrize(
     ("text", "is_brief"),
@@ -194,6 +195,7 @@ def test_a_repeated_statement_that_waits_is_listed_and_follows_its_table(
     assert ask(wire, way, text, 2) == [9]
 
 
+@pytest.mark.slow
 @each_way
 def test_a_repeated_query_sends_all_of_a_long_answer(wire: Wire, way: str) -> None:
     text = "SELECT g FROM generate_series(1, 30000) g WHERE g <= {} AND pg_try_advisory_xact_lock(1) ORDER BY g"

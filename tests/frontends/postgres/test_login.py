@@ -136,6 +136,7 @@ def test_without_a_certificate_there_is_no_tls(port: int) -> None:
     assert user_of(port, sslmode="prefer") == "local"
 
 
+@pytest.mark.slow
 def test_the_protocol_is_served_on_a_port_of_its_own(tmp_path: Path, certificate: tuple[Path, Path]) -> None:
     with subprocess.Popen(
         [

@@ -476,6 +476,7 @@ def judge(postgresql: PostgresServer) -> Iterator[Wire]:
         yield client
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_messages_get_the_answers_of_postgresql(wire: Wire, judge: Wire, name: str) -> None:
     both = zip(SCRIPTS[name], transcript(wire, name), transcript(judge, name), strict=True)

@@ -43,6 +43,7 @@ connection.creation.destroy_test_db("shop", verbosity=0)
 """
 
 
+@pytest.mark.slow
 def test_django_migrates_as_its_user(db: phantomdb.Database, port: int) -> None:
     pytest.importorskip("django")
     db.sql(TUTORIAL)
@@ -123,6 +124,7 @@ def test_the_settings_of_a_database(db: phantomdb.Database, connect: Connect) ->
     assert shown("my.b", "timezone") == [None, "UTC"]
 
 
+@pytest.mark.slow
 def test_a_dump_keeps_its_owners(db: phantomdb.Database, port: int, programs: Path, tmp_path: Path) -> None:
     db.sql(TUTORIAL)
     db.session("shop", role="app").sql(EVERYTHING)

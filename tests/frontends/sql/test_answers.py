@@ -260,6 +260,7 @@ def test_a_window_works_without_from(sql: SqlSession) -> None:
     ).fetchall() == [(1, None), (2, 3)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "other",
     [

@@ -14,6 +14,8 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
+pytestmark = pytest.mark.slow
+
 DAY = datetime.date(2024, 1, 1)
 MOMENT = datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC)
 VALUES: dict[str, Callable[[int], Any]] = {

@@ -10,6 +10,8 @@ import phantomdb
 from phantomdb.core.errors.statements import CheckViolation, DivisionByZero, NotNullViolation
 from phantomdb.core.query.sessions.methods import ProgramSession
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=[40, 6000], ids=["fast", "general"])
 def count(request: pytest.FixtureRequest) -> int:

@@ -28,6 +28,8 @@ from tests.support.server.console import Browser
 from tests.support.server.served import served, serving
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 TABLE = "CREATE TABLE t (id int PRIMARY KEY)"
 
 

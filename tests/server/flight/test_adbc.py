@@ -22,6 +22,8 @@ from tests.support.server.protocols import Flight, Server, code_of
 from tests.support.server.served import serving
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.slow
+
 
 def test_values_of_each_type_are_inserted_and_selected_unchanged(server: Server) -> None:
     row = (

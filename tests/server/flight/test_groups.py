@@ -14,6 +14,8 @@ from phantomdb.testing.local_groups import LocalGroups
 from tests.support.query.fragments import Twins
 from tests.support.server.protocols import Flight, Server, code_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def watched(server: Server) -> Iterator[Twins]:

@@ -16,6 +16,8 @@ from tests.support.server.flight import ACCOUNTS, TOTAL, transfer
 from tests.support.server.protocols import Flight, Server, code_of
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 
 def divided(server: Server, role: str = "reader", key: str | None = None) -> Flight:
     client = server.client(Flight, role, key)

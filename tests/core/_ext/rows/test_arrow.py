@@ -32,6 +32,8 @@ from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableCon
 from phantomdb.core.values import Interval, Kind
 from tests.support.tables.values import SCALARS, TEXTS
 
+pytestmark = pytest.mark.slow
+
 UTC = datetime.UTC
 PREFIX = b"t\0\0\0\1"
 KEY = KeyCodec([(Kind.INT, False, False)])

@@ -5,9 +5,12 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from tests.support import kernels
 
 
+@pytest.mark.slow
 def test_all_kernels_give_the_same_bytes(tmp_path: Path) -> None:
     (tmp_path / "kernels.c").write_text(kernels.PROGRAM)
     subprocess.run(["cc", *kernels.OPTIONS, "kernels.c", "-o", "kernels"], cwd=tmp_path, check=True)

@@ -81,6 +81,7 @@ class Model:
         return next((i for i, row in enumerate(self.rows) if row[0] >= key), len(self.rows))
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(
     source_lists(),
@@ -192,6 +193,7 @@ def test_failures_end_the_merge_and_a_seek_revives_it(sources: list[list[Row]], 
             probe.previous()
 
 
+@pytest.mark.slow
 @settings(max_examples=250, deadline=None)
 @given(
     source_lists(),

@@ -70,6 +70,7 @@ def test_a_key_starts_with_a_prefix_only_if_those_columns_are_equal(
     assert codec.skip(codec.encode(a), 0, count) == len(prefix)
 
 
+@pytest.mark.slow
 @given(st.lists(VALUES[Kind.ANY], max_size=8))
 def test_any_sorts_as_the_model(values: list[Any]) -> None:
     by_key = sorted(values, key=lambda value: key(Kind.ANY, value))

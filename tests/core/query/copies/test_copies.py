@@ -20,7 +20,7 @@ from phantomdb.core.values import Kind
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.tables.copied import ROWS, SUM, TOTAL, ask, by_copy, files_of, fill, made, session_of, ways
 
-pytestmark = pytest.mark.one_worker("looks at the copies of one process")
+pytestmark = [pytest.mark.slow, pytest.mark.one_worker("looks at the copies of one process")]
 
 
 def tend(db: phantomdb.Database) -> None:

@@ -212,6 +212,7 @@ def test_queries_succeed_when_writing_a_copy_fails(tmp_path: Path) -> None:
     assert len(files_of(tmp_path / "db")) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("eager")
 def test_a_crash_at_any_step_leaves_right_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The folder as it is before and after each step is what a killed program leaves."""

@@ -26,6 +26,8 @@ from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.shard_everything import shard_everything
 from tests.support.tables.copied import ROWS, ask, by_copy, made, session_of
 
+pytestmark = pytest.mark.slow
+
 KEYS = 150
 LOCK_TIMEOUT_S = 0.05  # all sessions have one thread, so a wait for another's definition can only time out
 START = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)

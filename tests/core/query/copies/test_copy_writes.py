@@ -12,7 +12,7 @@ from phantomdb.core.query.copies import writes
 from phantomdb.core.query.vector.connections import DuckConnection
 from tests.support.tables.copied import ROWS, ask, by_copy, made, session_of
 
-pytestmark = pytest.mark.one_worker("looks at the copies of one process")
+pytestmark = [pytest.mark.slow, pytest.mark.one_worker("looks at the copies of one process")]
 
 
 @pytest.fixture

@@ -131,6 +131,7 @@ NOT_FAST = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text, parameters", FAST, ids=[text for text, _ in FAST])
 @pytest.mark.parametrize("is_inside", [False, True])
 def test_a_fast_statement_gives_the_result_of_the_general_path(
@@ -333,6 +334,7 @@ KIND = "INSERT INTO kind (id, d, t, v) VALUES (?, ?, ?, ?::varchar(3))"
 NINE = datetime.timezone(datetime.timedelta(hours=9))
 
 
+@pytest.mark.slow
 @settings(max_examples=60, deadline=None)
 @given(steps=st.lists(STEPS, max_size=25))
 # every value is looked at

@@ -13,7 +13,7 @@ from tests.support.postgresql import answers, sample_tables
 from tests.support.postgresql.random_statements import Queries
 from tests.support.query.fragments import TenantQueries, Twins, twins_of
 
-pytestmark = pytest.mark.usefixtures("eager")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("eager")]
 SEEDS = [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 5)]]
 
 

@@ -14,7 +14,7 @@ from phantomdb.core.storage.sharding import pushdown
 from phantomdb.core.storage.sharding.messages import Read
 from tests.support.query.fragments import Twins, twins_of
 
-pytestmark = pytest.mark.usefixtures("eager")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("eager")]
 TOTAL = "SELECT count(*), sum(amount) FROM sale WHERE amount % 2 = 1"
 LEVELS = ["serializable", "snapshot", "read committed"]
 

@@ -58,6 +58,7 @@ def test_a_value_is_carried_to_tables_that_are_sharded_by_texts_and_by_two_colum
         assert twins.compare("SELECT count(*) FROM a JOIN c USING (x, y)") == [(3000,)], "these lie apart"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

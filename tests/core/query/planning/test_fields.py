@@ -94,6 +94,7 @@ def test_fields_are_compared_and_ordered_by_their_type(session: Session, executo
         read(session, "c", ("half",), BIGINT, executor)
 
 
+@pytest.mark.slow
 @given(
     VALUES,
     st.sampled_from([ANY, JSON, BOOL, BIGINT, DOUBLE, NUMERIC, TEXT, TIMESTAMPTZ, UUID_TYPE]),

@@ -112,6 +112,7 @@ def test_sorts_within_sorts_are_planned_in_few_ways(db):
     assert answer(db, f"EXPLAIN {query}", "row")
 
 
+@pytest.mark.slow
 def test_both_executors_give_the_same_random_pages(db):
     chance = random.Random(36)
     joins = [

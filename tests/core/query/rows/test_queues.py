@@ -75,6 +75,7 @@ def test_an_update_by_a_skip_scan_changes_each_row_once(db):
     assert ids(db, "SELECT a FROM pair WHERE b = 7") == [3, 4, 5]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("predicate", ["state = 'new'", "state IN ('new', 'retry')", "state < 'active'"])
 @pytest.mark.parametrize("how", ["EXPLAIN", "EXPLAIN ANALYZE"])
 def test_a_partial_index_serves_the_values_of_a_parameter_that_it_has(db, predicate, how):
@@ -117,6 +118,7 @@ def test_an_index_serves_each_way_to_test_a_flag(db, condition):
     assert ids(db, f"SELECT id FROM job WHERE {condition}") == [1, 2, 3, 4]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_", ["timestamp", "date"])
 @pytest.mark.parametrize(
     "zone, change",

@@ -241,6 +241,7 @@ def test_a_query_with_now_or_current_user_is_not_cached(executor: VectorExecutor
     assert not executor._printed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("as_stream", [False, True])
 @pytest.mark.parametrize("is_large_first", [False, True])
 def test_the_hash_table_of_a_join_is_built_from_its_smaller_side(
@@ -262,6 +263,7 @@ def test_the_hash_table_of_a_join_is_built_from_its_smaller_side(
 # -------------------------------------------------------------------- connections
 
 
+@pytest.mark.slow
 def test_streamed_results_are_independent(executor: VectorExecutor) -> None:
     results = [run(executor, series(500_000), is_streamed=True) for _ in range(3)]
     assert len(executor._idle) == 0

@@ -46,6 +46,7 @@ def document(chance, depth=3):
     return f" {{{' , '.join(f'{chance.choice(KEYS)}: {value}' for value in values)}}}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_", ["json", "jsonb"])
 def test_fields_of_documents(db, type_):
     chance = random.Random(1)
@@ -120,6 +121,7 @@ def test_averages_have_the_digits_of_a_division(scale):
         assert Decimal(f"{found}e-24") == numeric_quotient(Decimal(f"{total}e-{scale}"), Decimal(count)), pairs[row]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_", ["int", "bigint", "numeric(9, 2)", "numeric(30, 18)", "numeric"])
 def test_averages_of_groups_and_windows(db, type_):
     db.sql(f"""CREATE TABLE t (id int PRIMARY KEY, n {type_});
@@ -157,6 +159,7 @@ def assert_cast_alike(db, type_, values, target):
     assert_alike(db, query.replace("?", f"ARRAY{good}"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_", ["numeric(8, 2)", "numeric(4)", "numeric", "float8", "smallint", "bigint", "boolean"])
 def test_texts_and_documents_become_the_same_numbers(db, type_):
     fitting = [text for text in NUMBERS if type_ != "numeric" or len(text.partition(".")[2]) <= 16]
@@ -182,6 +185,7 @@ def test_texts_become_the_same_moments(db, type_):
     assert_cast_alike(db, "text", MOMENTS, type_)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "value",
     [
@@ -215,6 +219,7 @@ PIECES = r"a b A é 1 . \. \d \W [a-c] [^/] [\d_-] / ( ) (?: | ^ $ * + ? {2} {1,
 TEXTS = ["", "a", "ab", "aab/1.b", "A\n", "\nb", "é1", "٣", "K", "\u212a", "a/b/c", "b_-", "ba.ab", None]
 
 
+@pytest.mark.slow
 def test_patterns_that_duckdb_gets_match_and_replace_alike(db):
     chance = random.Random(3)
     db.sql("CREATE TABLE t (id int PRIMARY KEY, s text)")

@@ -159,6 +159,7 @@ def narrow(tmp_path: Path) -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.slow
 def test_large_tables_are_streamed(narrow: phantomdb.Database, scans: Scans, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(table_reading, "EAGER_BYTES", 1000)
     narrow.sql("CREATE TABLE t (id int PRIMARY KEY, a int, price numeric)")
@@ -271,6 +272,7 @@ class _Slow:
 # -------------------------------------------------------------------- numerics without a declared scale
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expression", "expected"),
     [

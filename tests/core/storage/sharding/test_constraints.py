@@ -74,6 +74,7 @@ def interleave(
     return has_come
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("action", ACTIONS)
 @pytest.mark.parametrize("places", [("", SPREAD), (SPREAD, ""), (SPREAD, SPREAD)], ids=["child", "parent", "both"])
 @pytest.mark.parametrize(

@@ -38,6 +38,7 @@ def by_vector(db: phantomdb.Database, text: str) -> list[tuple[object, ...]]:
     return session.frontend("sql").execute(text).fetchall()
 
 
+@pytest.mark.slow
 @CLAUSES
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
 def test_a_large_transaction_has_one_timestamp(

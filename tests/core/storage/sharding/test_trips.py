@@ -55,6 +55,7 @@ def run_undone(database: phantomdb.Database, text: str, isolation: str = "serial
         transaction.rollback()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "most"),
     [

@@ -580,6 +580,7 @@ def test_variables_are_read_when_run() -> None:
     assert expression({"a": 1}) == 11
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "expression",
     [

@@ -216,6 +216,7 @@ def test_nan_is_not_greater_than_a_number(db: phantomdb.Database, monkeypatch: p
         txn.rollback()
 
 
+@pytest.mark.slow
 def test_the_row_estimate_of_a_large_collection_is_within_a_tenth(db: phantomdb.Database) -> None:
     """It decides whether a plan is made."""
     many = db.collection("many")

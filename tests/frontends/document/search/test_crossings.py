@@ -99,6 +99,7 @@ def test_searches_see_own_writes_and_nothing_that_was_undone(db: phantomdb.Datab
     run_history(db, isolation)
 
 
+@pytest.mark.slow
 @pytest.mark.own_store("LocalGroups needs the files of the root")
 def test_each_group_searches_its_part_of_a_spread_collection(monkeypatch: pytest.MonkeyPatch) -> None:
     methods, search = set(), answering._search

@@ -65,6 +65,7 @@ def runner(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return next(folder.glob("*/tests/runtests.py"))
 
 
+@pytest.mark.slow
 def test_a_django_project_migrates_and_runs(port: int) -> None:
     done = subprocess.run(
         [sys.executable, HELP / "project.py", str(port)], capture_output=True, text=True, timeout=600, check=False

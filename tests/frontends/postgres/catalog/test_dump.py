@@ -14,6 +14,8 @@ from tests.support.paths import TESTS
 from tests.support.postgresql.both_servers import Both, Server, script
 from tests.support.postgresql.wire import served
 
+pytestmark = pytest.mark.slow
+
 
 def statements(dump: str) -> list[str]:
     """Without comments and the queries of views, which each server spells in its own way; rows in any order. The

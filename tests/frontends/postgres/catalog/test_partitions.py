@@ -11,6 +11,8 @@ import phantomdb
 from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported
 from tests.support.postgresql.both_servers import Both, script
 
+pytestmark = pytest.mark.slow
+
 WHERE = """
 SELECT tableoid::regclass, id, day FROM reading
 SELECT tableoid::regclass, * FROM sale

@@ -27,6 +27,7 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 def test_writes_that_spill_during_the_statement_stay_hidden(db: phantomdb.Database, isolation: Isolation) -> None:
     with db.transaction(isolation=isolation) as txn:

@@ -36,6 +36,7 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("call", CALLS)
 def test_routines_nest_a_thousand_deep_and_then_fail_cleanly(sql: SqlSession, call: str) -> None:
     with pytest.raises(StatementTooComplex, match="stack depth limit exceeded"):
@@ -44,6 +45,7 @@ def test_routines_nest_a_thousand_deep_and_then_fail_cleanly(sql: SqlSession, ca
     assert sql.execute(call, [DEPTH]).fetchall() == [(DEPTH,)]
 
 
+@pytest.mark.slow
 def test_a_thread_with_a_small_stack_nests_as_deeply(sql: SqlSession) -> None:
     answers = []
     before = threading.stack_size(512 << 10)

@@ -87,6 +87,7 @@ def test_volatility_and_isolation_decide_which_commits_a_function_sees(
     first.execute("ROLLBACK")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", LEVELS)
 def test_an_advisory_lock_taken_in_a_function_ends_at_commit(session: Callable[[], SqlSession], level: str) -> None:
     first, second = session(), session()

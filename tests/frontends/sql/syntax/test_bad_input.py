@@ -165,6 +165,7 @@ LARGE = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", LARGE)
 def test_what_is_too_large_is_refused(shared: Target, name: str) -> None:
     text, kind = LARGE[name]

@@ -23,6 +23,7 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("term", "value"),
     [
@@ -44,6 +45,7 @@ def test_long_sums_give_the_right_total(sql: SqlSession, term: str, value: objec
     assert sql.execute(f"SELECT {text} AS total, 1 + 1 FROM t WHERE c0 + {text} = {total}").fetchall() == [(total, 2)]
 
 
+@pytest.mark.slow
 def test_a_sum_of_thousands_of_terms_is_computed(sql: SqlSession) -> None:
     assert sql.execute(f"SELECT {' + '.join(['c2'] * 5000)} FROM t").scalar() == 10_000
 

@@ -37,6 +37,7 @@ def test_a_value_begins_at_its_first_token(value: str) -> None:
     assert location_of(item["ResTarget"]["val"]) == len("SELECT ")
 
 
+@pytest.mark.slow
 def test_a_tree_may_have_no_location_or_be_too_deep() -> None:
     assert location_of([{"location": -1}, "a", None]) is None
     deep: Any = []

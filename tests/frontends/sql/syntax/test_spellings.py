@@ -51,6 +51,7 @@ def test_distinct_is_ordered_by_an_expression_with_equal_parameters(db: phantomd
         db.sql(text, [3, 2])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("style", ["?", "${}", ":p{}"])
 def test_a_long_list_of_parameters_is_one_value(db: phantomdb.Database, style: str) -> None:
     values = [*range(2, 5000), None, 0]
