@@ -64,7 +64,7 @@ ATTACHED_TESTS := tests/concurrency tests/core/query/copies $(addprefix tests/fr
   $(call tests,core/access,feeds locks_and_changes subscriptions) $(call tests,core/catalog,references sequences) \
   $(call tests,core/query,live) $(call tests,core/storage,large_transactions locks) \
   $(call tests,core/tables,change_feed) $(call tests,frontends/postgres,fast_calls messages notifications waiting)
-RANGE_TOOLS := httpx hypothesis pytest pytest-xdist
+RANGE_TOOLS := httpx hypothesis msgpack psycopg psycopg-binary pytest pytest-xdist
 # Tests go to all processors, but for those with threads of their own. `lint` has run its own two.
 PARALLEL := -n logical --dist worksteal --ignore=tests/concurrency --ignore=tests/test_tidy.py \
   --ignore=tests/test_stubs.py
