@@ -599,15 +599,15 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
     ),
     # read committed
     "intents count whichever request has taken them": (
-        Mutant(Coordinator, "_intents", "self._tokens.get(work.holder, {}).get(group, 0)", "0", "isolation"),
+        Mutant(Coordinator, "_intents", "self.tokens.get(work.holder, {}).get(group, 0)", "0", "isolation"),
         test_a_delayed_lock_request_does_not_bring_lost_intents_back,
     ),
     "the tokens of a cancelled statement count": (
         Mutant(
             Coordinator,
             "_renewed_tokens",
-            "dict(self._tokens.get(holder, ()))",
-            "self._tokens.get(holder, {})",
+            "dict(self.tokens.get(holder, ()))",
+            "self.tokens.get(holder, {})",
             "isolation",
         ),
         test_the_locking_of_a_cancelled_statement_does_not_bring_lost_intents_back,
@@ -618,6 +618,13 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
     ),
 }
 FIRSTS = {mutant.complaint: name for name, (mutant, _) in reversed(MUTANTS.items())}.values()  # one for each checker
+
+
+def test_each_mutant_names_code_that_exists() -> None:
+    """Most mutants run in the long tier only, where a rename would be noticed late."""
+    for mutant, _ in MUTANTS.values():
+        with mutant.patch() as changed:
+            assert getattr(mutant.owner, mutant.method) is changed
 
 
 @pytest.mark.slow
