@@ -299,7 +299,7 @@ def cases() -> Iterator[Any]:
                     yield pytest.param(class_, name, id=f"{class_.__name__}-{name}")
 
 
-@pytest.mark.filterwarnings("ignore:datetime.datetime.utc:DeprecationWarning:mongomock_.*")
+@pytest.mark.filterwarnings("ignore:datetime.datetime.utc:DeprecationWarning:mongomock.*")
 @pytest.mark.parametrize(("class_", "name"), list(cases()))
 def test_a_case_of_mongomock_passes_or_is_listed_as_failing(class_: type[TestCase], name: str) -> None:
     short = name.removeprefix("test").lstrip("_") + ("" if class_.__name__ == "CollectionAPITest" else "*")
