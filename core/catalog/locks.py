@@ -46,6 +46,7 @@ def locks_for(before: Catalog, after: Catalog, *, has_groups: bool = False) -> l
     same in every process, or two that make the same definition could deadlock."""
     changed = sorted(after.objects.differences(before.objects))
     locks = {lock: None for number in changed for lock in _locks_of(before, before.get(number), after.get(number))}
+    locks.update(dict.fromkeys(_locks_on_parents(before, after, changed)))
     for number in changed if has_groups else ():
         if before.get(number) is not None and (("relation", number), Mode.ACCESS_EXCLUSIVE) not in locks:
             locks[("relation", definition_of(number)), Mode.SHARE] = None
@@ -58,7 +59,6 @@ def _locks_of(before: Catalog, old: CatalogObject | None, new: CatalogObject | N
     for number in used_by(new) - used_by(old):
         if isinstance(before.get(number), Table | View | Sequence):
             yield ("relation", number), Mode.ACCESS_SHARE
-    yield from _locks_on_parents(before, old, new)
     if new is not None:
         yield ("catalog", b"%d" % scope_of(new)), Mode.SHARE
         yield _ALL_USED, Mode.SHARE
@@ -83,14 +83,16 @@ def _row_types(catalog: Catalog, function: Function) -> Iterator[int]:
             yield type_.composite.id
 
 
-def _locks_on_parents(
-    before: Catalog, old: CatalogObject | None, new: CatalogObject | None
-) -> Iterator[tuple[Target, Mode]]:
-    """On the tables that gain or lose a foreign key which references them."""
-    had, has = ({(key.columns, key.target) for key in getattr(item, "foreign_keys", ())} for item in (old, new))
-    for columns, target in had ^ has:
-        if before.get(target) is not None:
-            yield ("relation", target), Mode.SHARE_ROW_EXCLUSIVE if (columns, target) in has else Mode.ACCESS_EXCLUSIVE
+def _locks_on_parents(before: Catalog, after: Catalog, changed: list[int]) -> Iterator[tuple[Target, Mode]]:
+    """On the tables that gain or lose a foreign key which references them. A key that only moves to another table, as
+    in ATTACH PARTITION, does not stop their readers: one that holds the partitioned table would deadlock."""
+    keys = [[getattr(catalog.get(number), "foreign_keys", ()) for catalog in (before, after)] for number in changed]
+    gaining = {key.target for old, new in keys for key in new if key not in old}
+    for old_and_new in keys:
+        had, has = ({(key.columns, key.target) for key in some} for some in old_and_new)
+        for _, target in had ^ has:
+            if before.get(target) is not None:
+                yield ("relation", target), Mode.SHARE_ROW_EXCLUSIVE if target in gaining else Mode.ACCESS_EXCLUSIVE
 
 
 def _mode_of_change(old: Table | View | Sequence, new: CatalogObject | None) -> Mode | None:

@@ -64,3 +64,20 @@ def test_a_single_read_queues_behind_a_definition_and_then_sees_it(client: Clien
 def test_a_lock_timeout_of_zero_is_no_limit(one: Client) -> None:
     assert one("SHOW lock_timeout") == [("0",)] and one.session.settings.lock_timeout_s == math.inf
     assert one("RESET lock_timeout", "SHOW lock_timeout") == [("10s",)] and one.session.settings.lock_timeout_s == 10
+
+
+def test_attaching_a_partition_with_a_foreign_key_lets_a_writer_read_the_parent(one: Client, two: Client) -> None:
+    """As pg-boss creates a queue while its maintenance runs."""
+    one("CREATE TABLE job (account integer, n integer) PARTITION BY LIST (account)")
+    for number in (1, 2):
+        two("BEGIN", "DELETE FROM job")
+        one("BEGIN", f"CREATE TABLE job{number} (account integer REFERENCES account, n integer)")
+        attaching = one.waiting(f"ALTER TABLE job ATTACH PARTITION job{number} FOR VALUES IN ({number})")
+        assert two.passes("SELECT count(*) FROM account") == [(2,)]
+        two("COMMIT")
+        attaching.result(PATIENCE_S)
+        one("COMMIT")
+    two("BEGIN", "TABLE account")
+    dropping = one.waiting("ALTER TABLE entry DROP CONSTRAINT entry_account_fkey")  # a key that ends still waits
+    two("COMMIT")
+    dropping.result(PATIENCE_S)
