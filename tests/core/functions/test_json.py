@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import json
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from typing import Any
@@ -408,9 +411,14 @@ def test_numbers_stay_exact() -> None:
 
 
 def test_the_scanner_of_json_refuses_what_is_nested_too_deep() -> None:
-    depth = 1_000_000  # Python 3.14 goes as deep as the stack allows
-    with pytest.raises(RecursionError):
-        json_text.read("[" * depth + "]" * depth, int, str)
+    depth = 20_000
+    # Python 3.14 goes as deep as the stack allows.
+    before = threading.stack_size(1 << 19 if sys.version_info >= (3, 14) else 0)
+    try:
+        with ThreadPoolExecutor(1) as thread, pytest.raises(RecursionError):
+            thread.submit(json_text.read, "[" * depth + "]" * depth, int, str).result()
+    finally:
+        threading.stack_size(before)
     loop: list[object] = []
     loop.append(loop)
     with pytest.raises(RecursionError):
