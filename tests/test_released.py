@@ -74,7 +74,7 @@ def losses(owner: object, lines: list[str]) -> list[str]:
         holder = getattr(owner, class_name, None) if class_name else owner
         if not has_member(holder, name):
             found.append(f"{line}: it is gone")
-        elif isinstance(getattr(holder, name, None), EnumType):
+        elif bracket and isinstance(getattr(holder, name), EnumType):
             continue  # its signature is Python's, and differs from version to version
         elif bracket and (refusal := refusal_of_old_calls(getattr(holder, name), bracket + parameters)):
             found.append(f"{line}: {refusal} in {signature_of(getattr(holder, name))}")
