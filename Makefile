@@ -40,11 +40,10 @@ SHORTCUT_TESTS := $(call tests,client,parity values_alike) $(call tests,core/_ex
   $(call tests,frontends/graphql,mutations queries) $(call tests,frontends/sql,changes collections) \
   $(call tests,frontends/sql/routines,sessions triggers)
 # Tests that run once more with every table spread over two groups: a sample in CI, and all in test-long.
-SPREAD_SAMPLE := $(call tests,concurrency,hermitage) $(call tests,core/catalog,references) \
+SPREAD_SAMPLE := $(call tests,concurrency,hermitage read_committed) $(call tests,core/catalog,references) \
   $(call tests,frontends/document,semantics) $(call tests,frontends/graphql,mutations) \
   $(call tests,frontends/sql,locking) $(call tests,frontends/sql/routines,triggers)
-SPREAD_TESTS := $(SPREAD_SAMPLE) $(call tests,concurrency,read_committed) $(call tests,conformance,sqllogictest) \
-  $(call tests,frontends/graphql,search) \
+SPREAD_TESTS := $(SPREAD_SAMPLE) $(call tests,conformance,sqllogictest) $(call tests,frontends/graphql,search) \
   $(call tests,core/_ext/values,document) $(call tests,core/files,copy) $(call tests,core/query,live) \
   $(call tests,core/storage,history) $(call tests,docs,notes_example) \
   $(call tests,frontends/document,collections updates) $(call tests,frontends/document/pipelines,plans stages) \

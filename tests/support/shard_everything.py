@@ -26,6 +26,7 @@ SKIPPED = {
     "test_compaction_drops_what_nobody_can_read": _FILES,
     "test_retention_keeps_versions": _FILES,
     "test_a_large_load": _INGEST,
+    "test_a_load_whose_sort": _INGEST,
     "test_a_moment_parts_what_came_before": "without a network a commit ends before the time that it bears",
     "test_an_index_is_used": _PLAN,
     "test_reads_do_not_grow_with_the_rows_around": _PLAN,

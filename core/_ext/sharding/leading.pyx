@@ -397,6 +397,8 @@ cdef class LeadingEngine:
         return checked(MUST_WAIT if status == 1 else status)
 
     cdef uint64_t open_snapshot(self, uint64_t snapshot) except 0:
+        """The engine lowers `snapshot` to its newest visible commit. So close_batch() must come first, or the read
+        would miss a commit that lands between the two."""
         if snapshot == 0:
             return NEWEST
         checked(self.engine.open_snapshot(snapshot, &snapshot))
@@ -424,11 +426,11 @@ cdef class LeadingEngine:
         cdef Buffer out = Buffer(NULL, 0, 0)
         cdef Operation wanted = Operation(KIND_DELETE, hash_prefix, key, len(key), NULL, 0)
         cdef Operation found
-        cdef uint64_t opened = self.open_snapshot(snapshot)
+        cdef uint64_t opened = NEWEST
         try:
             checked(add_operation(&out, KIND_DELETE, hash_prefix, key, len(key), NULL, 0))
             self.close_batch(out.data, out.data + out.size, snapshot)
-            out.size = 0
+            out.size, opened = 0, self.open_snapshot(snapshot)
             self.add_row(&wanted, opened, True, &out)
             self.require_current(<uint32_t> 1 << hash_prefix // PREFIXES_PER_HASH_SLOT, snapshot)
             if not out.size:

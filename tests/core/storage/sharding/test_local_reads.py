@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
 
 import phantomdb
-from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT
+from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.sharding.participant import Participant
+from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, ROOT
 from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.tables.placement import requests_of
@@ -69,3 +72,30 @@ def test_a_scan_goes_on_at_the_next_leader(
         requests = requests_of(groups, lambda: rows.extend(scan))
     assert rows == whole and len(whole) == 700
     assert taken > 160 or requests["read"]
+
+
+READS: dict[str, Callable[[Participant, int], object]] = {
+    "a key": lambda participant, snapshot: participant.row(b"m0", 0, snapshot),
+    "a range": lambda participant, snapshot: participant.first_rows(b"m0", b"m1", False, snapshot, 0, 1, 1000),
+}
+
+
+@pytest.mark.parametrize("kind", READS)
+def test_a_read_sees_the_commit_that_it_has_waited_for(kind: str) -> None:
+    """A snapshot may be later than a commit that is under way. Its first read must show what its second shows."""
+
+    def write() -> None:
+        others = [(b"mx%d" % number, b"") for number in range(5000)]  # they keep the commit under way for a while
+        for number in range(30):
+            participant.write([(b"m0", b"%d" % number), *others], may_block=True)
+
+    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none", partitions=1, retention_s=3600) as db:
+        participant = Participant(db.store, ROOT, 0)
+        snapshot = participant.write([(b"m0", b"")], may_block=True)
+        with ThreadPoolExecutor(1) as pool:
+            writing = pool.submit(write)
+            while not writing.done():
+                snapshot = max(snapshot, participant.last) + 1000
+                assert READS[kind](participant, snapshot) == READS[kind](participant, snapshot)
+            writing.result()
+        assert participant.row(b"m0", 0, participant.last) == b"29"
