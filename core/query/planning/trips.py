@@ -42,17 +42,28 @@ class Trips:
         return access.index is not None and not is_for_one_group(self._layout.table, access.index)
 
     def cost(self, access: Access) -> float:
-        """A statement that names its tenant mostly runs at the leader of those rows, and so gets the plan of one
-        server."""
-        if (values := self._hashed_values(access)) and not access.choices and all(map(_is_given, values)):
+        """Returns the cost of the trips for all rows of the access."""
+        if self._is_local(access):
             return 0.0
-        rows = 0.0 if access.index is None else access.read_rows * KEY_COST
+        return self.start_cost(access) + (0.0 if access.index is None else access.read_rows * KEY_COST)
+
+    def start_cost(self, access: Access) -> float:
+        """Returns the part of cost() that a LIMIT does not save. The rows of an index's entries are fetched only as
+        they are needed."""
+        if self._is_local(access):
+            return 0.0
         if access.is_unique:
-            return rows + access.read_rows * KEY_COST
+            return access.read_rows * KEY_COST
         starts = max(1, len(access.searched))
         for choice in access.choices:
             starts *= len(choice.items)
-        return rows + starts * RANGE_COST * (1 if self.is_in_one(access) else self.group_count)
+        return starts * RANGE_COST * (1 if self.is_in_one(access) else self.group_count)
+
+    def _is_local(self, access: Access) -> bool:
+        """Whether the access names its tenant. Such a statement mostly runs at the leader of those rows, and so gets
+        the plan of one server."""
+        values = self._hashed_values(access)
+        return bool(values) and not access.choices and all(map(_is_given, values))
 
     def describe(self, access: Access | None = None) -> str:
         """Returns the text for EXPLAIN. Without an `access` the whole table is read."""

@@ -381,7 +381,7 @@ class _Scan:
             self._known_order(access, direction or False),
             self._fixed_columns(access),
             skips=skips,
-            start_cost=START_COST + access.trip_cost + access.search_cost,
+            start_cost=START_COST + access.search_cost + (0.0 if self.trips is None else self.trips.start_cost(access)),
         )
         if (
             index is None
