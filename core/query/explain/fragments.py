@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.explain.trees import ExplainedNode, Tree
+from phantomdb.core.query.explain.trees import ExplainedNode, Tree, of_rows
 from phantomdb.core.query.fragments.planning import gather_name
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQuery
-    from phantomdb.core.query.fragments.asking import DistributedQuery
+    from phantomdb.core.query.fragments.asking import DistributedQuery, PreparedFragment
 
 
 def add_fragments(root: ExplainedNode, query: DistributedQuery[PreparedQuery], tree: Tree) -> None:
@@ -23,10 +23,18 @@ def add_fragments(root: ExplainedNode, query: DistributedQuery[PreparedQuery], t
         count, group_count = fragment.value_count, query.group_count
         each = "" if count == 1 else " for each value"
         gather.details["Groups"] = f"all {group_count}" if count is None else f"1 of {group_count}{each}"
-        gather.inputs = [tree.node(fragment.node)]
-        for node in _nodes(gather.inputs[0]):
-            for detail in ("Access", "Groups"):  # each group chooses its own access
-                node.details.pop(detail, None)
+        gather.inputs = [_expected(fragment, tree)]
+
+
+def _expected(fragment: PreparedFragment, tree: Tree) -> ExplainedNode:
+    """Returns the plan that the groups are expected to run. Each plans by itself, and may differ for its own rows."""
+    if not tree.is_verbose and (row_plan := fragment.row_plan(tree.catalog)) is not None:
+        return of_rows(row_plan.summary, is_measured=False)
+    shown = tree.node(fragment.node)
+    for node in _nodes(shown):
+        for detail in ("Access", "Groups"):  # only a group knows whether it has a column copy
+            node.details.pop(detail, None)
+    return shown
 
 
 def _nodes(root: ExplainedNode) -> Iterator[ExplainedNode]:

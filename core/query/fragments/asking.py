@@ -20,14 +20,14 @@ from phantomdb.core.errors.statements import MemoryBudgetExceeded, QueryError, S
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import LOCKS, MODIFIES, WRITES, facts
-from phantomdb.core.plans.rewrite import transform, walk
+from phantomdb.core.plans.rewrite import outputs, transform, walk
 from phantomdb.core.query.fragments.messages import Answer, Declined, Next, Request, Session, Start, Stop
 from phantomdb.core.query.fragments.placement import hash_slots_of
 from phantomdb.core.query.fragments.planning import Cut, Fragment, cut
 from phantomdb.core.query.fragments.portable import query_of, table_for_groups
 from phantomdb.core.query.fragments.row_sets import RowCodec, RowSet
 from phantomdb.core.query.planning.trips import is_for_one_group
-from phantomdb.core.query.rows.executor import MOST_COST
+from phantomdb.core.query.rows.executor import MOST_COST, prepare
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges, Share, add_reads
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HASH_SLOT_COUNT, HashSlotsMoved, NotNow
@@ -162,6 +162,11 @@ class PreparedFragment:
             for choices in self._choices
             for _, values in choices
         )
+
+    def row_plan(self, catalog: Catalog) -> RowPlan | None:
+        """Returns the plan that a group with all rows would choose, or None if it would use the vector executor."""
+        query = query_of(self.node, tuple(dict.fromkeys(outputs(self.node))))
+        return prepare(query, catalog, self._engine, counts_trips=False)
 
     def _starts(
         self,

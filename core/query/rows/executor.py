@@ -129,6 +129,7 @@ def prepare(
     *,
     is_forced: bool = False,
     delegates_groups: bool = False,
+    counts_trips: bool = True,
     table_statistics: dict[int, PlannerStatistics] | None = None,
     deciding: set[Deciding] | None = None,
 ) -> RowPlan | None:
@@ -136,7 +137,7 @@ def prepare(
     records or with effects are always forced, since the vector executor cannot run them. `core`: a transaction whose
     own rows count in new estimates. `table_statistics` gets the statistics on which the choice rests, by table;
     `deciding` the parameters for whose values there may be better plans. `delegates_groups`: large aggregations run as
-    queries of their own (delegated.py)."""
+    queries of their own (delegated.py). Without `counts_trips` it plans sharded tables as their own groups would."""
     if core is not None and core.write_count:
         for part in walk(query.plan):
             if isinstance(part, plan.Scan) and isinstance(table := catalog.get(part.table), Table):
@@ -144,7 +145,7 @@ def prepare(
     asks = facts(query.plan).traits
     is_forced = is_forced or bool(asks & (RECORD | EFFECTS))
     preparer = _Preparer(catalog, engine, query, is_forced=is_forced)
-    preparer.delegates_groups = delegates_groups
+    preparer.delegates_groups, preparer.counts_trips = delegates_groups, counts_trips
     try:
         root = preparer.root()
         # The vector executor has no indexes, and would compute a distance or a score for every row.
@@ -159,7 +160,7 @@ def prepare(
             preparer.cost_without_lookup <= most and len(preparer.table_statistics) > 1
         ):  # a join may spare it the column copy
             other = _Preparer(catalog, engine, query, is_forced=False)
-            other.may_look_up = False
+            other.may_look_up, other.counts_trips = False, counts_trips
             if (by_indexes := other.root()).cost + by_indexes.once <= most:
                 return RowPlan(other, by_indexes, int(READ_FACTOR * most))
         if root.cost + root.once > most + min(root.rejected, MOST_REJECTED) * (1 + ROW_COST) and not is_forced:
@@ -184,7 +185,7 @@ def _optimistic(first: _Preparer) -> RowPlan | None:
     """A plan for the runs in which the ranges that the `first` planning had to guess are small. Other runs give up
     after about the time in which the vector executor starts."""
     preparer = _Preparer(first.catalog, first.engine, first.query, is_forced=False)
-    preparer.is_optimistic = True
+    preparer.is_optimistic, preparer.counts_trips = True, first.counts_trips
     root = preparer.root()
     return RowPlan(preparer, root, int(MOST_COST)) if root.cost + root.once <= MOST_COST else None
 
@@ -202,6 +203,7 @@ class _Preparer:
         self.rankings: dict[int, RankedBy] = {}
         self.needs_rows = self.delegates_groups = self.has_ranking = False
         self.is_repeated = self.has_guessed = self.is_optimistic = False
+        self.counts_trips = True
         self.tenant: Sequence[plan.Expression] = ()
         traits = facts(query.plan).traits
         self.has_changes = bool(traits & MODIFIES)

@@ -195,6 +195,7 @@ class Preparer(Protocol):
     """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `is_forced`: the vector
     executor must not take over; `may_give_up`: it may do so even during a run; `has_changes`: the plan has a Modify.
     `has_guessed`: a scan has a range whose size only a run knows; `is_optimistic`: such ranges count as small.
+    `counts_trips`: the rows of a sharded table have to be fetched from its groups (planning/trips.py).
     `may_look_up`: a scan may use a column copy (lookups.py); `cost_without_lookup`: the least that a scan which has
     offered to could cost otherwise, in another order of joins.
     `deciding`: the parameters for whose values there may be better plans (planning/variants.py).
@@ -210,6 +211,7 @@ class Preparer(Protocol):
     has_changes: bool
     has_guessed: bool
     is_optimistic: bool
+    counts_trips: bool
     may_look_up: bool
     cost_without_lookup: float
     has_ranking: bool

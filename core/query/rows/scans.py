@@ -227,7 +227,7 @@ class _Scan:
             elif not wanted.order:
                 self.row_count = wanted.row_count
         self.trips: Trips | None = None
-        if (engine := preparer.engine.store.engine).has_rules:
+        if preparer.counts_trips and (engine := preparer.engine.store.engine).has_rules:
             from phantomdb.core.query.planning.trips import trips_of
 
             self.trips = trips_of(engine.routing, self.layout)

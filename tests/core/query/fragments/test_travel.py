@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 import pytest
 
@@ -213,3 +213,38 @@ def test_tables_whose_tenant_is_outside_their_key_run_in_the_groups(eager: None)
             twins.clear()
             assert twins.sharded.sql(text).fetchall() == twins.whole.sql(text).fetchall()
             assert not twins.declined, text
+
+
+POSTS = """CREATE TABLE author (id int PRIMARY KEY, name text) PARTITION BY HASH (id);
+    CREATE TABLE post (id int PRIMARY KEY, author int, title text, created int) PARTITION BY HASH (id);
+    INSERT INTO author SELECT n, md5(n::text) FROM generate_series(1, 2000) n;
+    INSERT INTO post SELECT n, 1 + n * 7 % 2000, md5(n::text), n * 7919 % 6007 FROM generate_series(1, 6000) n;
+    CREATE INDEX by_time ON post (created); CREATE INDEX by_author ON post (author); ANALYZE"""
+
+
+@pytest.fixture(scope="module")
+def posts() -> Iterator[Twins]:
+    with twins_of(POSTS) as twins:
+        yield twins
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        "p.title FROM post p",
+        "p.title, a.name FROM post p JOIN author a ON a.id = p.author",
+        "p.title, a.name FROM post p LEFT JOIN author a ON a.id = p.author WHERE p.created < 5000",
+        "p.title, (SELECT name FROM author WHERE id = p.author) FROM post p",
+    ],
+)
+def test_a_page_in_the_order_of_an_index_fetches_little_more_than_its_rows(posts: Twins, rows: str) -> None:
+    text = f"SELECT {rows} ORDER BY p.created DESC LIMIT 20"
+    posts.compare(text)  # the planner samples the tables
+    assert len(posts.compare(text)) == 20
+    assert posts.kinds == {Read.PAGE_BACKWARDS, Read.KEYS} and posts.answered_bytes < 20_000
+
+
+def test_explain_shows_the_index_that_a_fragment_is_expected_to_read(posts: Twins) -> None:
+    text = "SELECT max(title) FROM post WHERE created < 400"
+    plan = "\n".join(line for (line,) in posts.sharded.sql(f"EXPLAIN {text}"))
+    assert re.search(r"Gather 1.*Access: .*index by_time", plan, re.DOTALL), plan

@@ -102,6 +102,7 @@ def test_a_subscription_follows_the_tables_that_a_function_reads(db: phantomdb.D
 
 def test_an_index_over_a_function_is_built_in_batches(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "SMALL_TABLE_ROWS", 1)
+    db.sql("INSERT INTO note (id) SELECT generate_series(100, 199)")  # so that the index pays on spread tables, too
     db.sql("CREATE INDEX by_token ON note (token(id))")
     assert "token(id)" in str(db.sql("EXPLAIN SELECT token(id) FROM note").fetchall())
     assert "by_token" in str(db.sql("EXPLAIN SELECT id FROM note WHERE token(id) = '12'").fetchall())
