@@ -39,6 +39,7 @@ def started(folder: Path, *arguments: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [sys.executable, *arguments],
         cwd=folder,
+        stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -84,13 +85,16 @@ def test_web_workers_lose_no_transfer_and_rarely_retry(url: str, tmp_path: Path)
 
 def test_queue_workers_do_each_job_once_and_rarely_retry(tmp_path: Path) -> None:
     setup = QUEUE.partition('db.sql("INSERT')[0]
-    loop = "count = 0\nwhile db.run(work):\n    count += 1\nprint(count)\n"
+    # Each waits after its first job until all have done one, so that a slow start leaves none without work.
+    loop = "print(db.run(work), flush=True)\ninput()\ncount = 1\nwhile db.run(work):\n    count += 1\nprint(count)\n"
     (tmp_path / "worker.py").write_text(COUNTED + setup + loop, "utf-8")
     with phantomdb.connect(tmp_path / "jobs") as db:
         db.sql("CREATE TABLE job (id bigserial PRIMARY KEY, text text NOT NULL, result text)")
         db.sql("INSERT INTO job (text) SELECT 'job ' || i FROM generate_series(1, 300) AS i")
         workers = [started(tmp_path, "worker.py") for _ in range(WORKERS)]
-        done = [int(worker.communicate()[0]) for worker in workers]
-        assert sum(done) == 300 and all(done)
+        assert [worker.stdout.readline() for worker in workers] == ["True\n"] * WORKERS
+        for worker in workers:
+            print(file=worker.stdin, flush=True)
+        assert sum(int(worker.communicate()[0]) for worker in workers) == 300
         assert db.sql("SELECT count(*) FROM job WHERE result = upper(text)").scalar() == 300
     assert (tmp_path / "tries").stat().st_size <= 1.05 * (300 + WORKERS)
