@@ -101,6 +101,10 @@ class LimitExceeded(PhantomError, ValueError):
     code, advice = "limit_exceeded", "over a limit"
 
 
+class WriteSetFull(LimitExceeded):
+    advice = "a transaction writes more than it may; commit in smaller parts"
+
+
 class WritesStopped(PhantomError):
     code = "writes_stopped"
     advice = "writing stopped because a sync failed and what reached the disk is unknown; close and open again"
@@ -226,5 +230,6 @@ for _number, _class in {
     _status.NOT_LEADER: NotLeader,
     _status.COMMIT_UNKNOWN: CommitUnknown,
     _status.READ_ONLY: ReadOnlyDatabase,
+    _status.WRITE_SET_FULL: WriteSetFull,
 }.items():
     _status.register_exception(_number, _class)

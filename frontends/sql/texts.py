@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.core.errors import LimitExceeded, RetryableConflict
+from phantomdb.core.errors import RetryableConflict, WriteSetFull
 from phantomdb.core.errors.statements import NoActiveTransaction
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
@@ -23,8 +23,6 @@ from phantomdb.frontends.sql.syntax.parse import Statement
 
 _BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
 _ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")
-# The engine reports all its limits by one status, so only this word in the message tells a write set that is full.
-_WRITE_SET_FULL = "write_set_bytes"
 _ONE_BY_ONE = "the text writes more than a transaction may: its statements are committed one by one"
 
 
@@ -116,9 +114,9 @@ def _run_until_done(
             drop_attempt()
             tries.wait(conflict, transaction)
             sql.notices[:] = notices
-        except LimitExceeded as error:
+        except WriteSetFull:
             session.rollback()
-            if _WRITE_SET_FULL not in str(error) or is_kept or is_undone or len(statements) == 1:
+            if is_kept or is_undone or len(statements) == 1:
                 raise
             drop_attempt()
             sql.notices[:] = [*notices, _ONE_BY_ONE]

@@ -27,6 +27,7 @@ cdef enum Status:
     NOT_LEADER = -19         # another node takes the writes, or the commit was rolled back
     COMMIT_UNKNOWN = -20     # no majority has confirmed the commit in time; it may still succeed
     READ_ONLY = -21          # the database was opened for reading; also a value of Engine.failed
+    WRITE_SET_FULL = -22     # a transaction's writes are over their limit, and cannot spill
 
 cdef struct ErrorDetail:
     int status

@@ -23,6 +23,7 @@ FEED_LOST: Final[int]
 NOT_LEADER: Final[int]
 COMMIT_UNKNOWN: Final[int]
 READ_ONLY: Final[int]
+WRITE_SET_FULL: Final[int]
 
 def keep_raised(error: BaseException) -> None:
     """Keeps an exception that C code cannot carry, until this thread raises the status for it."""

@@ -38,7 +38,7 @@ from ..memtable.memtable cimport (memtable_add_tombstone, memtable_cursor, memta
                                   memtable_insert, memtable_new, memtable_release, memtable_restore_order)
 from ..cursors.read_cursor cimport covering_tombstone
 from .runs cimport RunFolder, Runs, runs_add, runs_cursor, runs_free, runs_get, runs_join, runs_rollback
-from ..status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+from ..status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, WRITE_SET_FULL, fail, raise_status
 
 cdef uint64_t LAST_SEQUENCE = <uint64_t> 0xFFFFFFFFFFFFFFFF
 cdef size_t MAX_REUSED_BYTES = 65536                         # by write_set_clear
@@ -102,7 +102,7 @@ cdef int _fail_too_large(const WriteSet *write_set) noexcept nogil:
     snprintf(message, sizeof(message),
              "the transaction's writes are over the limit of %llu bytes (write_set_bytes); commit in smaller parts",
              <unsigned long long> write_set.limit_bytes)
-    return fail(TOO_LARGE, message, NULL, <uint64_t> NO_OFFSET)
+    return fail(WRITE_SET_FULL, message, NULL, <uint64_t> NO_OFFSET)
 
 
 cdef int _fail_no_memory() noexcept nogil:
