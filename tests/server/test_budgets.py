@@ -244,6 +244,8 @@ def test_the_operations_of_a_batch_share_one_time_limit(serve: Serve) -> None:
     assert code_of(answers[-1]) == "statement_timeout"
 
 
+# As with Ctrl-C, Python drops an interrupt that hits a finalizer. The server then sends another.
+@pytest.mark.filterwarnings("ignore:(?s).*budgets._Interrupted:pytest.PytestUnraisableExceptionWarning")
 @pytest.mark.parametrize(
     ("path", "body"),
     [
