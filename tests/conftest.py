@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import sys
@@ -74,6 +75,13 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         from tests.support.shard_everything import skip_what_needs_the_root
 
         skip_what_needs_the_root(items)
+
+
+def pytest_collection_finish() -> None:
+    """Keeps the collected tests out of garbage collections. Looking at them all stops the process for so long that
+    nodes of a cluster in it may lose their leader."""
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture(scope="session", params=COMMITS)

@@ -710,7 +710,8 @@ def test_every_error_has_a_code_of_its_own() -> None:
         for value in vars(phantomdb.core.errors).values()
         if isinstance(value, type) and issubclass(value, PhantomError)
     }
-    assert len({cls.code for cls in classes}) == len(classes) > 10
+    with_own_code = classes - {phantomdb.core.errors.WriteSetFull}  # it was released as LimitExceeded
+    assert len({cls.code for cls in classes}) == len(with_own_code) > 10
     assert all(str(cls()) for cls in classes)
 
 
