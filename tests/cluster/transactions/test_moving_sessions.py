@@ -446,7 +446,8 @@ def test_a_harmless_request_whose_link_breaks_runs_at_home(
     nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lose_answers(monkeypatch)
-    assert value(link, WHERE, orgs[1]) == number_of(nodes[0])
+    listed_at = WHERE.replace(HERE, f"ARRAY{HERE}")  # the shadow is listed as well, until its node has ended it
+    assert number_of(nodes[0]) in value(link, listed_at, orgs[1])
     link.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
     link.execute("INSERT INTO task (org, id) VALUES (%s, 1)", [orgs[2]])
     assert value(link, "SHOW transaction_isolation") == "repeatable read"
