@@ -186,9 +186,13 @@ class Backend(BackendFields):
             return self.run(session, self.last.language, self.last.text, marked)
         return self.run(session, "", UNNAMED, marked)
 
-    def note_in_full(self, session: Watched, language: str, text: str, duration_s: float, rows: int) -> None:
-        """Counts a fast statement that is to be logged or traced, or has asked groups."""
+    def note_in_full(
+        self, session: Watched, language: str, text: str, began_s: float, duration_s: float, rows: int
+    ) -> None:
+        """Counts a fast statement that is to be logged or traced, or has asked groups. `began_s` is a time of
+        time.perf_counter()."""
         statement = Statement(language, text, Cancellation(), None)
+        statement.clock_s = began_s
         statement.started_s, statement.duration_s, statement.rows = time.time() - duration_s, duration_s, rows
         self.last, self.fast_text = statement, None
         self.count += 1

@@ -98,7 +98,7 @@ class History(HistoryFields):
                     self._normalize()
                 statistics = self._recent[key] = StatementStatistics()
             if unclaimed and threading.get_ident() in unclaimed:
-                self._note_traffic(key, duration_s)
+                self._note_traffic(key, statement.clock_s)
             if statement.error:
                 statistics.errors += 1
                 self._failures[statement.language, statement.error] += 1
@@ -114,12 +114,12 @@ class History(HistoryFields):
         if (statement.error or statement.changes_definitions or duration_s >= self.slow_s) and "logging" in sys.modules:
             _log(statement, session, backend)
 
-    def _note_traffic(self, key: Key, duration_s: float) -> None:
+    def _note_traffic(self, key: Key, began_s: float) -> None:
         from phantomdb.core.activity.messages import TrafficTotals
         from phantomdb.core.support.traffic import claim
 
         traffic = claim()
-        if traffic.last_s < time.perf_counter() - duration_s:  # of work between two statements, such as a commit
+        if traffic.last_s < began_s:  # of work between two statements, such as a commit
             return
         groups = traffic.groups.bit_count()
         run = TrafficTotals(1, int(groups > 1), groups, traffic.trips, traffic.size)

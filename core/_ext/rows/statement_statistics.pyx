@@ -11,6 +11,7 @@ from libc.math cimport INFINITY
 
 from ..storage.platform cimport coarse_unix_ms, monotonic_ns
 
+from time import perf_counter
 
 # By thread: what it has asked of groups since its last statement ended (core/support/traffic.py).
 cdef dict _unclaimed = {}
@@ -65,7 +66,7 @@ cdef class BackendFields:
         cdef StatementStatistics statistics
         if (self.history.trace is not None or duration_s >= self.history.slow_s
                 or (_unclaimed and <unsigned long> PyThread_get_thread_ident() in _unclaimed)):
-            self.note_in_full(session, language, text, duration_s, rows)
+            self.note_in_full(session, language, text, perf_counter() - duration_s, duration_s, rows)
             return 0
         if scope is not self.scope or language is not self.fast_language:
             self.statistics = self.history.fast_statistics(self.history.source(session, self, language))

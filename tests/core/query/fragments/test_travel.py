@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Iterator, Sequence
 
 import pytest
 
+from phantomdb.core.activity.history import History
 from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.query.fragments import group
 from phantomdb.core.storage.sharding.messages import Read
@@ -165,7 +167,12 @@ def test_explain_shows_the_fragment_and_what_has_travelled(shop: Twins) -> None:
     assert "Trips" not in str(shop.whole.sql(f"EXPLAIN ANALYZE {text}").fetchall())
 
 
-def test_the_view_shows_which_statements_cross_groups(shop: Twins) -> None:
+@pytest.mark.parametrize("pause_s", [0, 0.02], ids=["at once", "noted late"])
+def test_the_view_shows_which_statements_cross_groups(
+    shop: Twins, pause_s: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    note = History.note
+    monkeypatch.setattr(History, "note", lambda *arguments: (time.sleep(pause_s), note(*arguments))[1])
     texts = [
         "SELECT name FROM org WHERE id = $1",
         "SELECT id FROM item WHERE price = $1",
