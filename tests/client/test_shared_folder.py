@@ -251,6 +251,18 @@ def test_a_connected_program_goes_on_with_a_restored_folder(folder: Path, how: C
         assert db.kv.get(b"a") == b"saved"
 
 
+def test_the_server_adds_no_file_to_a_folder_that_is_being_removed(folder: Path) -> None:
+    """The removal would fail, since the folder is not empty at its end."""
+    with phantomdb.connect(folder) as db, open(folder / "LOCK") as lock:
+        db.sql("CREATE TABLE item (id serial PRIMARY KEY); INSERT INTO item DEFAULT VALUES")
+        names = set(os.listdir(folder))
+        os.unlink(folder / "node.sock")  # a removal may begin with any file
+        until(lambda: not os.pread(lock.fileno(), 64, 0))
+        assert set(os.listdir(folder)) <= names
+    with phantomdb.open(folder) as db:  # it was not removed after all
+        assert db.sql("SELECT id FROM item").fetchall() == [(1,)]
+
+
 def test_the_server_does_not_outlive_its_installation(folder: Path, tmp_path: Path) -> None:
     shutil.copytree(Path(phantomdb.__file__).parent, tmp_path / "release" / "phantomdb")
     with subprocess.Popen(

@@ -49,6 +49,7 @@ def main() -> None:
 def _serve(folder: str, creates: bool, starter: _Starter, installation: _Installation) -> bool:
     """Returns whether this process may serve again."""
     from phantomdb.attached.sharing import SharingDatabase
+    from phantomdb.core.instance import instance_of
     from phantomdb.core.options import Options
     from phantomdb.core.types.registry import load_installed
     from phantomdb.server.node.loop import NodeServer
@@ -63,6 +64,7 @@ def _serve(folder: str, creates: bool, starter: _Starter, installation: _Install
             starter.say(msgspec.json.encode(described(error)))
             return False
         server, own = NodeServer(database, [listener]), _identity(path)
+        after_server = stack.enter_context(contextlib.ExitStack())
         stack.callback(server.close)
         dismissed = threading.Event()
 
@@ -74,6 +76,8 @@ def _serve(folder: str, creates: bool, starter: _Starter, installation: _Install
         starter.say(b"ready")
         with _watching(lambda: _identity(path) == own and installation.is_there(), dismiss):
             server.run(linger_s=0.0)
+        if _identity(path) != own:  # somebody may be removing the folder, who would fail on the new file of a flush
+            after_server.callback(instance_of(database.store).abandon)
         # The announcement comes first, so that whoever finds no server waits for the lock.
         database.store.announce_close()
         with contextlib.suppress(StorageError):  # the store finds its own folder under any name, or none
