@@ -202,12 +202,13 @@ test-debug: debug
 	@PYTHONPATH=build/debug/lib $(BIN)/pytest -q $(PARALLEL) $(ENGINE_TESTS)
 
 # libstdc++ has to be there from the start: only then AddressSanitizer finds what throws C++ exceptions, as DuckDB does.
+# detect_stack_use_after_return also moves the guard bytes off the stack, which greenlet copies whole at each switch.
 test-address: build-tested
 	@echo "== AddressSanitizer build"
 	@PHANTOMDB_SANITIZE=address $(BIN)/python setup.py -q build_py --force build
 	@echo "== tests, fast and slow, under AddressSanitizer"
 	@export LD_PRELOAD="$$($(CC) -print-file-name=libasan.so) $$($(CC) -print-file-name=libstdc++.so.6)" \
-	  ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYTHONPATH=build/address/lib; \
+	  ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=1 PYTHONMALLOC=malloc PYTHONPATH=build/address/lib; \
 	  $(BIN)/pytest -q tests/concurrency && $(BIN)/pytest -q $(PARALLEL) $(ENGINE_TESTS) \
 	  && $(BIN)/pytest -q --attached 4 --compacting -n logical --dist worksteal $(ATTACHED_SAMPLE)
 
