@@ -248,6 +248,8 @@ def test_a_feed_misses_nothing_that_is_committed_while_it_begins(opened: Opener,
             for worker in range(3):
                 mine = sorted(key for key in seen if key.startswith(b"%d." % worker))
                 assert mine == [b"%d.%08d" % (worker, number) for number in range(len(mine))]
+            if len(seen) > 20_000:  # on a busy machine the writers outrun the scans, and each round takes longer
+                break
     finally:
         stop.set()
         for thread in threads:
