@@ -201,13 +201,21 @@ test-debug: debug
 	@PYTHONPATH=build/debug/lib $(BIN)/pytest -q tests/concurrency
 	@PYTHONPATH=build/debug/lib $(BIN)/pytest -q $(PARALLEL) $(ENGINE_TESTS)
 
+# Starts AddressSanitizer before any other library does. If one does so inside newlocale(), the program hangs: the tests'
+# ps, curl and PostgreSQL would.
+build/start_sanitizer.so:
+	@mkdir -p build
+	@echo '__attribute__((constructor)) static void start(void) { void *volatile first = __builtin_malloc(1); }' \
+	  | $(CC) -shared -fPIC -Wl,-z,initfirst -x c -o $@ -
+
 # libstdc++ has to be there from the start: only then AddressSanitizer finds what throws C++ exceptions, as DuckDB does.
 # detect_stack_use_after_return also moves the guard bytes off the stack, which greenlet copies whole at each switch.
-test-address: build-tested
+test-address: SANITIZER = $(foreach name,libasan.so libstdc++.so.6,$(shell $(CC) -print-file-name=$(name)))
+test-address: build-tested build/start_sanitizer.so
 	@echo "== AddressSanitizer build"
 	@PHANTOMDB_SANITIZE=address $(BIN)/python setup.py -q build_py --force build
 	@echo "== tests, fast and slow, under AddressSanitizer"
-	@export LD_PRELOAD="$$($(CC) -print-file-name=libasan.so) $$($(CC) -print-file-name=libstdc++.so.6)" \
+	@export LD_PRELOAD="$(SANITIZER) $(CURDIR)/build/start_sanitizer.so" \
 	  ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=1 PYTHONMALLOC=malloc PYTHONPATH=build/address/lib; \
 	  $(BIN)/pytest -q tests/concurrency && $(BIN)/pytest -q $(PARALLEL) $(ENGINE_TESTS) \
 	  && $(BIN)/pytest -q --attached 4 --compacting -n logical --dist worksteal $(ATTACHED_SAMPLE)

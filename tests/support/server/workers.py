@@ -28,8 +28,7 @@ class Served:
 
     def workers(self) -> set[int]:
         """The ids of its workers' processes."""
-        without_sanitizer = {**os.environ, "LD_PRELOAD": ""}  # under which ps hangs
-        listed = subprocess.check_output(["ps", "-A", "-o", "pid=,ppid="], text=True, env=without_sanitizer)
+        listed = subprocess.check_output(["ps", "-A", "-o", "pid=,ppid="], text=True)
         return {int(pid) for pid, parent in map(str.split, listed.splitlines()) if int(parent) == self.process.pid}
 
     def postgres(self) -> psycopg.Connection:
