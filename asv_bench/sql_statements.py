@@ -151,6 +151,7 @@ class Engine:
 
     def __init__(self, connection: Any, clock: Callable[[], float]) -> None:
         self.execute, self.clock, self.is_sqlite = connection.execute, clock, isinstance(connection, sqlite3.Connection)
+        self.close = connection.close
         self.execute(
             "CREATE TABLE item (id INTEGER PRIMARY KEY, grp INTEGER, name TEXT, price DOUBLE PRECISION, note TEXT)"
         )
@@ -241,6 +242,8 @@ def main() -> None:
         print(f"{'statements a second':34} {'SQLite':>10} {'PhantomDB':>10}   ratio")
         for name, workload in workloads.items():
             print(f"{name:34}", measure(own, other, workload, arguments.rounds), flush=True)
+        own.close()
+        other.close()
 
 
 if __name__ == "__main__":
