@@ -141,9 +141,11 @@ def test_a_first_statement_loads_only_the_listed_modules(folder: Path, tmp_path:
         "INSERT INTO item VALUES (3, 'cap', 7)",
         "UPDATE item SET price = price + 1 WHERE id = 2",
         "DELETE FROM item WHERE name = 'nothing'",
+        "CREATE TABLE IF NOT EXISTS item (id integer)",
+        "CREATE TABLE note (id integer PRIMARY KEY, text text UNIQUE)",
     ],
 )
-def test_statements_on_few_rows_load_no_vector_executor(folder: Path, text: str) -> None:
+def test_statements_on_few_rows_load_nothing_heavy(folder: Path, text: str) -> None:
     loaded = run(folder, f"db.sql({text!r})")
     assert not loaded & HEAVY
     assert "phantomdb.core.query.vector.lowering.plans" not in loaded  # texts for DuckDB

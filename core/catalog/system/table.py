@@ -15,10 +15,10 @@ gets the rows of these objects alone: `context.selected` has no others.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from hashlib import blake2b
 from operator import attrgetter, itemgetter
 from typing import Any
 
+from mmh3 import hash_bytes
 from msgspec import Struct
 from msgspec.structs import replace
 
@@ -185,7 +185,7 @@ def _without_functions(rows: list[Values]) -> tuple[list[Values], frozenset[int]
 
 
 def _address(row: Values) -> bytes:
-    return blake2b(repr([value for value in row if not callable(value)]).encode(), digest_size=8).digest()
+    return hash_bytes(repr([value for value in row if not callable(value)]).encode())[:8]
 
 
 def grouped(rows: Iterable[Values], position: int) -> dict[Value, list[Values]]:
