@@ -24,6 +24,7 @@ class OperatorClass:
     name: str  # as in CREATE INDEX
     structure: str  # the name of its IndexMethod
     is_default = True  # it is chosen for a type that it takes if the definition names no class
+    is_fallback = False  # ... but only if no other default class takes the type
     version = 1  # raise it when the entries of a value change: indexes are then built again
     operators: frozenset[str] = frozenset()  # the strict operators that it serves, the indexed value on their left
     ordering_operators: frozenset[str] = frozenset()  # ... and those that give a double by which it ranks rows
@@ -51,13 +52,14 @@ def is_same_class(one: object, other: object) -> bool:
 
 def operator_class_for(structure: str, declared: str, type_: Type) -> OperatorClass | None:
     """The class by which a method indexes a part of this type: the declared one, else the default that was registered
-    last. None: the method has none for the type, or the declared class does not exist."""
+    last, else the fallback. None: the method has none for the type, or the declared class does not exist."""
     classes = classes_of(structure)
     if declared and not is_known(declared):
         return None
     if declared in classes and classes[declared].takes(type_):
         return classes[declared]
-    return next((item for item in reversed(classes.values()) if item.is_default and item.takes(type_)), None)
+    defaults = [item for item in reversed(classes.values()) if item.is_default and item.takes(type_)]
+    return min(defaults, key=lambda item: item.is_fallback, default=None)
 
 
 def classes_of(structure: str) -> dict[str, OperatorClass]:

@@ -21,9 +21,30 @@ with phantomdb.open(":memory:") as db:
     db.sql("SELECT typname, proname FROM pg_type JOIN pg_proc p ON p.oid = typreceive").fetchall()
     print([name for name in set(sys.modules) - before if name.startswith(("phantomdb.core", "phantomdb.frontends"))])
 """
+SEARCHES = """
+import phantomdb
+from phantomdb.server.warming import warm_up
+
+warm_up()
+with phantomdb.open(":memory:") as db:
+    db.sql("CREATE EXTENSION hstore; CREATE EXTENSION ltree")
+    for type_, form in {"jsonb": "[%s]", "hstore": "a=>%s", "ltree": "a.%s", "int[]": "{%s}"}.items():
+        db.sql(f"CREATE TABLE t AS SELECT format('{form}', n)::{type_} AS v FROM generate_series(1, 1000) n")
+        db.sql("CREATE INDEX ON t USING gin (v)")
+        plan = db.sql(f"EXPLAIN SELECT * FROM t WHERE v @> '{form % 7}'::{type_}").fetchall()
+        assert "search by @>" in str(plan), (type_, plan)
+        db.sql("DROP TABLE t")
+"""
 
 
 @pytest.mark.slow
 def test_statements_after_the_warm_up_load_no_module_of_the_engine() -> None:
     done = subprocess.run([sys.executable, "-W", "error", "-c", PROGRAM], capture_output=True, text=True, check=True)
     assert (done.stdout.strip(), done.stderr) == ("[]", "")
+
+
+@pytest.mark.slow
+def test_indexes_get_their_types_operator_classes_after_the_warm_up() -> None:
+    """It loads the modules of the classes in another order than a program does."""
+    done = subprocess.run([sys.executable, "-c", SEARCHES], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr

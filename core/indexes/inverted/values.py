@@ -18,6 +18,7 @@ class WholeValues(TermClass):
     """Lets any column be a part of an inverted index, as PostgreSQL's extension btree_gin does."""
 
     name = "value_ops"
+    is_fallback = True
     operators = frozenset({"="})
 
     def takes(self, type_: Type) -> bool:
