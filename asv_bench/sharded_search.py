@@ -63,6 +63,7 @@ class Rows:
 
 def measure(db: phantomdb.Database, groups: LocalGroups, rows: Rows, way: str) -> None:
     def forget() -> None:
+        rows.add(db, 1)  # a node keeps the rows that it has fetched as long as the snapshot is the same
         for store in (db.store, *groups.stores.values()):
             store.engine.piece_cache = None
 
@@ -79,7 +80,6 @@ def measure(db: phantomdb.Database, groups: LocalGroups, rows: Rows, way: str) -
             sums, seconds = Counter[str](), 0.0
             for argument in arguments:
                 prepare()
-                groups.routing.prefetch([], 0)  # another snapshot: the thread forgets the rows that it has fetched
                 groups.requests.clear()
                 start = time.thread_time()
                 db.sql(text, [argument]).fetchall()
