@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, QueryError, StatementTooComplex
 from phantomdb.core.plans.builder import type_of_value
@@ -50,6 +51,25 @@ class SessionStatement(FastStatement):
         text = session.frontend("sql").sent or self._statement.text
         result: Result | None = session.backend.run(session, "sql", text, self._execute, session, values)
         return result
+
+    def brief(self, session: Session) -> FastStatement | None:
+        """The same statement for a caller that must not wait, if it is a short query that locks rows."""
+        bound = self._bound
+        if bound.obstacle != "sql_row_locks":
+            return None
+        from phantomdb.core.query.fast import locking
+
+        fast = locking.prepare(
+            bound.statement,
+            session.executor.prepared,
+            self.catalog,
+            bound.tag,
+            bound.used,
+            is_typed=self._types is None,
+        )
+        if fast is not None:
+            fast.text = self._statement.text[:TEXT_MAX]
+        return fast
 
     def _fitting(self, parameters: Sequence[object]) -> Sequence[object] | None:
         """Returns the parameters as Python's own types. Returns None if they need another plan, or the general path

@@ -45,6 +45,7 @@ from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.plan_cache import PlanCache
 from phantomdb.frontends.sql.routes import Destination, NotLearned, TextRoutes
+from phantomdb.frontends.sql.session_statements import SessionStatement
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.settings.checks import milliseconds
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
@@ -506,6 +507,8 @@ class Statements:
             few.read = read.few
         elif isinstance(fast, FastQuery):
             at_once = fast.brief()
+        elif isinstance(fast, SessionStatement):
+            at_once = fast.brief(session)
         return Shortcut(
             fast.counted,
             None if at_once is None else at_once.counted,

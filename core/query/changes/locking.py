@@ -87,6 +87,16 @@ def _renew(session: SessionState, rows: RowTransaction) -> None:
         raise RetryableConflict("a definition has changed; run the transaction again")
 
 
+class LocksAtOnce:
+    """The context of a statement that takes its locks without its session (fast/locking.py)."""
+
+    __slots__ = ()
+
+    def take(self, lock: plan.RowLock, layout: TableLayout, key: bytes, mode: RowMode) -> bool:
+        """Locks the row at a whole key. Returns False if SKIP LOCKED leaves it out. Raises GiveUp."""
+        raise NotImplementedError
+
+
 class RowLocker:
     """Locks the rows that pass a Lock. `tables`: each lock, with its table's layout and the slot of its key."""
 
@@ -96,13 +106,12 @@ class RowLocker:
     def lock(self, frame: Sequence[Any]) -> bool:
         """Locks the rows in the frame. Returns False if SKIP LOCKED leaves them out. Raises as run() does, and
         StaleRows."""
-        caller = context.caller()
-        assert caller is not None
-        session, rows = caller
+        running: object = context.running()
+        take = running.take if isinstance(running, LocksAtOnce) else _take
         for lock, mode, layout, slot in self._tables:
             if (row_key := frame[slot]) is None:  # an outer join may have no row of a table
                 continue
-            if not _take(session, rows, lock, rows.row_locks(layout, layout.key_of(row_key), mode)):
+            if not take(lock, layout, layout.key_of(row_key), mode):
                 return False
         return True
 
@@ -113,8 +122,11 @@ def _mode_of(lock: plan.RowLock) -> RowMode:
     return RowMode.NO_KEY_UPDATE if lock.is_weak else RowMode.UPDATE
 
 
-def _take(session: SessionState, rows: RowTransaction, lock: plan.RowLock, parts: Sequence[RowLock]) -> bool:
-    transaction = rows.transaction
+def _take(lock: plan.RowLock, layout: TableLayout, key: bytes, mode: RowMode) -> bool:
+    caller = context.caller()
+    assert caller is not None
+    session, rows = caller
+    transaction, parts = rows.transaction, rows.row_locks(layout, key, mode)
     if _passes_table(rows, lock.table):
         return _take_unlocked(rows, lock, parts)
     are_new = [not transaction.holder.holds_row(*part) for part in parts]

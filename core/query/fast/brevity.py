@@ -23,6 +23,7 @@ _PARTS = (
     plan.Distinct,
     plan.Sort,
     plan.Limit,
+    plan.Lock,
     plan.SetOperation,
     plan.Subquery,
     plan.Literal,

@@ -20,7 +20,6 @@ def locked(preparer: Preparer, node: plan.Lock, below: PhysicalNode) -> Physical
     tables = [preparer.catalog.table(row.table) for row in node.rows]
 
     def make(assembly: Assembly) -> Operator:
-        assembly.needs_rows = True
         operator = assembly.operator(below)
         if _is_queue(node):
             operator = UntrackedRows(operator)
