@@ -22,7 +22,10 @@ from phantomdb.core.values import JSON, TEXT, VOID, Kind, Type, array
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.casts import writer as text_writer
 from phantomdb.frontends.postgres._ext.fields import (
+    BINARY_BOOLEAN,
     BINARY_INTEGER,
+    BINARY_NUMERIC,
+    BINARY_TIMESTAMP,
     BOOLEAN,
     CALL,
     DATE,
@@ -50,6 +53,7 @@ _INTEGERS = {20: 8, 21: 2, 23: 4}  # bytes, by the id of the type
 _TEXTS = (19, 25, 1042, 1043)
 _DATETIMES = {1082: DATE, 1114: TIMESTAMP, 1184: TIMESTAMPTZ}
 _NUMERIC = 1700
+_BINARY = {16: BINARY_BOOLEAN, 1114: BINARY_TIMESTAMP, 1184: BINARY_TIMESTAMP}
 _MOST_DIMENSIONS = 6
 _BY_SETTINGS = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ARRAY, Kind.ANY)
 
@@ -119,16 +123,20 @@ def _length(type_: Type) -> int:
 
 
 def _output(type_: Type, oid: int, is_binary: bool, encoding: str, styles: Styles | None) -> Converter:
-    is_plain = type_.kind is Kind.TEXT and oid in _TEXTS and encoding == "utf-8"
+    is_plain = type_.kind is Kind.TEXT and (oid in _TEXTS or type_.enumeration is not None) and encoding == "utf-8"
+    has_scale = oid == _NUMERIC and 0 <= (type_.scale or 0) < FREE_SCALE
+    scale = FREE_SCALE if type_.precision is None else type_.scale or 0
+    if is_binary and has_scale:
+        return BINARY_NUMERIC, scale, binary_writer(type_, encoding)
     if is_binary:
-        code = UTF8 if is_plain else BINARY_INTEGER if oid in _INTEGERS else CALL
+        code = UTF8 if is_plain else BINARY_INTEGER if oid in _INTEGERS else _BINARY.get(oid, CALL)
         return code, _INTEGERS.get(oid, 0), binary_writer(type_, encoding)
     text = text_writer(type_, styles)
     code = UTF8 if is_plain else INTEGER if oid in _INTEGERS else BOOLEAN if type_.kind is Kind.BOOL else CALL
     if code != CALL or encoding != "utf-8":
         return code, 0, lambda value: encoded(text(value), encoding)
-    if oid == _NUMERIC and 0 <= (type_.scale or 0) < FREE_SCALE:
-        return NUMERIC, FREE_SCALE if type_.precision is None else type_.scale or 0, text
+    if has_scale:
+        return NUMERIC, scale, text
     return _DATETIMES.get(oid, FORMATTED) if styles is None or styles.date == "ISO" else FORMATTED, 0, text
 
 

@@ -7,17 +7,19 @@ from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE, PyBy
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.datetime cimport (date, datetime, datetime_day, datetime_hour, datetime_microsecond, datetime_minute,
                                datetime_month, datetime_second, datetime_year, import_datetime, timedelta_days,
-                               timedelta_seconds)
+                               timedelta_microseconds, timedelta_seconds)
 from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcpy
 
+from datetime import UTC
 from decimal import Decimal
 
 import_datetime()
 
 cdef enum:
     BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER, AS_LIST_OF_DIGITS, BY_FUNCTION_OF_UTF8
+    AS_BYTE, AS_MICROSECONDS, AS_BINARY_NUMERIC
     AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE, AS_NUMERIC, BY_FUNCTION_TO_UTF8
 
 cdef enum:
@@ -26,6 +28,9 @@ cdef enum:
     ANY_SCALE = 127
     SAFE_DIGITS = 18                 # cannot overflow
     ROW_BYTES_MAX = 0x7fffffff
+    NUMERIC_CHARACTERS = 60          # of a number that binary_numeric() takes
+    NUMERIC_BYTES = 48               # of what it makes of them
+    NEGATIVE_SIGN = 0x4000
 
 CALL, INTEGER, BINARY_INTEGER, UTF8, BOOLEAN = BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER
 # Only for parameters. The function of PARSED takes a text, not bytes.
@@ -33,6 +38,10 @@ INTEGERS, PARSED = AS_LIST_OF_DIGITS, BY_FUNCTION_OF_UTF8
 # Only for columns. Their functions give a text, not bytes. The size of NUMERIC is its scale, or FREE_SCALE.
 FORMATTED, NUMERIC, FREE_SCALE = BY_FUNCTION_TO_UTF8, AS_NUMERIC, ANY_SCALE
 DATE, TIMESTAMP, TIMESTAMPTZ = AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE
+# Only for columns. The size of BINARY_NUMERIC is that of NUMERIC.
+BINARY_BOOLEAN, BINARY_TIMESTAMP, BINARY_NUMERIC = AS_BYTE, AS_MICROSECONDS, AS_BINARY_NUMERIC
+
+cdef datetime EPOCH = datetime(2000, 1, 1), EPOCH_UTC = datetime(2000, 1, 1, tzinfo=UTC)
 
 
 cdef char *grown(bytearray out, Py_ssize_t size) except NULL:
@@ -132,6 +141,40 @@ cdef bint is_plain_numeric(const char *text, Py_ssize_t size, int scale) noexcep
     return scale == ANY_SCALE or scale == (0 if point == NULL else text + size - 1 - point)
 
 
+cdef long long microseconds_of(datetime value) except? -1:
+    """Since PostgreSQL's epoch."""
+    since = value - (EPOCH if value.tzinfo is None else EPOCH_UTC)
+    return (86400LL * timedelta_days(since) + timedelta_seconds(since)) * 1000000 + timedelta_microseconds(since)
+
+
+cdef Py_ssize_t binary_numeric(char *target, const char *text, Py_ssize_t size) noexcept:
+    """Writes a plain numeric as PostgreSQL sends it, and returns the number of bytes: the count of its digits to the
+    base 10,000, the weight of the first, the sign, the scale, and the digits without the zeros at both ends."""
+    cdef bint is_negative = text[0] == c'-'
+    cdef const char *point = <const char *> memchr(text, c'.', size)
+    cdef Py_ssize_t whole = (size if point == NULL else point - text) - is_negative
+    cdef Py_ssize_t scale = 0 if point == NULL else text + size - 1 - point
+    cdef Py_ssize_t weight = (whole + 3) // 4 - 1, count = 0, kept = 0, place = whole - 4 * (weight + 1)
+    cdef int digit
+    text += is_negative
+    while place < whole + scale:
+        digit = 0
+        for _ in range(4):
+            digit = 10 * digit + (text[place + (place >= whole)] - c'0' if 0 <= place < whole + scale else 0)
+            place += 1
+        if digit or count:
+            store(target + 8 + 2 * count, digit, 2)
+            count += 1
+            kept = count if digit else kept
+        else:
+            weight -= 1
+    store(target, kept, 2)
+    store(target + 2, weight if kept else 0, 2)
+    store(target + 4, NEGATIVE_SIGN if is_negative else 0, 2)
+    store(target + 6, scale, 2)
+    return 8 + 2 * kept
+
+
 cdef class _Converters:
     def __init__(self, list converters not None):
         self.codes = bytes([converter[0] for converter in converters])
@@ -171,6 +214,7 @@ cdef class RowWriter(_Converters):
     cdef int put(self, bytearray out, Py_ssize_t column, object value) except -1:
         cdef char code = PyBytes_AS_STRING(self.codes)[column]
         cdef char digits[DIGITS_BYTES]
+        cdef char numeric[NUMERIC_BYTES]
         cdef int overflow = 0, width = PyBytes_AS_STRING(self.sizes)[column]
         cdef Py_ssize_t size = 0
         cdef const char *text
@@ -193,6 +237,17 @@ cdef class RowWriter(_Converters):
             if not overflow and fits(number, width):
                 store(digits, number, width)
                 return put_field(out, digits, width)
+        if code == AS_BYTE:
+            digits[0] = 1 if value else 0
+            return put_field(out, digits, 1)
+        if code == AS_MICROSECONDS and type(value) is datetime:
+            store(digits, microseconds_of(value), 8)
+            return put_field(out, digits, 8)
+        if code == AS_BINARY_NUMERIC and type(value) is Decimal:
+            shown = str(value)
+            text = PyUnicode_AsUTF8AndSize(shown, &size)
+            if size <= NUMERIC_CHARACTERS and is_plain_numeric(text, size, width):
+                return put_field(out, numeric, binary_numeric(numeric, text, size))
         if code >= AS_ISO_DATE:
             return self.put_text(out, column, code, width, value)
         data = self.functions[column](value)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import random
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
@@ -112,6 +113,19 @@ def test_malformed_binary_values_cause_no_internal_error(both: tuple[Wire, Wire]
         b"\0\0\0\6" + b"\1" * 56,
     ):
         assert ("E", "ERROR", "XX000") not in echo(both[0], type_, value, 1, 0)
+
+
+def test_binary_numerics_of_any_length_equal_postgresqls(both: tuple[Wire, Wire]) -> None:
+    chance = random.Random(1)
+
+    def digits(most: int) -> str:
+        return "".join(chance.choices("00019", k=chance.randint(0, most)))
+
+    numbers = [f"{chance.choice('+-')}0{digits(most)}.{digits(most)}" for most in (3, 9, 40) for _ in range(300)]
+    request = parse("SELECT n, n::numeric(50, 5) FROM unnest($1::numeric[]) n")
+    request += bind(f"{{{','.join(numbers)}}}".encode(), results=[1]) + execute() + SYNC
+    ours, theirs = ([answer.body for answer in client.ask(request) if answer.letter == "D"] for client in both)
+    assert ours == theirs and len(ours) == len(numbers)
 
 
 def test_binary_records_and_object_names_equal_postgresqls(both: tuple[Wire, Wire]) -> None:
