@@ -194,6 +194,22 @@ class Builder:
         self._passed.add(index)
         return plan.Parameter(type_, index, is_untyped=type_.is_text or type_.kind is Kind.NULL)
 
+    def with_other_parameter(self, model: plan.Expression, index: int, asked: Type | None) -> plan.Expression | None:
+        """`model` is a parameter, with or without casts, which have `asked` a type of it. Returns the same for
+        parameter `index`, as parameter() and cast() would make it; None if that one has another type."""
+        if isinstance(model, plan.Cast):
+            argument = self.with_other_parameter(model.argument, index, asked)
+            return None if argument is None else plan.Cast(model.type, argument, model.is_explicit)
+        if not (isinstance(model, plan.Parameter) and 0 <= index < len(self.parameter_types)):
+            return None
+        type_, model_type = self.parameter_types[index], self.parameter_types[model.index]
+        if type_ is not model_type and (type_ != model_type or type_.full_name != model_type.full_name):
+            return None
+        self._passed.add(index)
+        if asked is not None:
+            self.asked_types.setdefault(index, asked)
+        return plan.Parameter(model.type, index, model.is_untyped)
+
     # ---------------------------------------------------------------- conversions
 
     def cast(

@@ -9,7 +9,7 @@ modules.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple, Self
 
 from msgspec.structs import replace
@@ -176,3 +176,51 @@ class BaseExpressionBinder(ABC):
             is_descending,
             is_descending if nulls == "SORTBY_NULLS_DEFAULT" else nulls == "SORTBY_NULLS_FIRST",
         )
+
+
+class ValuesColumn:
+    """Binds the cells of one column of VALUES, from top to bottom, by `bind`.
+
+    Mappers write thousands of rows in which a cell is the one above it again, or that with another parameter. Such a
+    cell is made from the one above, which costs a fraction of binding it."""
+
+    def __init__(self, queries: BaseQueryBinder, bind: Callable[[pg.Node], plan.Expression]) -> None:
+        self._builder, self._bind = queries.builder, bind
+        self._has_plain_parameters = queries.variables is None and not queries.builder.same_parameters
+        self._above: tuple[pg.Node, plan.Expression] | None = None
+        self._asked: Type | None = None  # the type that the cell above has asked of its parameter
+
+    def bind(self, node: pg.Node) -> plan.Expression:
+        if self._above is not None and (cell := self._from_above(node, *self._above)) is not None:
+            return cell
+        asked = self._builder.asked_types
+        asked_count, cell = len(asked), self._bind(node)
+        if isinstance(leaf := _without_casts(cell), plan.Parameter):
+            self._asked = asked.get(leaf.index)
+            is_model = self._has_plain_parameters and (self._asked is None or len(asked) > asked_count)
+        else:
+            is_model = isinstance(leaf, plan.Literal | plan.Default)
+        self._above = (node, cell) if is_model else None
+        return cell
+
+    def _from_above(self, node: pg.Node, above: pg.Node, cell: plan.Expression) -> plan.Expression | None:
+        while "TypeCast" in node and "TypeCast" in above:
+            if not _are_alike(node["TypeCast"]["typeName"], above["TypeCast"]["typeName"]):
+                return None
+            node, above = node["TypeCast"]["arg"], above["TypeCast"]["arg"]
+        if "ParamRef" in node and "ParamRef" in above:
+            return self._builder.with_other_parameter(cell, node["ParamRef"].get("number", 0) - 1, self._asked)
+        if "A_Const" in node and "A_Const" in above:
+            return cell if _are_alike(node["A_Const"], above["A_Const"]) else None
+        return cell if "SetToDefault" in node and "SetToDefault" in above else None
+
+
+def _without_casts(expression: plan.Expression) -> plan.Expression:
+    while isinstance(expression, plan.Cast):
+        expression = expression.argument
+    return expression
+
+
+def _are_alike(one: Mapping[str, object], other: Mapping[str, object]) -> bool:
+    """Whether the fields of two nodes differ at most in their own location."""
+    return {**one, "location": 0} == {**other, "location": 0}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -29,7 +30,7 @@ from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN
 from phantomdb.core.roles import AnyRole
 from phantomdb.core.values import BIGINT, BYTES, JSON, Type
 from phantomdb.frontends.sql.binding import clauses as c
-from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, ValuesColumn
 from phantomdb.frontends.sql.binding.collections import FieldTargets, path_of
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.from_clause import FromBinder, FromItem
@@ -328,13 +329,14 @@ class ChangeBinder:
         lists = [binder.rows.expanded(items) for items in lists]
         width = len(lists[0])
         self._require_count(width, columns, named, location_of(lists[0]))
+        cells = [
+            ValuesColumn(self.queries, partial(self._inserted, table, column, binder)) for column in columns[:width]
+        ]
         rows = []
         for items in lists:
             if len(items) != width:
                 raise SyntaxFailure("VALUES lists must all be the same length", position=location_of(items))
-            rows.append(
-                [self._inserted(table, column, item, binder) for column, item in zip(columns, items, strict=False)]
-            )
+            rows.append(list(map(ValuesColumn.bind, cells, items)))
         if len(rows) == 1 and any(map(has_set_call, rows[0])):
             calls = SetCalls(self.builder)
             row = calls.of_items(rows[0])
@@ -351,7 +353,7 @@ class ChangeBinder:
         outputs = tuple(value for value in values if isinstance(value, plan.Column))
         return plan.Values(outputs, tuple(tuple(row[index] for index in kept) for row in rows)), values
 
-    def _inserted(self, table: Table, column: Column, item: pg.Node, binder: ExpressionBinder) -> plan.Expression:
+    def _inserted(self, table: Table, column: Column, binder: ExpressionBinder, item: pg.Node) -> plan.Expression:
         if "SetToDefault" in item:
             return self._default(column)
         value = binder.bind(item)
@@ -603,7 +605,7 @@ class ChangeBinder:
             self._require_count(len(values), columns, "targetList" in body, location_of(values))
         assignments = []
         for column, item in zip(columns, values, strict=False):
-            value = self._inserted(table, column, item, binder)
+            value = self._inserted(table, column, binder, item)
             if not isinstance(value, plan.Default):
                 assignments.append(plan.Assignment(column.id, value))
         if table.is_flexible:

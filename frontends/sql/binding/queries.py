@@ -29,7 +29,7 @@ from phantomdb.core.plans.locks import locked
 from phantomdb.core.plans.rewrite import outputs, walk
 from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type
 from phantomdb.frontends.sql.binding import clauses as c
-from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, ValuesColumn
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.from_clause import FromBinder
 from phantomdb.frontends.sql.binding.grouping import Grouping, told_apart
@@ -257,7 +257,9 @@ class QueryBinder(BaseQueryBinder):
 
     def _values(self, body: pg.SelectStmt, outer: Scope | None) -> plan.Query:
         binder = ExpressionBinder(self, Scope(outer=outer), c.VALUES)
-        rows = [binder.bind_all(binder.rows.expanded(row["List"]["items"])) for row in body["valuesLists"]]
+        lists = [binder.rows.expanded(row["List"]["items"]) for row in body["valuesLists"]]
+        columns = [ValuesColumn(self, binder.bind) for _ in max(lists, key=len)]
+        rows = [list(map(ValuesColumn.bind, columns, items)) for items in lists]
         return self.values(rows, location_of(body["valuesLists"][0]))
 
     def values(self, rows: Sequence[Sequence[plan.Expression]], position: int | None = None) -> plan.Query:

@@ -155,6 +155,8 @@ class RowBinder:
 
     def expanded(self, nodes: list[pg.Node]) -> list[pg.Node]:
         """Returns the nodes with one for each field in the place of a row with a star, as in VALUES (NEW.*)."""
+        if not any("ColumnRef" in node or "A_Indirection" in node for node in nodes):
+            return nodes
         expanded: list[pg.Node] = []
         for node in nodes:
             if not _has_star(node) or (composite := self.binder.bind(node).type.composite) is None:
