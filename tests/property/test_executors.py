@@ -183,6 +183,7 @@ def ways() -> Iterator[Ways]:
     ):
         patch.setattr(manager, "FEWEST_ROWS", 0)
         patch.setattr(manager, "SCANS", 1)
+        patch.setattr(manager, "VARIED_SCANS", 1)
         patch.setattr(making, "WAIT_S", 600.0)
         made = Ways(db)
         yield made

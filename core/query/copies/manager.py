@@ -1,7 +1,9 @@
 """The copies of one database: which tables get one, and their upkeep.
 
-A table gets a copy with its second scan, and a new one when a query reads a column that it lacks. If a copy cannot be
-made, or is lost before it has paid off, the table needs twice as many scans for the next.
+A table gets a copy when a scan reads the same columns as an earlier one, since such a query tends to come again. Scans
+of other columns each time must first have cost about as much as the copy will. The table gets a new copy when a query
+reads a column that it lacks. If a copy cannot be made, or is lost before it has paid off, the table needs twice as many
+scans for the next.
 
 One thread follows the changes, brings copies forward that fall far behind, saves them, and discards those of no use.
 Commits know nothing of all this.
@@ -38,6 +40,7 @@ FEWEST_ROWS = 2000  # smaller tables are read from their rows in less time than 
 LARGE_ROWS = 50_000  # ... unless they are joined with one of this size
 LEAST_MEMORY_BYTES = 64 << 20  # of query_memory_bytes; DuckDB needs as much to write and read its tables
 SCANS = 2  # before a table gets a copy
+VARIED_SCANS = 4  # the same, if each reads other columns
 MOST_SCANS = 256
 PAID_OFF = 4  # statements that a copy must serve to be worth its making
 MOST_ASKED = 128  # columns and fields that a new copy takes over from the last
@@ -55,6 +58,7 @@ class _Demand(Struct):
     """What the queries of one table have needed."""
 
     scans: int = 0  # that no copy served, since the last one was begun
+    scanned: set[frozenset[ColumnKey]] = field(default_factory=set)  # the columns of each of those scans
     needed: int = 0
     asked: dict[ColumnKey, None] = field(default_factory=dict)
     unfit: set[ColumnKey] = field(default_factory=set)  # columns that the last copy could not hold
@@ -124,8 +128,10 @@ class ColumnCopies:
             demand.asked.update(dict.fromkeys(keys))
             if demand.making is None:
                 demand.scans += 1
+                demand.scanned.add(frozenset(keys))
                 is_new = copy is not None and demand.needed <= SCANS and demand.unfit.isdisjoint(keys)
-                if is_new or demand.scans >= demand.needed:
+                is_repeated = len(demand.scanned) < demand.scans
+                if is_new or demand.scans >= max(demand.needed, 0 if is_repeated else VARIED_SCANS):
                     self._begin(table, demand)
             return demand.making
 
@@ -144,7 +150,7 @@ class ColumnCopies:
                 threading.Thread(
                     target=self._make, args=(making, demand), name="phantomdb-copy-making", daemon=True
                 ).start()
-                demand.scans, demand.making = 0, making
+                demand.scans, demand.scanned, demand.making = 0, set(), making
                 self._start()
 
     def _make(self, making: Making, demand: _Demand) -> None:

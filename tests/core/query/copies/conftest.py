@@ -23,6 +23,7 @@ def eager(patient: None, monkeypatch: pytest.MonkeyPatch) -> None:
     """Any table gets a copy in a file with its first scan."""
     monkeypatch.setattr(manager, "FEWEST_ROWS", 0)
     monkeypatch.setattr(manager, "SCANS", 1)
+    monkeypatch.setattr(manager, "VARIED_SCANS", 1)
     monkeypatch.setattr(manager, "MOST_SCANS", 1)
     monkeypatch.setattr(making, "SMALL_BYTES", -1)
 

@@ -49,6 +49,14 @@ def test_the_second_scan_makes_a_copy_and_nothing_else_does(tmp_path: Path) -> N
     assert not files_of(tmp_path / "db")
 
 
+@pytest.mark.usefixtures("patient")
+def test_scans_of_other_columns_each_time_make_a_copy_later(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path / "db", durability="none") as db:
+        fill(db, 10_000)
+        lists = ["sum(a)", "max(s)", "sum(a), max(s)", "sum(a + id)"]
+        assert [ways(db, f"SELECT {one} FROM t") for one in lists] == [["rows of t"]] * 3 + [["column copy of t"]]
+
+
 @pytest.mark.usefixtures("eager")
 @pytest.mark.parametrize("options", [{"column_cache_bytes": 0}, {"query_memory_bytes": 16 << 20}])
 def test_options_forbid_copies(tmp_path: Path, options: dict[str, Any]) -> None:

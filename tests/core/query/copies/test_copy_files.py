@@ -188,7 +188,7 @@ import resource, sys
 import phantomdb
 from phantomdb.core.query.copies import manager, making
 from phantomdb.core.query.vector import results
-making.SMALL_BYTES, making.WAIT_S, manager.SCANS, manager.MOST_SCANS = -1, 600, 1, 1
+making.SMALL_BYTES, making.WAIT_S, manager.SCANS, manager.VARIED_SCANS, manager.MOST_SCANS = -1, 600, 1, 1, 1
 with phantomdb.open(sys.argv[1]) as db:
     def ask():
         assert db.sql("SELECT count(*), sum(a) FROM t").fetchall() == [(20_000, 20_000)]
