@@ -34,6 +34,7 @@ from phantomdb.core.errors.statements import StatementTooComplex
 from phantomdb.core.functions.json.twins import twin_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.set_calls import as_stored, from_stored
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import Interval, Type, is_uuid
 
 if TYPE_CHECKING:
@@ -50,6 +51,9 @@ _PLAIN = frozenset({type(None), bool, float, str, bytes})
 _WHOLE = _PLAIN | {int}  # types whose values need no decoding
 _INT_MIN, _INT_MAX = -(1 << 63), (1 << 64) - 1  # the range of MessagePack's integers
 _MODULES = ((objects, ""), (data_types, ""), (plan, "plan."))
+_OF_TABLES = frozenset({objects.Column, objects.Index, objects.Check, objects.ForeignKey, objects.Trigger})
+_DEPTH_IN_TABLES = MAX_DEPTH - 2  # that is left for an item of a tuple in a table
+_encoded_parts: Bounded[int, tuple[object, Raw]] = Bounded(500)
 
 
 class _StoredType(Struct):
@@ -157,6 +161,8 @@ def _tagged(value: object, depth: int) -> object:
         return mapping
     if type(value) is plan.ProjectSet:
         return _tagged(as_stored(value), depth)
+    if kind in _OF_TABLES and depth == _DEPTH_IN_TABLES:
+        return _encoded_part(value, depth)
     if cached := _tags().get(kind):
         return _tagged_fields(value, _shape(cached), depth - 1)
     if scalar := _SCALARS.get(kind):
@@ -174,6 +180,14 @@ def _tagged(value: object, depth: int) -> object:
 def _encoded_type(value: Type, _name: str) -> Raw:
     """Cached, because most columns have one of a few types."""
     return Raw(msgpack.encode(_tagged_fields(value, _shape("Type"), MAX_DEPTH)))
+
+
+def _encoded_part(part: object, depth: int) -> Raw:
+    """Cached by identity, because a change of a table leaves most of its parts as they are."""
+    if (known := _encoded_parts.get(id(part))) is None:
+        data = Raw(msgpack.encode(_tagged_fields(part, _shape(_tags()[type(part)]), depth - 1)))
+        known = _encoded_parts.put(id(part), (part, data))  # which keeps the id from being used again
+    return known[1]
 
 
 def _tagged_items(tag: str, items: Collection[object], depth: int) -> list[object]:

@@ -40,6 +40,7 @@ MODIFIES = 1 << 18  # it has a Modify
 COMMON = 1 << 19  # it reads a query of WITH
 BATCHES = 1 << 24  # it calls a Python function that wants many rows at a time
 SCORES = 1 << 25  # it has `<@>`
+SCANS = 1 << 26  # it reads a table
 
 _NONE: frozenset[int] = frozenset()
 
@@ -205,10 +206,10 @@ def _of_subquery(subquery: plan.Subquery) -> Facts:
 
 def _of_scan(scan: plan.Scan) -> Facts:
     created = frozenset([item.column.id for item in scan.columns])
-    traits = 0
+    traits = SCANS
     for item in scan.columns:
         if item.source == plan.ROW_RECORD:
-            traits = RECORD
+            traits |= RECORD
     if scan.as_of is None:
         return Facts(_NONE, traits, created)
     return Facts(facts(scan.as_of).columns, traits | ELSEWHERE, created)

@@ -5,7 +5,7 @@ The labels are a parameter of the Type, so stored expressions stay right after A
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import cached_property
 
@@ -16,6 +16,13 @@ from phantomdb.core.types import Cast, Context, DataType, Kind, Type, unchanged
 from phantomdb.core.types.keys import part_key
 from phantomdb.core.values import INT, NUMERIC, TEXT
 from phantomdb.core.values.casts import caster
+
+
+class _Keys(dict[str, bytes]):
+    """The keys of labels."""
+
+    def __missing__(self, label: str) -> bytes:
+        return b"\xff" + label.encode()  # rows have an old label while it is being renamed
 
 
 class Enumerated(DataType):
@@ -35,19 +42,19 @@ class Enumerated(DataType):
         return self.enumeration.name
 
     @cached_property
-    def _keys(self) -> dict[str, bytes]:
+    def _keys(self) -> _Keys:
         encode, enumeration = part_key(NUMERIC), self.enumeration
-        return {
-            label: encode(Decimal(place)) for label, place in zip(enumeration.labels, enumeration.places, strict=True)
-        }
+        return _Keys(zip(enumeration.labels, [encode(Decimal(place)) for place in enumeration.places], strict=True))
 
     def parse(self, text: str) -> str:
         if text not in self._keys:
             raise InvalidTextRepresentation(f'invalid input value for enum {self}: "{text}"')
         return text
 
-    def key(self, value: str) -> bytes:
-        return self._keys.get(value) or b"\xff" + value.encode()  # rows have an old label while it is being renamed
+    @cached_property
+    def key(self) -> Callable[[str], bytes]:
+        """A method of a dict, so that a scan which compares labels calls no Python."""
+        return self._keys.__getitem__
 
     def duckdb_key(self, sql: str) -> str | None:
         return _rank_form([sql], [self.type], INT)

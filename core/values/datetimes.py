@@ -417,13 +417,16 @@ def _local(text: str, kind: str) -> tuple[datetime.datetime, _Parts]:
 def _of_iso(text: str) -> datetime.datetime | None:
     """A timestamp in the form that drivers write, with its offset if it has one. None: the text needs _parse()."""
     try:
-        return datetime.datetime.fromisoformat(text) if _ISO_TIMESTAMP.fullmatch(text) else None
+        if not _ISO_TIMESTAMP.fullmatch(text):
+            return None
+        return datetime.datetime.fromisoformat(text[:_SECONDS_END] + text[_SECONDS_END:].replace(" ", ""))
     except ValueError:
         return None
 
 
+_SECONDS_END = len("2024-03-01 12:00:00")
 _ISO_TIMESTAMP = re.compile(
-    r"[12]\d{3}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?(?:Z|[+-](?:0\d|1[0-4])(?::[0-5]\d)?)?", re.ASCII
+    r"[12]\d{3}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?(?:Z| ?[+-](?:0\d|1[0-4])(?::[0-5]\d)?)?", re.ASCII
 )
 
 

@@ -71,6 +71,7 @@ _FATAL = (DatabaseClosed, FeedLost, NotLeader, SessionTerminated)
 # These programs do not run a transaction again after a conflict.
 _DEFAULTS = {"default_transaction_isolation": "read committed"}
 _ENDINGS = ("COMMIT", "END", "ROLLBACK", "ABORT")
+_INSTANT = {"SET", "RESET", "CLOSE", "LISTEN", "UNLISTEN"}
 _COUNTED = {"SELECT", "UPDATE", "DELETE", "MERGE", "COPY", "FETCH", "MOVE"}
 
 
@@ -288,12 +289,20 @@ class Backend:
     def _continue(self, *, is_whole: bool = False) -> None:
         """Runs what is left of the Query, until a COPY needs its data."""
         while self._script and self._incoming is None:
-            statement = self._script.popleft()
-            self._is_last = not self._script
-            self._request(statement, partial(self._run_simple, statement, is_whole))
+            self._request(self._script[0], partial(self._run_next, is_whole))
         if self._incoming is None:
             self._commit()
             self.ready()
+
+    def _run_next(self, is_whole: bool) -> None:
+        """Runs the next statement of the Query. Those after it that take no time need no admission of their own."""
+        script = self._script
+        while True:
+            statement = script.popleft()
+            self._is_last = not script
+            self._run_simple(statement, is_whole)
+            if not script or script[0].word not in _INSTANT or self._incoming or self._has_waiting_portals:
+                return
 
     def _run_simple(self, statement: Statement, is_whole: bool) -> None:
         if self._begin_copy(statement):

@@ -105,6 +105,13 @@ class Prepared(PreparedStatement):
         before = self._description
         if self.is_empty:
             return before
+        session, bound = sql.session, before.bound
+        if (
+            bound is not None
+            and not (bound.fields or bound.frames or session.transaction_state.is_failed)
+            and (bound.version, before.scope) == (session.catalog.version, session.scope)
+        ):
+            return before
         if self._users_types:
             self._follow_types(sql)
         now = sql.describe(self.statement, self.types)

@@ -165,6 +165,7 @@ class KeyRing:
         self._state: tuple[int, ...] | None = None  # of the file when it was read
         self._reported: tuple[int, ...] | None = None  # the state at the last call of have_changed()
         self._has_existed, self._was_read = has_existed, False
+        self._may_differ, self._is_current = self.watch(), False  # False: the last look at the file has failed
         self._keys: dict[str, Key] = {}
         self._digests: dict[Key, bytes] = {}  # of the whole text of each verified key
 
@@ -191,6 +192,9 @@ class KeyRing:
         return previous != self._reported
 
     def _refresh(self) -> None:
+        if not self._may_differ() and self._is_current:
+            return
+        self._is_current = False
         try:
             status = os.stat(self._file)
             state: tuple[int, ...] | None = (status.st_mtime_ns, status.st_size, status.st_ino)
@@ -205,7 +209,7 @@ class KeyRing:
                 _log_changes(set(before.values()), set(self._keys.values()))
             self._digests = {key: digest for key, digest in self._digests.items() if self._keys.get(key.id) == key}
             self._state = state
-        self._was_read = True
+        self._was_read = self._is_current = True
 
     def has(self, key: Key) -> bool:
         """Whether the key still exists."""

@@ -15,8 +15,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import only_reads
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.plans.facts import SCANS, facts, only_reads
 from phantomdb.core.query.fast import queries
 
 if TYPE_CHECKING:
@@ -54,7 +53,7 @@ def _prepared(statement: plan.Statement, prepared: PreparedQueries, catalog: Cat
     try:
         if isinstance(statement, plan.Query) and not only_reads(statement):
             return None
-        if isinstance(statement, plan.Query) and not any(isinstance(part, plan.Scan) for part in walk(statement.plan)):
+        if isinstance(statement, plan.Query) and not facts(statement.plan).traits & SCANS:
             return queries.prepare(prepared.of(statement, catalog), tag)
         return _of_tables(statement, prepared, catalog, tag)
     except (QueryError, RecursionError):

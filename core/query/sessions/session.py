@@ -31,8 +31,7 @@ from phantomdb.core.errors.statements import (
     ReadOnlyTransaction,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import MODIFIES, WRITES, facts
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.plans.facts import MODIFIES, SCANS, WRITES, facts
 from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries
 from phantomdb.core.query.repetition import Repetition, StaleRows
@@ -770,8 +769,7 @@ class Session(DefiningSession):
             transaction is not None
             and transaction.is_pessimistic
             and isinstance(statement, plan.Query)
-            and facts(statement.plan).traits & (WRITES | MODIFIES) == WRITES
-            and not any(isinstance(part, plan.Scan) for part in walk(statement.plan))
+            and facts(statement.plan).traits & (WRITES | MODIFIES | SCANS) == WRITES
         )
 
     def _run_first(self, fast: FastStatement, parameters: Sequence[object]) -> Result | None:

@@ -13,7 +13,7 @@ from phantomdb.core.values import datetimes
 
 DAYS = "1000-01-01", "2024-02-29", "2023-02-29", "2024-03-31", "2024-10-27", "2999-12-31"
 CLOCKS = " 00:00:00", "T02:30:00.5", " 23:59:59.999999", " 23:59:60", "T24:00:00"
-OFFSETS = "", "Z", "+00", "-00:30", "+14:59", "-03"
+OFFSETS = "", "Z", "+00", "-00:30", "+14:59", "-03", " +00:00", " -03"
 
 
 @pytest.mark.parametrize("read", [datetimes.read_timestamp, datetimes.read_timestamptz])

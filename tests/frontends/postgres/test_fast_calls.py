@@ -147,6 +147,14 @@ def test_a_query_takes_a_thread_if_it_could_take_long(
         assert all(threads_taken(admission, lambda: ask(wire, way, text, 3)) for _ in range(5))
 
 
+def test_statements_that_take_no_time_are_admitted_with_the_one_before(wire: Wire, admission: Admission) -> None:
+    script = query("SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL; SELECT 1; SET app.id = 1")
+    assert threads_taken(admission, lambda: wire.ask(script)) == 2
+    failing = wire.ask(query("INSERT INTO t VALUES (3, 0); SET nothing = 1; SET app.id = 2"))
+    assert letters(failing) == "CEZ"
+    assert ask(wire, "simple", "SELECT count(*) FROM t UNION ALL SELECT current_setting('app.id')::int") == [2, 1]
+
+
 def test_the_plan_for_a_rare_value_needs_no_thread(db: phantomdb.Database, wire: Wire, admission: Admission) -> None:
     if not db.stats()["shortcuts"]:
         pytest.skip("fast paths are off")
