@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, FLEXIBLE_KEY, Table
 from phantomdb.core.catalog.sharding import set_shard_columns, shard_names
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.query.planning.routes import hash_slot_function
@@ -17,6 +17,7 @@ from phantomdb.frontends.document.storage.names import check_name, create, find
 from phantomdb.frontends.document.storage.tables import document_table
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -61,6 +62,16 @@ def hash_slot_in(document: Mapping[str, object], fields: Sequence[str]) -> int |
         return hash_slot_function([int(Kind.ANY)] * len(values))(values)
     except (TypeError, ValueError, OverflowError):
         return None
+
+
+def hash_slot_of(engine: QueryEngine, database: str, collection: str, document: Mapping[str, object]) -> int | None:
+    """Returns hash_slot_in() for a collection of the default schema. It is a hint: this node's catalog may be behind.
+    It never waits."""
+    catalog = engine.tables.catalogs.local()
+    found = catalog.database(database)
+    schema = found and catalog.schema(found.id, DEFAULT_SCHEMA)
+    fields = schema and shard_fields(catalog.find([schema.id], collection))
+    return hash_slot_in(document, fields) if fields else None
 
 
 def run_command(session: Session, document: Mapping[str, object]) -> dict[str, object]:

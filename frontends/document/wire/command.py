@@ -89,6 +89,14 @@ class Command:
     def peek(self, name: str) -> Any:
         return self._options.get(name)
 
+    @property
+    def is_one_write(self) -> bool:
+        """Whether it is a write outside of a transaction, and has no further document or filter than its subject."""
+        if (keys := _SUBJECTS.get(self.name)) is None or self.is_in_transaction:
+            return False
+        statements = self._options.get(str(keys[0]))
+        return not isinstance(statements, list) or len(statements) == 1
+
     def subject(self) -> Subject | None:
         """None if the command is no write of one collection, or is malformed."""
         found: Any = self._options

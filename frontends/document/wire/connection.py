@@ -2,6 +2,7 @@
 
 hello, saslStart    greeting and login, at every node of a cluster
 a command           runs on the leader, in the session of this connection or of a transaction
+one write           goes to the leader of its documents, if they are sharded
 an error            is an answer with MongoDB's code; it ends the transaction
 """
 
@@ -63,6 +64,8 @@ _CONTROL = {
 
 class DocumentConnection:
     """One connection that speaks MongoDB's protocol. `login` returns the core session for a key, or for None."""
+
+    is_counted = True  # in serverStatus; False: the node of its client counts it
 
     def __init__(self, login: Callable[[str | None], Session], node: Node) -> None:
         self.is_open = True
@@ -132,18 +135,38 @@ class DocumentConnection:
         try:
             command = Command(document := request.document())
             is_statement = command.name not in _CONTROL
-            reply = self._node.admit(
-                "other" if is_statement and command.name not in _COMMANDS else command.name,
-                partial(self._here_or_at_leader, request, command, document),
-                self._running,
-                is_statement=is_statement,
-            )
+            if (reply := self._at_documents(request, command)) is None:
+                reply = self._node.admit(
+                    "other" if is_statement and command.name not in _COMMANDS else command.name,
+                    partial(self._here_or_at_leader, request, command, document),
+                    self._running,
+                    is_statement=is_statement,
+                )
         except (CorruptionError, MemoryError):
             raise
         except Exception as error:  # noqa: BLE001 - the client gets it
             reply = answer(request, failure(error, command))
         self._running = Cancellation()  # a cursor keeps the command's, and outlives the connection
         return reply if request.is_answered else b""
+
+    def _at_documents(self, request: Request, command: Command) -> bytes | None:
+        """Returns the answer of the node that leads the documents of a write, or None if the command is to run here.
+        Raises CommitUnknown."""
+        context = self._context
+        if context is None or not (node := self._node.node_for(command)) or profile.is_on(context, command.database):
+            return None
+        shared = _shared(context)
+        pass_on = partial(self._node.pass_on, node, context.session, request, command, self._running)
+        if command.number is None or command.session is None:
+            reply = pass_on()
+        else:
+            session = shared.sessions.get(context.session.identity.user, command.session)
+            shared.watch()
+            with session.turn(self, self._running):
+                reply = pass_on() if session.take_number(command.number) else None
+        if reply is not None:
+            shared.count(*_operations_of(command))
+        return reply
 
     def _here_or_at_leader(self, request: Request, command: Command, document: Document) -> bytes:
         try:
@@ -168,7 +191,8 @@ class DocumentConnection:
         context = self._context or self._enter(None)
         engine, began_s = context.session.engine, time.monotonic()
         server.check_write_concern(command.copies, None if command.copies == 1 else self._node.topology())
-        _shared(context).count(*_operations_of(command))
+        if self.is_counted:
+            _shared(context).count(*_operations_of(command))
         try:
             with limited_sizes():
                 reply = self._run_command(context, command)
@@ -256,7 +280,8 @@ class DocumentConnection:
         session = self._login(key)
         self._context = Context(session.another())
         self._finds = CachedFinds()  # they have the session of the earlier login
-        _shared(self._context).add_connection(self)
+        if self.is_counted:
+            _shared(self._context).add_connection(self)
         self._node.on_removal(_shared(self._context).end_user)
         return self._context
 

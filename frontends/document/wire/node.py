@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
-    from phantomdb.frontends.document.wire.command import Subject
+    from phantomdb.frontends.document.wire.command import Command, Subject
     from phantomdb.frontends.document.wire.messages import Request
 
 
@@ -41,6 +41,15 @@ class Node(Protocol):
     def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
         """The leader's answer to a request; None: it cannot be asked from here. Raises CommitUnknown if the leader did
         not answer."""
+
+    def node_for(self, command: Command) -> int:
+        """The other node that leads the sharded documents of a write; 0: the command is to run here."""
+
+    def pass_on(
+        self, node: int, session: Session, request: Request, command: Command, running: Cancellation
+    ) -> bytes | None:
+        """The answer of that node, which admits and logs the command. None: it is to run here after all. Raises
+        CommitUnknown if a write that is not retryable has got no answer."""
 
     def newest_receipt(self, session: Session, name: bytes) -> int:
         """The number of the session's last committed write or transaction; -1: there is none. Receipts that lie

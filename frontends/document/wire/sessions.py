@@ -78,10 +78,16 @@ class ClientSession:
                 f"Cannot start transaction {number} on this session because a newer transaction "
                 f"with txnNumber {newest} has already started on it"
             )
+        self.take_number(number)
+        return self._is_committed or number == committed
+
+    def take_number(self, number: int) -> bool:
+        """Makes `number` the newest, unless a higher one is. Returns whether a write may have it, as far as memory
+        tells."""
         if number > self._number:
             self.abort()
             self._number, self._is_committed = number, False
-        return self._is_committed or number == committed
+        return number == self._number and self.transaction is None
 
     def write(
         self, node: Node, context: Context, number: int, work: Callable[[], Document], subject: Subject | None

@@ -36,7 +36,7 @@ from phantomdb.server.node.peer import Peer
 from phantomdb.server.node.polling import EagerPoll
 from phantomdb.server.node.sending import RECEIVED_BYTES
 from phantomdb.server.node.server_state import Noticing, ServerState
-from phantomdb.server.node.shadows.frames import MAGIC
+from phantomdb.server.node.shadows.frames import MAGIC, MONGO_MAGIC
 
 if TYPE_CHECKING:
     import ssl
@@ -241,7 +241,7 @@ class NodeServer(ServerState):
         if self.across_nodes is not None:
             self.across_nodes.close()
         for peer in list(self._peers.values()):
-            if isinstance(peer, HostedPeer):
+            if isinstance(peer, WirePeer):
                 peer.announce_stop()
             self._drop(peer)
         self.pool.close()
@@ -327,10 +327,12 @@ class NodeServer(ServerState):
         hosted = newcomer.hosted
         if hosted is None and not is_greeting(data):
             hosted = next((one for one in map(frontend, HOSTED) if one.recognizes(data)), None)
-        if hosted is None and self._links is not None and data.startswith(MAGIC):
+        if hosted is None and self._links is not None and data.startswith((MAGIC, MONGO_MAGIC)):
+            from phantomdb.server.node.mongo.shadow import WireShadow
             from phantomdb.server.node.shadows.shadow import ShadowPeer
 
-            shadow = self._peers[number] = ShadowPeer(self._links, newcomer.connection, newcomer.origin)
+            kind = ShadowPeer if data.startswith(MAGIC) else WireShadow
+            shadow = self._peers[number] = kind(self._links, newcomer.connection, newcomer.origin)
             shadow.take_frames(data[len(MAGIC) :])
         elif hosted is not None and len(data) < FIRST_BYTES:
             self._peers[number] = newcomer._replace(first=data)
@@ -379,7 +381,7 @@ class NodeServer(ServerState):
 
             connection.send(refused(data, _FAR))
             raise PhantomError(_FAR)
-        return WirePeer(self, connection, origin)
+        return WirePeer(self, connection, origin, links=self._links)
 
     def _drop(self, peer: Peer | WirePeer | Link | _Newcomer) -> None:
         number = peer.connection.fileno()

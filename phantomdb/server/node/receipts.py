@@ -24,6 +24,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionKeyS
 from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
 from phantomdb.core.support import clock
+from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.answers import Documents, Rows, State, Wire
 from phantomdb.protocol.errors import STATE_LOST, AnswerLost
 from phantomdb.protocol.values import codec, packed, unpacked
@@ -126,7 +127,13 @@ class Receipts:
             drop_attempt()
             with self._database.transaction(isolation="snapshot") as probe:
                 probe.holder.pid, probe.holder.session = session.backend.number, session.advisory_holder.owner
-                tries.wait(conflict, probe)
+                check = thread.check
+                if check is None and session.within is not None:  # no statement runs that would set it
+                    thread.check = session.within.check
+                try:
+                    tries.wait(conflict, probe)
+                finally:
+                    thread.check = check
             try:
                 return self._once(work, failed)
             except RetryableConflict as error:

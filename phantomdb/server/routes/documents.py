@@ -23,7 +23,7 @@ from bson.errors import BSONError
 from pymongo.errors import PyMongoError
 from starlette.responses import Response
 
-from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA
+from phantomdb.core.catalog.objects import DEFAULT_DATABASE
 from phantomdb.core.errors import PhantomError
 from phantomdb.server.failures import Invalid, NotFound, RequestError
 from phantomdb.server.routes.bodies import decoder_for
@@ -177,13 +177,9 @@ def _offer(call: Call[Any], collection: str, document: object) -> None:
     node answers."""
     if (offer := call.request.scope["state"].get("offer")) is None or not isinstance(document, dict):
         return
-    from phantomdb.frontends.document.sharding import hash_slot_in, shard_fields
+    from phantomdb.frontends.document.sharding import hash_slot_of
 
-    catalog = call.service.database.queries.tables.catalogs.local()
-    database = catalog.database(DEFAULT_DATABASE)
-    schema = database and catalog.schema(database.id, DEFAULT_SCHEMA)
-    fields = schema and shard_fields(catalog.find([schema.id], collection))
-    if fields and (hash_slot := hash_slot_in(document, fields)) is not None:
+    if (hash_slot := hash_slot_of(call.service.database.queries, DEFAULT_DATABASE, collection, document)) is not None:
         offer(hash_slot, False)
 
 

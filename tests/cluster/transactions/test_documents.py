@@ -18,6 +18,7 @@ from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.frontends.document.sharding import hash_slot_in
 from phantomdb.server.cluster.relay import Relay
 from phantomdb.server.node.mongo import receipts
+from phantomdb.server.node.mongo.home import Home
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster
@@ -70,6 +71,7 @@ def trips(events: Any, monkeypatch: pytest.MonkeyPatch) -> Trips:
     """Gives the steps for which a call waits, other than timestamp grants. Requests that are sent together are one
     step."""
     steps: list[str] = []
+    pass_command = Home.ask
     read, prepare, send, pass_on = Coordinator.read, Coordinator._prepare, Requests.ask, Relay._ask
 
     def reading(self: Coordinator, requests: Any) -> Any:
@@ -85,6 +87,7 @@ def trips(events: Any, monkeypatch: pytest.MonkeyPatch) -> Trips:
     monkeypatch.setattr(Coordinator, "_prepare", lambda *given: (steps.append("prepare"), prepare(*given))[1])
     monkeypatch.setattr(Requests, "ask", sending)
     monkeypatch.setattr(Relay, "_ask", lambda *given: (steps.append("pass on"), pass_on(*given))[1])
+    monkeypatch.setattr(Home, "ask", lambda *given: (steps.append("pass on"), pass_command(*given))[1])
 
     def of(call: Callable[[], object]) -> list[str]:
         """The fewest of some runs: the first makes plans and notes, and the nodes have work of their own."""
@@ -115,15 +118,27 @@ def test_a_read_of_mongodb_takes_one_trip(events: Any, trips: Trips) -> None:
 
 
 @pytest.mark.parametrize("is_retryable", [False, True])
-def test_a_write_of_mongodb_reads_once_and_spares_the_root(cluster: Cluster, trips: Trips, is_retryable: bool) -> None:
+def test_a_write_of_mongodb_is_passed_on(cluster: Cluster, trips: Trips, is_retryable: bool) -> None:
     new, old = itertools.tee(ids_in_another_group(cluster))
     with client_of(cluster, retryWrites=is_retryable) as client:
         events = client.main.event
+        assert trips(lambda: events.update_one(TENANT | {"_id": 13}, ADD)) == ["pass on"]
+        assert trips(lambda: events.update_many(TENANT, ADD)) == ["pass on"]
+        assert trips(lambda: events.find_one_and_update(TENANT, ADD)) == ["pass on"]
+        assert trips(lambda: events.insert_one(TENANT | {"_id": next(new)})) == ["pass on", "prepare"]
+        assert trips(lambda: events.delete_one(TENANT | {"_id": next(old)})) == ["pass on", "prepare"]
+
+
+@pytest.mark.parametrize("is_retryable", [False, True])
+def test_a_write_that_stays_reads_once_and_spares_the_root(
+    cluster: Cluster, trips: Trips, is_retryable: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Home, "node_for", lambda *_: 0)
+    new = ids_in_another_group(cluster)
+    with client_of(cluster, retryWrites=is_retryable) as client:
+        events = client.main.event
         assert trips(lambda: events.update_one(TENANT | {"_id": 13}, ADD)) == ["read", "commit"]
-        assert trips(lambda: events.update_many(TENANT, ADD)) == ["read", "commit"]
-        assert trips(lambda: events.find_one_and_update(TENANT, ADD)) == ["read", "commit"]
         assert trips(lambda: events.insert_one(TENANT | {"_id": next(new)})) == ["read", "prepare", "commit"]
-        assert trips(lambda: events.delete_one(TENANT | {"_id": next(old)})) == ["read", "prepare", "commit"]
 
 
 @pytest.mark.parametrize(
@@ -135,7 +150,7 @@ def test_a_receipt_lies_with_its_document_under_any_shard_key(
     other = events.database.other
     events.database.client.admin.command("shardCollection", "main.other", key={key: "hashed"})
     other.insert_one(document)
-    assert trips(lambda: other.update_one({key: {"$eq": "a"}}, ADD)) == ["read", "commit"]
+    assert trips(lambda: other.update_one({key: {"$eq": "a"}}, ADD)) == ["pass on"]
     other.drop()
 
 
@@ -239,7 +254,7 @@ class TestReceipts:
     def test_an_older_node_finds_the_receipt_in_the_root(
         self, cluster: Cluster, events: Any, trips: Trips, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(cluster.nodes[PRIMARY].host.member.router, "has_older_nodes", lambda: True)
+        monkeypatch.setattr(cluster.nodes[GROUPS].host.member.router, "has_older_nodes", lambda: True)
         assert "commit in the root" in trips(lambda: events.update_one(TENANT, ADD))
 
 

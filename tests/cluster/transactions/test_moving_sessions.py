@@ -198,7 +198,7 @@ def test_a_command_of_mongodb_asks_only_the_group_of_its_tenant(nodes: list[Near
         events.insert_many([{"org": org, "n": number} for number in range(100)])
         for command in (
             lambda: list(events.find({"org": org, "n": {"$gt": 5}})),
-            lambda: events.update_many({"org": org}, {"$inc": {"n": 1}}),
+            lambda: events.count_documents({"org": org}),
             lambda: list(events.aggregate([{"$match": {"org": org}}, {"$group": {"_id": "$n"}}])),
         ):
             reads.clear()

@@ -3,18 +3,21 @@ receipts."""
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from hashlib import blake2b
 from typing import TYPE_CHECKING
 
 import bson
 
+from phantomdb.core.errors import CommitUnknown
 from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
 from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.protocol.errors import AnswerLost
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
+from phantomdb.server.node.mongo.home import Home
 from phantomdb.server.node.mongo.receipts import ShardedReceipts
 from phantomdb.server.node.mongo.relay import WireRelay
 from phantomdb.server.node.receipts import SESSION_BYTES, DriverReceipts
@@ -23,19 +26,22 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
-    from phantomdb.frontends.document.wire.command import Subject
+    from phantomdb.frontends.document.wire.command import Command, Subject
     from phantomdb.frontends.document.wire.messages import Request
     from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.node.server_state import ServerState
+    from phantomdb.server.node.shadows.links import Links
 
 
 class WireNode:
-    """Belongs to one connection. What a client has sent encrypted is not forwarded, since it would travel in clear."""
+    """Belongs to one connection. Without `links` it passes no write on to a group's leader. What a client has sent
+    encrypted is not forwarded to the root's leader, since it would travel in clear."""
 
-    def __init__(self, server: ServerState, client: Client, *, is_encrypted: bool) -> None:
+    def __init__(self, server: ServerState, client: Client, links: Links | None = None, *, is_encrypted: bool) -> None:
         self._server, self._client, self._is_encrypted = server, client, is_encrypted
         self._relay = WireRelay()
+        self._home = None if links is None else Home(links, client)
 
     @property
     def _member(self) -> Member | None:
@@ -69,15 +75,41 @@ class WireNode:
             return None
         return self._relay.ask(leader, request, login, lambda: member.near_leader() == leader, running)
 
+    def node_for(self, command: Command) -> int:
+        return 0 if self._home is None else self._home.node_for(command)
+
+    def pass_on(
+        self, node: int, session: Session, request: Request, command: Command, running: Cancellation
+    ) -> bytes | None:
+        assert self._home is not None
+        began_s = time.perf_counter()
+        try:
+            return self._home.ask(node, session, request.message(), running)
+        except CommitUnknown:
+            if command.number is not None:  # its receipt tells
+                return None
+            self._client.note(command.name, CommitUnknown.code, time.perf_counter() - began_s)
+            raise
+
     def close(self) -> None:
         self._relay.close()
+        if self._home is not None:
+            self._home.close()
 
     # ---------------------------------------------------------------- admission
 
     def log_in(self, key: str | None) -> Session:
         """Raises Unauthorized or Overloaded."""
-        name, role, *_ = self._client.log_in(key)
-        session = self._server.database.session(user=name, role=role)
+        self._client.log_in(key)
+        if self._home is not None:  # its links stand for the earlier caller
+            self._home.close()
+        return self.new_session()
+
+    def new_session(self) -> Session:
+        """Returns a session of the client's caller."""
+        caller = self._client.caller
+        assert caller is not None
+        session = self._server.database.session(user=caller.name, role=caller.role)
         session.backend.protocol, session.backend.address = self._client.protocol, self._client.origin.address or ""
         return session
 

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
+    from phantomdb.server.node.shadows.links import Links
 
 WAITING_BYTES = 1 << 20  # buffered from a client while its request runs
 STREAMED_BYTES = 1 << 20  # of a long answer that may be unread before its next part is made
@@ -65,9 +66,12 @@ class WirePeer(Sender):
         connection: socket.socket,
         origin: Origin,
         plugin: WireFrontend | HostedFrontend | None = None,
+        *,
+        links: Links | None = None,
     ) -> None:
         super().__init__(server, connection)
         admission, self._plugin = server.admission, plugin
+        self._links_for_writes = links  # of MongoDB's protocol, in a cluster
         self._is_hosted = hasattr(plugin, "converse")
         limits = admission.programs if plugin is None or self._is_hosted else admission.plugins
         self.client = Client(admission, limits, "mongodb" if plugin is None else plugin.name, origin, self.hang_up)
@@ -165,6 +169,9 @@ class WirePeer(Sender):
         if self.is_paused and len(self._received) <= WAITING_BYTES:
             self._set_paused(False)
 
+    def announce_stop(self) -> None:
+        """Called before a server that stops ends the connection."""
+
     def leave(self) -> None:
         """The client is gone."""
         with self._mutex:
@@ -225,7 +232,8 @@ class WirePeer(Sender):
         from phantomdb.frontends.document.wire.connection import DocumentConnection
         from phantomdb.server.node.mongo.node import WireNode
 
-        node = WireNode(self._server, self.client, is_encrypted=hasattr(self.connection, "cipher"))
+        is_encrypted = hasattr(self.connection, "cipher")
+        node = WireNode(self._server, self.client, self._links_for_writes, is_encrypted=is_encrypted)
         return DocumentConnection(node.log_in, node)
 
     def _limit(self) -> int | None:

@@ -8,4 +8,5 @@ until the shadow hands the session back with the answer that ends the transactio
 
     frames.py    what two nodes send each other         links.py    which node, and the connections to it
     home.py      the client's connection                shadow.py   the other end of a link
+    accepting.py how that end begins, also for MongoDB's writes (mongo/home.py)
 """

@@ -1,4 +1,4 @@
-"""What a home node and a shadow send each other: MAGIC, CURVE's handshake if the cluster has keys, and then frames.
+"""What a home node and a shadow send each other: a magic, CURVE's handshake if the cluster has keys, and then frames.
 
     home                                            shadow
     HELLO  who the client is                   -->
@@ -9,6 +9,7 @@
                                                <--  BACK   how many bytes it has handled, an image, the last answer
                                                <--  END    the last words of the session
 
+With MongoDB's protocol no session moves. After the hellos, DATA is a command, and DATA or DECLINED its whole answer.
 A frame is ZeroMQ's (protocol/frames.py), and its first byte is its kind.
 """
 
@@ -27,8 +28,9 @@ from phantomdb.server.node.sending import STRANGER_BYTES_MAX
 if TYPE_CHECKING:
     from phantomdb.protocol.curve import Channel
 
-# An older node takes this for a message of MongoDB's protocol with an impossible length, and hangs up.
-MAGIC = b"\xfe\xff\xff\xffshd1"
+# For clients of PostgreSQL's and of MongoDB's protocol. An older node takes them for messages of the latter with an
+# impossible length, and hangs up.
+MAGIC, MONGO_MAGIC = b"\xfe\xff\xff\xffshd1", b"\xfe\xff\xff\xffmdb1"
 HELLO, MOVE, DATA, CANCEL, TERMINATE, DECLINED, BACK, END = (bytes((kind,)) for kind in b"hmdctnbe")
 FRAME_BYTES_MAX = 1 << 32
 _HEAD = struct.Struct(">QI")  # of MOVE and BACK: a count of bytes, and the size of the image

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     import socket
 
     from phantomdb.core.frontends.interfaces import HostedFrontend
+    from phantomdb.core.frontends.moving import Counterpart
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.shadows.links import Link, Links
 
@@ -48,6 +49,7 @@ class RoutedPeer(HostedPeer):
         self._all_links = links
         self._is_sharded = False  # as of the last request in a thread, where any that needs another node ends up
         self._links: dict[int, Link] = {}  # by node
+        self._counterparts: dict[int, Counterpart] = {}  # of these links
         self._departure: _Departure | None = None  # from the offer to the first answer
         self._request = b""  # with which the session was offered
         self._link: Link | None = None  # to where the session is
@@ -70,29 +72,15 @@ class RoutedPeer(HostedPeer):
                 raise WouldBlock
             if (link is None or link.is_closed) and (link := self._open(node)) is None:
                 return False
-        if self._host.is_interrupted or (image := link.counterpart.hand_over()) is None:
+        if self._host.is_interrupted or (image := self._counterparts[node].hand_over()) is None:
             return False
         self._departure = _Departure(link, image, is_repeatable)
         return True
 
     def _open(self, node: int) -> Link | None:
-        caller, session, member = self.client.caller, self._host.session, self._all_links.member
-        assert caller is not None and self._moving is not None
-        hello = frames.Hello(
-            member.identity.passwords[0],
-            member.replica,
-            self.client.protocol,
-            session.name,
-            caller.name,
-            str(caller.role),
-            "" if caller.key is None else caller.key.id,
-            caller.has_password,
-            self.client.origin.address,
-            session.backend.number,
-            session.backend.started_s,
-        )
-        if (link := self._all_links.open(node, hello, self, self._moving.counterpart())) is not None:
-            self._links[node] = link
+        assert self._moving is not None
+        if (link := self._all_links.open(node, self.client, self._host.session, self)) is not None:
+            self._links[node], self._counterparts[node] = link, self._moving.counterpart()
         return link
 
     def _answer_at_once(self, conversation: Conversation, data: bytes) -> bool:
@@ -182,7 +170,7 @@ class RoutedPeer(HostedPeer):
             self._answer(link, body[1:])
         elif kind == frames.BACK:
             handled_bytes, image, answer = frames.image_in(body)
-            link.counterpart.take_over(image)
+            self._counterparts[link.node].take_over(image)
             if handled_bytes == link.sent_bytes:
                 self._host.note_request(False)
                 self._come_back(link, answer)
@@ -219,7 +207,7 @@ class RoutedPeer(HostedPeer):
 
     def _run_here(self, link: Link) -> None:
         """Takes the session back as it was offered."""
-        link.counterpart.take_over(None)
+        self._counterparts[link.node].take_over(None)
         with self._mutex:
             self._received[:0] = self._request
         self._come_back(link, b"")

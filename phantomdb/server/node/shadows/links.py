@@ -16,10 +16,11 @@ from phantomdb.protocol import curve
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import ask_whether_alive
 from phantomdb.server.node.sending import RECEIVED_BYTES, Sender
-from phantomdb.server.node.shadows.frames import HELLO, MAGIC, Framing, Hello
+from phantomdb.server.node.shadows.frames import HELLO, MAGIC, MONGO_MAGIC, Framing, Hello
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.moving import Counterpart
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.node.server_state import ServerState
 
@@ -42,7 +43,7 @@ class End(Protocol):
 
 
 class Home(Protocol):
-    """The connection of a link's client: home.py."""
+    """The connection of a link's client: home.py, or mongo/home.py."""
 
     def take_frame(self, link: Link, body: bytes) -> None: ...
     def pass_on(self) -> None: ...
@@ -52,11 +53,9 @@ class Home(Protocol):
 class Link(Sender):
     """The connection of one session to its shadow. Methods are for the loop's thread."""
 
-    def __init__(
-        self, links: Links, connection: socket.socket, framing: Framing, node: int, home: Home, counterpart: Counterpart
-    ) -> None:
+    def __init__(self, links: Links, connection: socket.socket, framing: Framing, node: int, home: Home) -> None:
         super().__init__(links.server, connection)
-        self._links, self._framing, self.node, self._home, self.counterpart = links, framing, node, home, counterpart
+        self._links, self._framing, self.node, self._home = links, framing, node, home
         self.sent_bytes = 0  # of the client, since the last move
         self.used_s = time.monotonic()  # inf while the session is there
         self.is_closed = False
@@ -131,13 +130,13 @@ class Links:
     def avoid(self, node: int, seconds: float = DECLINED_S) -> None:
         self._avoided_until[node] = time.monotonic() + seconds
 
-    def open(self, node: int, hello: Hello, home: Home, counterpart: Counterpart) -> Link | None:
+    def open(self, node: int, client: Client, session: Session, home: Home) -> Link | None:
         """Returns a link to a new shadow, or None if the node gives none. It waits, so it is not for the loop."""
         connection, framing = None, Framing()
         try:
             connection = socket.create_connection(host_of(self.member.identity.locations[node].client), CONNECT_S)
             ask_whether_alive(connection)
-            self._greet(connection, framing, hello)
+            self._greet(connection, framing, self._hello(client, session))
             connection.setblocking(False)
         except (OSError, PhantomError) as error:  # it is down, or of an older release
             if connection is not None:
@@ -145,10 +144,27 @@ class Links:
             self.avoid(node, UNREACHABLE_S)
             log.info("cluster", extra={"facts": {"node": node, "is": f"not taking sessions: {error}"}})
             return None
-        link = Link(self, connection, framing, node, home, counterpart)
+        link = Link(self, connection, framing, node, home)
         self.server.soon(partial(self._serve, link))
         self.server.soon(partial(self.watch, link))
         return link
+
+    def _hello(self, client: Client, session: Session) -> Hello:
+        caller = client.caller
+        assert caller is not None
+        return Hello(
+            self.member.identity.passwords[0],
+            self.member.replica,
+            client.protocol,
+            session.name,
+            caller.name,
+            str(caller.role),
+            "" if caller.key is None else caller.key.id,
+            caller.has_password,
+            client.origin.address,
+            session.backend.number,
+            session.backend.started_s,
+        )
 
     def _greet(self, connection: socket.socket, framing: Framing, hello: Hello) -> None:
         def answer(data: bytes) -> bytes:
@@ -160,12 +176,12 @@ class Links:
                     raise ConnectionResetError("it has closed the connection")
                 framing.received.feed(received)
 
-        first = MAGIC
+        first = MONGO_MAGIC if hello.protocol == "mongodb" else MAGIC
         if self.is_encrypted:  # all nodes have the same key
             if self.server.secret is None:
                 raise CorruptionError("this server has no key for encrypted connections")
             client = curve.Client(curve.public_key(self.server.secret))
-            framing.channel, first = client.channel(answer(client.initiate(answer(MAGIC + client.hello())))), b""
+            framing.channel, first = client.channel(answer(client.initiate(answer(first + client.hello())))), b""
         if framing.opened(answer(first + framing.framed(HELLO + msgspec.msgpack.encode(hello)))) != HELLO:
             raise CorruptionError("it has refused")
         framing.trust()
