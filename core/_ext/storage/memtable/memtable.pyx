@@ -24,7 +24,7 @@ cimport cython
 from libc.stdint cimport UINT32_MAX, UINT64_MAX, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
-from libc.string cimport memcpy
+from libc.string cimport memcpy, memset
 
 from ..census cimport MEMTABLE, MEMTABLE_CURSOR, count_birth, count_death
 from ..cursors.cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, VersionRef
@@ -44,6 +44,11 @@ cdef enum:
     MIN_SLOTS = 64
     SMALL_ARENA_BYTES = 262144       # not worth a mapping of its own
     LARGEST_ARENA_GIB = 24           # so that a version's depth fits its 30 bits
+    SCOUTS = 4                       # of a long scan: see _scout()
+    SCOUT_AFTER = 256                # steps of a scan before they begin
+    SCOUT_LEVEL = 2                  # whose nodes divide the list into their stretches, of 16 nodes on average
+    SCOUT_LEAD = 8                   # stretches between the cursor and the scouts
+    NEAR_LINKS = 4096                # between two nodes that were inserted at about the same time
     BUDGETED_LINKS = 2               # per node; the average height is 1.33
     NEAR_LEVELS = 3                  # a search from the last inserted node climbs this far, then starts at the head
 
@@ -421,6 +426,9 @@ cdef struct NodeCursor:
     uint32_t current                 # the node; 0: on no entry
     uint32_t version
     uint32_t before[MEMTABLE_MAX_HEIGHT]     # of the last backward search; 0 above the levels that it passed
+    uint32_t steps                   # forward since the last seek
+    uint32_t scouts[SCOUTS]          # the node that each reads next; 0: it needs a stretch
+    uint32_t stretch                 # the first node of the next stretch; 0: there is none
 
 
 # Positions the cursor on a version of a node; node 0 is the end.
@@ -456,6 +464,7 @@ cdef inline int _show_oldest(NodeCursor *cursor, uint32_t current) noexcept nogi
 
 cdef int _seek_first(Cursor *self) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
+    cursor.steps = 0
     return _show_newest(cursor, load_u32(&node_at(cursor.memtable.arena, cursor.memtable.head).next[0]))
 
 
@@ -480,6 +489,7 @@ cdef int _seek_last(Cursor *self) noexcept nogil:
 cdef int _seek(Cursor *self, const char *key, size_t key_size) noexcept nogil:
     cdef uint32_t before[MEMTABLE_MAX_HEIGHT]
     cdef NodeCursor *cursor = <NodeCursor *> self
+    cursor.steps = 0
     return _show_newest(cursor, _search(cursor.memtable, key, key_size, before))
 
 
@@ -502,6 +512,36 @@ cdef int _previous_key(NodeCursor *cursor) noexcept nogil:
     return _show_oldest(cursor, before[0])
 
 
+# Keys that came in no order lie anywhere in the arena, so each step of a scan would wait for memory, and only the node
+# that it waits for tells the next. Scouts take turns at walking different stretches ahead, so that these waits overlap.
+cdef inline void _scout(NodeCursor *cursor) noexcept nogil:
+    cdef const char *arena = cursor.memtable.arena
+    cdef uint32_t *scout = &cursor.scouts[cursor.steps % SCOUTS]
+    cdef const Node *node = node_at(arena, scout[0])
+    if scout[0] == 0 or node_height(node) > SCOUT_LEVEL:
+        if cursor.stretch == 0:
+            return
+        node = node_at(arena, cursor.stretch)
+        cursor.stretch = load_u32(&node.next[<int> SCOUT_LEVEL])
+        prefetch(node_at(arena, cursor.stretch))
+    scout[0] = load_u32(&node.next[0])
+    prefetch(node_at(arena, scout[0]))
+    prefetch(version_at(arena, relaxed_u32(&node.newest)))
+
+
+# It searches from the top, since a node that is reached on a lower level may not have its link of that level yet.
+cdef void _send_scouts(NodeCursor *cursor) noexcept nogil:
+    cdef uint32_t before[MEMTABLE_MAX_HEIGHT]
+    cdef uint32_t link
+    before[<int> SCOUT_LEVEL] = 0    # it stays so if no node is that high
+    _search(cursor.memtable, cursor.base.key, cursor.base.key_size, before)
+    link = before[<int> SCOUT_LEVEL]
+    for _ in range(SCOUT_LEAD):
+        link = load_u32(&node_at(cursor.memtable.arena, link).next[<int> SCOUT_LEVEL]) if link else 0
+    cursor.stretch = link
+    memset(cursor.scouts, 0, sizeof(cursor.scouts))
+
+
 cdef int _next_key(Cursor *self) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
     cdef const char *arena = cursor.memtable.arena
@@ -510,6 +550,14 @@ cdef int _next_key(Cursor *self) noexcept nogil:
     if cursor.current == 0:
         return 0
     link = load_u32(&node_at(arena, cursor.current).next[0])
+    cursor.steps += 1
+    if cursor.steps >= SCOUT_AFTER:
+        if cursor.steps > SCOUT_AFTER:
+            _scout(cursor)
+        elif link - cursor.current < NEAR_LINKS:     # the keys came in order, which the processor foresees
+            cursor.steps = 0
+        else:
+            _send_scouts(cursor)
     if link:                         # two steps ahead: a node, and the version of the node before it
         node = node_at(arena, relaxed_u32(&node_at(arena, link).next[0]))
         prefetch(version_at(arena, relaxed_u32(&node.newest)))
