@@ -33,6 +33,7 @@ from phantomdb.core.values import BOOL, JSON, TEXT
 from phantomdb.core.values.numbers import EXACT
 
 MAX_WORK, _CHECKED_EACH = 20_000_000, 10_000  # counted in steps and the items they find
+_NO_MEMBER = object()
 _FATAL = (UndefinedObject, StatementTooComplex, StatementCancelled)
 _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
     "=": operator.eq,
@@ -62,12 +63,27 @@ def find_items(document: object, path: str, variables: object = None, is_silent:
     if not isinstance(values, dict):
         raise JsonPathFailure('"vars" argument is not an object')
     is_strict, node = parse(path)
+    if (member := _member_at(inner(document), node)) is not _NO_MEMBER:
+        return [member]
     try:
         return _Query(inner(document), values, is_strict).items(node, None)
     except QueryError as error:
         if is_silent and not isinstance(error, _FATAL):
             return None
         raise
+
+
+def _member_at(document: object, node: Node) -> object:
+    """What the commonest kind of path finds: one that only names members, all of which are there. Else _NO_MEMBER."""
+    names: list[str] = []
+    while node[0] == "member":
+        _, node, name = node
+        names.append(name)
+    if node[0] != "root":
+        return _NO_MEMBER
+    for name in reversed(names):
+        document = document.get(name, _NO_MEMBER) if isinstance(document, dict) else _NO_MEMBER
+    return document
 
 
 class _Query:
