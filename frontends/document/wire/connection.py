@@ -291,6 +291,8 @@ class DocumentConnection:
         """Runs a retryable write: the driver sends it again with the same number if the answer is lost."""
         subject, options = command.subject(), command.all()
         context.session.name = command.database
+        if command.max_time_ms is not None:  # for all its runs, and the waits between them
+            self._running.deadline = time.monotonic() + command.max_time_ms / 1000
 
         def work() -> Document:
             command.give(options)  # after a conflict it runs again
