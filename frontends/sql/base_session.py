@@ -195,7 +195,7 @@ class BaseSqlSession(ABC):
             except BaseException as error:
                 if isinstance(error, QueryError):
                     statement.placed(error)
-                session.transaction_state.fail()
+                session.fail()
                 raise
             try:
                 return use(bound)

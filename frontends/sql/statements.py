@@ -406,8 +406,8 @@ class Statements:
         if self.is_implicit:
             self.is_implicit = False
             self.session.rollback()
-        elif self.session.in_transaction:
-            self.session.transaction_state.is_failed = True
+        else:
+            self.session.fail()
 
     # ---------------------------------------------------------------- cursors and COPY
 

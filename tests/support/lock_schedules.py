@@ -230,6 +230,17 @@ def test_the_snapshot_is_that_of_the_first_query(one: Client, two: Client, level
     assert one("TABLE late") == [(1,)]
 
 
+@pytest.mark.parametrize("level", LEVELS[1:])
+@pytest.mark.parametrize("first", ["SELECT 1", "SELECT now()"])
+def test_a_query_without_tables_takes_the_snapshot(one: Client, two: Client, level: str, first: str) -> None:
+    for balance in range(3):
+        two(f"UPDATE account SET balance = {balance}")
+        one(f"BEGIN ISOLATION LEVEL {level}", first)
+        two("UPDATE account SET balance = -1")
+        assert one("SELECT balance FROM account WHERE id = 1") == [(balance,)]
+        one("COMMIT")
+
+
 def test_locks_outlast_a_change_of_the_isolation_level(one: Client, two: Client) -> None:
     one("BEGIN", "LOCK note", "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
     assert two.is_stopped("TABLE note")
@@ -407,10 +418,13 @@ def test_a_rollback_to_a_savepoint_lets_the_waiters_go(
     assert two.is_stopped(ROW + "UPDATE")
 
 
-def test_a_failure_gives_back_what_was_locked_since_the_savepoint(one: Client, two: Client) -> None:
+@pytest.mark.parametrize(("value", "error"), [("1 / 0", e.DivisionByZero), ("missing", e.UndefinedColumn)])
+def test_a_failure_gives_back_what_was_locked_since_the_savepoint(
+    one: Client, two: Client, value: str, error: type[Exception]
+) -> None:
     one("BEGIN", "TABLE account", "SAVEPOINT s", "TABLE note")
-    with pytest.raises(e.DivisionByZero):
-        one("SELECT 1 / 0")
+    with pytest.raises(error):
+        one(f"SELECT {value}")
     assert not two.is_stopped("LOCK note") and two.is_stopped("LOCK account")
 
 

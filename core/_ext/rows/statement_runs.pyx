@@ -230,6 +230,8 @@ cdef class QueryRun(StatementRun):
             return None
         if found is None or found is _stale:
             return None
+        if rows is not None and not session.call_stack.is_enclosed:
+            rows.awaits_snapshot = False                     # also if it has read no table
         return self.result(self.names, self.types, found, len(found))
 
     def run_in(self, AttemptFields attempt not None, parameters):

@@ -487,11 +487,8 @@ class Session(DefiningSession):
             if transaction.is_open:
                 rows.undo(mark)
                 self._set_catalog(rows, state.catalog_after_undo(rows, catalog))
-                if state.is_failed and not state.savepoints:  # no savepoint to return to: release its locks now
-                    transaction.rollback()
-                elif state.is_failed:  # others need not wait for ROLLBACK TO
-                    rows.undo(state.savepoints[-1].mark)
-                    transaction.release_since(state.savepoints[-1].locks)
+                if state.is_failed:
+                    state.release_failed()
                 transaction.leave_turn()
             raise
         finally:

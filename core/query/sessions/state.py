@@ -274,8 +274,15 @@ class SessionState(SessionFields):
         try:
             yield
         except BaseException:
-            state.fail()
+            self.fail()
             raise
+
+    def fail(self) -> None:
+        """Fails the open transaction, if it is the session's own. A running statement releases its locks itself."""
+        state = self.transaction_state
+        state.is_failed = state.transaction is not None and state.is_owned
+        if state.is_failed and self.cancellation is None and state.current()[0].is_open:
+            state.release_failed()
 
     # ---------------------------------------------------------------- what the session sees
 

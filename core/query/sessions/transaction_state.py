@@ -112,9 +112,15 @@ class TransactionState(TransactionFields):
 
     # ---------------------------------------------------------------- failure
 
-    def fail(self) -> None:
-        """Fails the open transaction, if it is the session's own."""
-        self.is_failed = self.transaction is not None and self.is_owned
+    def release_failed(self) -> None:
+        """Undoes what no savepoint can bring back of a transaction that `is_failed`, so that others need not wait for
+        its ROLLBACK."""
+        transaction, rows = self.current()
+        if self.savepoints:
+            rows.undo(self.savepoints[-1].mark)
+            transaction.release_since(self.savepoints[-1].locks)
+        else:
+            transaction.rollback()
 
     def refuse(self) -> NoReturn:
         """Raises the error for a statement in a transaction that `is_failed`."""

@@ -12,7 +12,7 @@ from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcpy
 
-from datetime import UTC
+from datetime import UTC as _UTC
 from decimal import Decimal
 
 import_datetime()
@@ -41,7 +41,7 @@ DATE, TIMESTAMP, TIMESTAMPTZ = AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE
 # Only for columns. The size of BINARY_NUMERIC is that of NUMERIC.
 BINARY_BOOLEAN, BINARY_TIMESTAMP, BINARY_NUMERIC = AS_BYTE, AS_MICROSECONDS, AS_BINARY_NUMERIC
 
-cdef datetime EPOCH = datetime(2000, 1, 1), EPOCH_UTC = datetime(2000, 1, 1, tzinfo=UTC)
+cdef datetime EPOCH = datetime(2000, 1, 1), EPOCH_UTC = datetime(2000, 1, 1, tzinfo=_UTC)
 
 
 cdef char *grown(bytearray out, Py_ssize_t size) except NULL:

@@ -40,6 +40,15 @@ def test_lock_timeout_holds_outside_a_transaction_too(connect: Connect, statemen
         other.execute(statement)
 
 
+@pytest.mark.parametrize("failing", ["ROLLBACK TO missing", "SELEC", "SELECT missing", "SET nothing = 1"])
+def test_any_error_releases_the_locks(wire: Wire, connect: Connect, failing: str) -> None:
+    wire.ask(query("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)"))
+    wire.ask(query("BEGIN; SELECT FROM t FOR UPDATE"))
+    assert letters(wire.ask(query(failing))) == "EZ"
+    assert connect().execute("SELECT id FROM t FOR UPDATE NOWAIT").fetchall() == [(1,)]
+    assert [letters(wire.ask(query(text))) for text in ("SELECT 1", "ROLLBACK", "SELECT 1")] == ["EZ", "CZ", "TDCZ"]
+
+
 def test_a_portal_ends_with_its_savepoint(wire: Wire) -> None:
     wire.ask(query("BEGIN"))
     wire.ask(parse("SELECT 1"), bind(portal="before"), SYNC)
