@@ -44,10 +44,10 @@ cdef enum:
     MIN_SLOTS = 64
     SMALL_ARENA_BYTES = 262144       # not worth a mapping of its own
     LARGEST_ARENA_GIB = 24           # so that a version's depth fits its 30 bits
-    SCOUTS = 4                       # of a long scan: see _scout()
-    SCOUT_AFTER = 256                # steps of a scan before they begin
-    SCOUT_LEVEL = 2                  # whose nodes divide the list into their stretches, of 16 nodes on average
-    SCOUT_LEAD = 8                   # stretches between the cursor and the scouts
+    PREFETCHERS = 4                  # of a long scan: see _prefetch_step()
+    PREFETCH_AFTER = 256             # steps of a scan before they begin
+    PREFETCH_LEVEL = 2               # whose nodes divide the list into their stretches, of 16 nodes on average
+    PREFETCH_LEAD = 8                # stretches between the cursor and the prefetchers
     NEAR_LINKS = 4096                # between two nodes that were inserted at about the same time
     BUDGETED_LINKS = 2               # per node; the average height is 1.33
     NEAR_LEVELS = 3                  # a search from the last inserted node climbs this far, then starts at the head
@@ -427,7 +427,7 @@ cdef struct NodeCursor:
     uint32_t version
     uint32_t before[MEMTABLE_MAX_HEIGHT]     # of the last backward search; 0 above the levels that it passed
     uint32_t steps                   # forward since the last seek
-    uint32_t scouts[SCOUTS]          # the node that each reads next; 0: it needs a stretch
+    uint32_t ahead[PREFETCHERS]      # the node that each reads next; 0: it needs a stretch
     uint32_t stretch                 # the first node of the next stretch; 0: there is none
 
 
@@ -513,33 +513,33 @@ cdef int _previous_key(NodeCursor *cursor) noexcept nogil:
 
 
 # Keys that came in no order lie anywhere in the arena, so each step of a scan would wait for memory, and only the node
-# that it waits for tells the next. Scouts take turns at walking different stretches ahead, so that these waits overlap.
-cdef inline void _scout(NodeCursor *cursor) noexcept nogil:
+# that it waits for tells the next. Prefetchers walk different stretches ahead in turns, so that these waits overlap.
+cdef inline void _prefetch_step(NodeCursor *cursor) noexcept nogil:
     cdef const char *arena = cursor.memtable.arena
-    cdef uint32_t *scout = &cursor.scouts[cursor.steps % SCOUTS]
-    cdef const Node *node = node_at(arena, scout[0])
-    if scout[0] == 0 or node_height(node) > SCOUT_LEVEL:
+    cdef uint32_t *ahead = &cursor.ahead[cursor.steps % PREFETCHERS]
+    cdef const Node *node = node_at(arena, ahead[0])
+    if ahead[0] == 0 or node_height(node) > PREFETCH_LEVEL:
         if cursor.stretch == 0:
             return
         node = node_at(arena, cursor.stretch)
-        cursor.stretch = load_u32(&node.next[<int> SCOUT_LEVEL])
+        cursor.stretch = load_u32(&node.next[<int> PREFETCH_LEVEL])
         prefetch(node_at(arena, cursor.stretch))
-    scout[0] = load_u32(&node.next[0])
-    prefetch(node_at(arena, scout[0]))
+    ahead[0] = load_u32(&node.next[0])
+    prefetch(node_at(arena, ahead[0]))
     prefetch(version_at(arena, relaxed_u32(&node.newest)))
 
 
 # It searches from the top, since a node that is reached on a lower level may not have its link of that level yet.
-cdef void _send_scouts(NodeCursor *cursor) noexcept nogil:
+cdef void _begin_prefetching(NodeCursor *cursor) noexcept nogil:
     cdef uint32_t before[MEMTABLE_MAX_HEIGHT]
     cdef uint32_t link
-    before[<int> SCOUT_LEVEL] = 0    # it stays so if no node is that high
+    before[<int> PREFETCH_LEVEL] = 0    # it stays so if no node is that high
     _search(cursor.memtable, cursor.base.key, cursor.base.key_size, before)
-    link = before[<int> SCOUT_LEVEL]
-    for _ in range(SCOUT_LEAD):
-        link = load_u32(&node_at(cursor.memtable.arena, link).next[<int> SCOUT_LEVEL]) if link else 0
+    link = before[<int> PREFETCH_LEVEL]
+    for _ in range(PREFETCH_LEAD):
+        link = load_u32(&node_at(cursor.memtable.arena, link).next[<int> PREFETCH_LEVEL]) if link else 0
     cursor.stretch = link
-    memset(cursor.scouts, 0, sizeof(cursor.scouts))
+    memset(cursor.ahead, 0, sizeof(cursor.ahead))
 
 
 cdef int _next_key(Cursor *self) noexcept nogil:
@@ -551,13 +551,13 @@ cdef int _next_key(Cursor *self) noexcept nogil:
         return 0
     link = load_u32(&node_at(arena, cursor.current).next[0])
     cursor.steps += 1
-    if cursor.steps >= SCOUT_AFTER:
-        if cursor.steps > SCOUT_AFTER:
-            _scout(cursor)
+    if cursor.steps >= PREFETCH_AFTER:
+        if cursor.steps > PREFETCH_AFTER:
+            _prefetch_step(cursor)
         elif link - cursor.current < NEAR_LINKS:     # the keys came in order, which the processor foresees
             cursor.steps = 0
         else:
-            _send_scouts(cursor)
+            _begin_prefetching(cursor)
     if link:                         # two steps ahead: a node, and the version of the node before it
         node = node_at(arena, relaxed_u32(&node_at(arena, link).next[0]))
         prefetch(version_at(arena, relaxed_u32(&node.newest)))
