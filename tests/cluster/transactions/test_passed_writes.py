@@ -165,8 +165,8 @@ def test_a_write_that_waits_there_can_be_ended(
         if how == "maxTimeMS":
             with pytest.raises(ExecutionTimeout):
                 client.main.command(command, maxTimeMS=50)
-            with pytest.raises(ExecutionTimeout):  # a retryable one
-                client.main.event.find_one_and_update(tenant, ADD, maxTimeMS=50)
+            with client_of(nodes[0]) as retrying, pytest.raises(ExecutionTimeout):
+                retrying.main.event.find_one_and_update(tenant, ADD, maxTimeMS=50)
         elif how == "killSessions":
             with client_of(nodes[0]) as other, other.start_session() as session:
                 call = threads.submit(other.main.command, command, txnNumber=bson.Int64(1), session=session)

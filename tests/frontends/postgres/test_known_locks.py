@@ -171,6 +171,16 @@ def test_a_lasting_snapshot_meets_a_changed_row(db: phantomdb.Database, knowing:
         taken(one, SKIPPING, 1)
 
 
+@pytest.mark.parametrize("level", [psycopg.IsolationLevel.REPEATABLE_READ, psycopg.IsolationLevel.SERIALIZABLE])
+def test_the_other_levels_take_a_thread(
+    knowing: Callable[[str], Connection], at_once: list[bool], level: psycopg.IsolationLevel
+) -> None:
+    one = knowing(SKIPPING)
+    one.isolation_level = level
+    at_once.clear()
+    assert [taken(one, SKIPPING, 2) for _ in range(4)] == [[1, 2]] * 4 and not any(at_once)
+
+
 def test_a_policy_hides_rows(db: phantomdb.Database, knowing: Callable[[str], Connection]) -> None:
     db.sql("""CREATE ROLE member; GRANT ALL ON job TO member; ALTER TABLE job ENABLE ROW LEVEL SECURITY;
               CREATE POLICY seen ON job FOR SELECT USING (id > 2);
