@@ -319,7 +319,8 @@ class Relay:
                     async for part in answer.aiter_stream():
                         await send({"type": "http.response.body", "body": part, "more_body": True})
                 attempt.is_whole = True
-                await send({"type": "http.response.body", "body": refusal or b""})
+        if attempt.is_whole:  # only now: the answer's end cancels this task, which would leave the connection unclosed
+            await send({"type": "http.response.body", "body": refusal or b""})
 
     # ---------------------------------------------------------------- WebSockets
 

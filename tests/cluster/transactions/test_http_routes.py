@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from contextlib import ExitStack
 from typing import Any
 
+import httpcore
 import httpx
 import pytest
 
@@ -42,6 +44,20 @@ def test_sql_runs_at_the_leader_of_its_rows(cluster: tuple[list[Nearby], httpx.C
         assert post(client, INSERT, [org, 1])["rows"] == there
         assert post(client, f"DELETE FROM task WHERE org = {org}; SELECT {HERE}")["rows"] == there
         assert post(client, INSERT, [org, None])["error"]["code"] == "not_null_violation"
+
+
+def test_the_link_is_given_back_however_long_that_takes(
+    cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def slowly(response: httpcore.Response) -> None:
+        await asyncio.sleep(0.05)
+        await close(response)
+        closed.append(response.status)
+
+    (nodes, client), close, closed = cluster, httpcore.Response.aclose, list[int]()
+    monkeypatch.setattr(httpcore.Response, "aclose", slowly)
+    post(client, WHERE, {"org": next(tenants_at(nodes[1]))})
+    assert eventually(lambda: closed) == [200]
 
 
 def test_the_pages_of_its_result_come_from_there(cluster: tuple[list[Nearby], httpx.Client]) -> None:
