@@ -81,7 +81,7 @@ class LockingQuery(FastQuery):
         rows = session.transaction_state.rows
         if rows is None or not _may_lock(session, rows):
             return None
-        attempt, result = _LockingAttempt(session, self.catalog, rows), None
+        attempt, result = _LockingAttempt(session, self.catalog), None
         token = context.enter(cast("context.StatementContext", attempt))
         try:
             found = super().run(session, parameters)
@@ -108,15 +108,15 @@ def _may_lock(session: SessionState, rows: RowTransaction) -> bool:
 class _LockingAttempt(QueryAttempt, LocksAtOnce):
     """One run. `taken`: the locks that its transaction did not hold before."""
 
-    __slots__ = ("_rows", "taken")
+    __slots__ = ("taken",)
 
-    def __init__(self, caller: SessionState, catalog: Catalog, rows: RowTransaction) -> None:
+    def __init__(self, caller: SessionState, catalog: Catalog) -> None:
         super().__init__(caller, catalog)
-        self._rows = rows
         self.taken: list[RowLock] = []
 
     def take(self, lock: plan.RowLock, layout: TableLayout, key: bytes, mode: RowMode) -> bool:
-        rows = self._rows
+        rows = self.open_rows
+        assert rows is not None
         holder, parts = rows.transaction.holder, rows.row_locks(layout, key, mode)
         if not holder.table.try_acquire(holder, ("relation", lock.table), Mode.ROW_SHARE):
             raise GiveUp("the table is locked")
