@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from phantomdb.core.errors import CorruptionError
 from phantomdb.core.roles import Role
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server import keys
@@ -46,3 +47,17 @@ def test_guesses_at_one_key_do_not_turn_another_away(
     finally:
         goes_on.set()
     assert right.result().name == "bob" and all(isinstance(guess.exception(), Unauthorized) for guess in guesses)
+
+
+def test_a_damaged_file_fails_each_look_until_it_is_mended(tmp_path: Path) -> None:
+    """Its keys may have been removed, so those that were read before must not serve again."""
+    keys.add(tmp_path, "ann", Role.ADMIN)
+    file = tmp_path / keys.FILE_NAME
+    ring, whole = keys.KeyRing(file), file.read_bytes()
+    (key,) = ring.all()
+    file.write_bytes(whole[:-10])
+    for _ in range(3):
+        with pytest.raises(CorruptionError):
+            ring.has(key)
+    file.write_bytes(whole)
+    assert ring.has(key)

@@ -93,3 +93,12 @@ def test_path_functions_and_operators_give_postgresqls_answers(sql: SqlSession) 
     ]
     assert sql.execute("SELECT * FROM jsonb_path_query('[1, null]', '$[*]')").fetchall()[0] == (1,)
     assert sql.execute("SELECT count(*) FROM jsonb_path_query('[1]', 'strict $.a', '{}', true)").scalar() == 0
+
+
+@pytest.mark.parametrize(
+    ("path", "found"),
+    [("$.a.b", [1]), ("$.b.a", [2]), ("$.a.none", [None]), ("$.a.b.c", []), ("$.x.b", []), ("$.list.b", [3, 4])],
+)
+def test_a_path_of_names_takes_them_from_the_left(path: str, found: list[object]) -> None:
+    document = {"a": {"b": 1, "none": None}, "b": {"a": 2}, "list": [{"b": 3}, {"b": 4}]}
+    assert paths.find_items(document, path) == found

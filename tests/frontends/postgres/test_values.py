@@ -6,6 +6,7 @@ import io
 import random
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,8 @@ import psycopg
 import pytest
 
 import phantomdb
+from phantomdb.core.values import decimal
+from phantomdb.frontends.postgres.formats import BINARY_FORMAT, RowFormat
 from tests.support.postgresql.server import PostgresServer
 from tests.support.postgresql.wire import SYNC, Wire, bind, describe, execute, parse, query, served
 
@@ -126,6 +129,14 @@ def test_binary_numerics_of_any_length_equal_postgresqls(both: tuple[Wire, Wire]
     request += bind(f"{{{','.join(numbers)}}}".encode(), results=[1]) + execute() + SYNC
     ours, theirs = ([answer.body for answer in client.ask(request) if answer.letter == "D"] for client in both)
     assert ours == theirs and len(ours) == len(numbers)
+
+
+def test_a_binary_numeric_has_the_scale_of_its_column() -> None:
+    writer = RowFormat((("n",), (decimal(10, 3),)), BINARY_FORMAT, "utf-8").writer
+    short, whole = bytearray(), bytearray()
+    writer.write(short, [(Decimal("1.5"),)])
+    writer.write(whole, [(Decimal("1.500"),)])
+    assert short == whole
 
 
 def test_binary_records_and_object_names_equal_postgresqls(both: tuple[Wire, Wire]) -> None:
