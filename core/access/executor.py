@@ -197,6 +197,17 @@ class GuardedExecutor(Executor):
             guarded.statement, rows.unguarded, [guarded.parameters(self.session, row) for row in parameters]
         )
 
+    def insert_rows(
+        self, statement: plan.Insert, rows: RowTransaction, parameters: Sequence[Sequence[object]]
+    ) -> Result | None:
+        guarded = self.prepared.guarded(statement, rows.catalog)
+        if guarded is None:
+            return self.unguarded.insert_rows(statement, rows, parameters)
+        self._note(guarded, rows)
+        return self.unguarded.insert_rows(
+            guarded.statement, rows.unguarded, [guarded.parameters(self.session, row) for row in parameters]
+        )
+
     def _note(self, guarded: Guarded[S], rows: RowTransaction) -> None:
         """Records the relations that a statement uses. The commit of a change then fails if a grant, policy or role
         that allowed it has changed."""

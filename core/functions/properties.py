@@ -69,6 +69,7 @@ class Operation(StrEnum):
     HAS_ALL_ELEMENTS = auto()
     HAS_ANY_ELEMENT = auto()
     MATCHES_FILTER = auto()
+    WRITE_JSON = auto()  # it writes each argument once, into a json text; also as an aggregate
 
     # of the session and the catalog
     TRANSACTION_TIME = auto()

@@ -215,6 +215,10 @@ def _of_scan(scan: plan.Scan) -> Facts:
     return Facts(facts(scan.as_of).columns, traits | ELSEWHERE, created)
 
 
+def _of_virtual_table(table: plan.VirtualTable) -> Facts:
+    return Facts(_NONE, ELSEWHERE | RECORD, frozenset([item.column.id for item in table.columns]))
+
+
 def _of_filter(node: plan.Filter) -> Facts:
     below, condition_facts = facts(node.input), facts(node.condition)
     return Facts(
@@ -227,6 +231,9 @@ def _of_project(node: plan.Project) -> Facts:
     traits = below.traits
     columns = set(below.columns)
     for item in node.items:
+        if item.expression.__class__ is plan.Column:  # most are, and need no facts of their own
+            columns.add(item.expression.id)
+            continue
         item_facts = facts(item.expression)
         traits |= item_facts.traits
         columns |= item_facts.columns
@@ -312,7 +319,6 @@ def _of_parts(part: Any) -> Facts:
 
 
 _TRAITS = {
-    plan.VirtualTable: ELSEWHERE | RECORD,
     plan.FrameScan: ELSEWHERE,
     plan.GivenRows: ELSEWHERE | PARAMETER,
     plan.TableFunction: ELSEWHERE,
@@ -327,6 +333,7 @@ _RULES: dict[type, Callable[[Any], Facts]] = {
     plan.Parameter: lambda _: _OF_PARAMETER,
     plan.Subquery: _of_subquery,
     plan.Scan: _of_scan,
+    plan.VirtualTable: _of_virtual_table,
     plan.Filter: _of_filter,
     plan.Project: _of_project,
     plan.Join: _of_join,

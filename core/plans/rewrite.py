@@ -2,19 +2,20 @@
 
 `transform(tree, function)` rebuilds a tree from the leaves up: the function gets each expression or node after its
 parts, and returns its replacement. Unchanged parts are shared, so a pass that changes nothing returns the tree itself.
+The passes that every statement makes many times are compiled (core/_ext/plans/walks.pyx).
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
-from functools import partial
+from collections.abc import Callable
 from inspect import get_annotations
 from typing import Any, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core._ext.plans import walks
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
 
@@ -26,8 +27,6 @@ _CLASSES = {
     for name, class_ in vars(plan).items()
     if isinstance(class_, type) and class_.__module__ == plan.__name__ and issubclass(class_, Struct)
 }
-# Most parts are of these. A look-up is quicker than isinstance(), which has to ask the metaclass of structs.
-_LEAVES: frozenset[type] = frozenset({plan.Column, plan.Literal, plan.Parameter})
 
 
 class _PartNames(dict[type, tuple[str, ...]]):
@@ -44,21 +43,9 @@ class _PartNames(dict[type, tuple[str, ...]]):
 
 
 _PART_NAMES = _PartNames()
-
-
-def transform(tree: T, function: Callable[[Any], Any]) -> T:
-    """`tree` with `function` applied to every expression and node in it, from the leaves up."""
-
-    def changed(part: Any) -> Any:
-        if part.__class__ in _LEAVES:
-            return function(part)
-        if part.__class__ is plan.Call:
-            return along(part, lambda call, first: function(with_operands(call, first, changed)))
-        rebuilt = with_parts(part, changed)
-        return function(rebuilt) if isinstance(rebuilt, plan.Part) else rebuilt
-
-    result: T = changed(tree)
-    return result
+walks.set_classes(_PART_NAMES, plan)
+walk, transform, substitute = walks.walk, walks.transform, walks.substitute
+with_parts, with_operands = walks.with_parts, walks.with_operands
 
 
 def along(
@@ -91,53 +78,6 @@ def chain(call: plan.Call) -> list[plan.Expression]:
         else:
             terms.append(term)
     return terms
-
-
-def with_operands(
-    call: plan.Call, first: plan.Expression | None, function: Callable[[plan.Expression], plan.Expression]
-) -> plan.Call:
-    """`call` with `first` as its first argument, unless that is None, and `function` applied to the others."""
-    arguments = call.arguments if first is None else call.arguments[1:]
-    operands = tuple(map(function, arguments))
-    if first is not None:
-        operands = (first, *operands)
-    for before, after in zip(call.arguments, operands, strict=True):
-        if before is not after:
-            return plan.Call(call.type, call.name, operands)
-    return call
-
-
-def with_parts(tree: Any, function: Callable[[Any], Any]) -> Any:
-    """`tree` with `function` applied to each item of a tuple, or to the fields of a part."""
-    if tree.__class__ is tuple:
-        parts = tuple(map(function, tree))
-        for before, after in zip(tree, parts, strict=True):
-            if before is not after:
-                return parts
-        return tree
-    changes = None
-    for name in _PART_NAMES[tree.__class__]:
-        before = getattr(tree, name)
-        if before is not None and (after := function(before)) is not before:
-            changes = changes or {}
-            changes[name] = after
-    return replace(tree, **changes) if changes else tree
-
-
-def walk(tree: Any) -> Iterator[Any]:
-    """Every expression and node in `tree`, itself included, from the top down; also those of subqueries."""
-    waiting = [tree]
-    while waiting:
-        part = waiting.pop()
-        if part.__class__ is tuple:
-            waiting += part[::-1]
-        elif part.__class__ in _LEAVES:
-            yield part
-        else:
-            if isinstance(part, plan.Part):
-                yield part
-            for name in reversed(_PART_NAMES[part.__class__]):
-                waiting.append(getattr(part, name))
 
 
 def columns_of(tree: object) -> set[int]:
@@ -224,33 +164,6 @@ def created_columns(node: plan.Node) -> tuple[plan.Column, ...]:
     ):
         return ()
     return outputs(node)
-
-
-def substitute(tree: T, function: Callable[[Any, bool], object]) -> T:
-    """Rewrites `tree` from the top down. A result of `function(part, inside)` other than None replaces the part and is
-    not searched further. `inside`: the part belongs to a subquery of the expression."""
-    result: T = _substitute(function, False, tree)
-    return result
-
-
-def _substitute(function: Callable[[Any, bool], Any], inside: bool, tree: Any) -> Any:
-    if tree.__class__ in _LEAVES:
-        replacement = function(tree, inside)
-        return tree if replacement is None else replacement
-    if tree.__class__ is tuple:
-        return with_parts(tree, partial(_substitute, function, inside))
-    if not isinstance(tree, plan.Expression):
-        return with_parts(tree, partial(_substitute, function, inside or isinstance(tree, plan.Node)))
-    of_part = partial(_substitute, function, inside)
-    chain = []  # a + b + c + ..., see along()
-    while (replacement := function(tree, inside)) is None and tree.__class__ is plan.Call and tree.arguments:
-        chain.append(tree)
-        tree = tree.arguments[0]
-    if replacement is None:
-        replacement = with_parts(tree, of_part)
-    for call in reversed(chain):
-        replacement = with_operands(call, replacement, of_part)
-    return replacement
 
 
 def apart_from_changes(

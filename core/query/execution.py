@@ -7,7 +7,7 @@ INSERT, UPDATE, DELETE, MERGE     changes/programs.py, or as a node of a query: 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -72,6 +72,16 @@ class Executor(QueryExecutor):
         self.session.engine.statistics.note(program.table, count)
         return count
 
+    def insert_rows(
+        self, statement: plan.Insert, rows: RowTransaction, parameters: Sequence[Sequence[object]]
+    ) -> Result | None:
+        """Runs an INSERT of one row of VALUES as if it had that row for each row of parameters, which occur nowhere
+        else in it. Returns None, having done nothing, if it needs a query."""
+        if self.as_it_runs(statement) is not statement:
+            return None
+        program = self.program(statement, rows.catalog)
+        return None if program.query else self.change(program, rows, parameters[0], program.rows_of_cells(parameters))
+
     def program(self, statement: plan.Change, catalog: Catalog) -> ChangeProgram:
         return self.prepared.change(statement, catalog, is_for_vector=self.session.settings.only_executor == "vector")
 
@@ -80,7 +90,7 @@ class Executor(QueryExecutor):
         program: ChangeProgram,
         rows: RowTransaction,
         parameters: Sequence[object],
-        source: list[Row] | None = None,
+        source: Iterable[Row] | None = None,
         unfinished: Unfinished | None = None,
         readers: Sequence[ReadSubquery] | None = None,
     ) -> Result:

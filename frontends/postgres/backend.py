@@ -284,7 +284,10 @@ class Backend:
             self._output.put(EMPTY_QUERY)
             self.fast.learn_empty(self._text)
         self._script.extend(statements)
+        start = len(self._output.data)
         self._continue(is_whole=len(statements) == 1)
+        if len(statements) > 1:
+            self.fast.learn_reset(self._text, statements, self._output.data, start)
 
     def _continue(self, *, is_whole: bool = False) -> None:
         """Runs what is left of the Query, until a COPY needs its data."""
@@ -355,15 +358,15 @@ class Backend:
 
     def _generalized(self, text: str, declared: Sequence[int]) -> Prepared | None:
         with suppress(QueryError, ValueError):  # the client's own text gives the error its place
-            general, count, constants = self._sql.generalized(text) or ("", -1, [])
-            if len(declared) > count:
+            general = self._sql.generalized(text)
+            if general is None or len(declared) > general.parameter_count:
                 return None
-            oids = [*declared, *[0] * (count - len(declared)), *map(oid_of_constant, constants)]
-            key = b"%r%b" % (oids, general.encode())  # no body of Parse is without a zero
+            oids = [*declared, *[0] * (general.parameter_count - len(declared)), *map(oid_of_constant, general.values)]
+            key = b"%r%b" % (oids, general.text.encode())  # no body of Parse is without a zero
             shared = self.fast.parsed.pop(key, None)
             if shared is None or not shared.is_as_new(self._sql):
-                shared = self._new(general, oids)
-            return self._kept(key, shared).with_constants(self._sql, text, constants)
+                shared = self._new(general.text, oids)
+            return self._kept(key, shared).with_constants(self._sql, text, general, declared)
         return None
 
     def _new(self, text: str, declared: Sequence[int]) -> Prepared:

@@ -15,7 +15,8 @@ from phantomdb.core._ext.text import sql_text
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.result import Result
 from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known
-from phantomdb.frontends.postgres.portals import FORMATS_MAX, Portal, Prepared
+from phantomdb.frontends.postgres.messages import EMPTY_QUERY, INT32, UINT16, UINT32
+from phantomdb.frontends.postgres.portals import FORMATS_MAX, Definition, Moved, Portal, Prepared
 from phantomdb.frontends.sql.statements import PreparedStatement, Shortcut, Statement, Statements
 
 if TYPE_CHECKING:
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
 _NO_ROWS = Result()
+_OF_RESULTS = b"TDC"  # RowDescription, DataRow, CommandComplete
 _Run = Callable[["Session", Sequence[object]], Result | None]
 
 
@@ -39,6 +41,10 @@ def _suspended(
     portal = Portal(prepared, description, [], row_format, formats)
     portal.result = result
     return portal
+
+
+def _unprepared(sql: Statements, like: Definition, text: str) -> Moved:
+    return Moved(sql, Definition(text, like.oids, like.shown, like.created_s))
 
 
 class FastCalls(FastQueries):
@@ -73,21 +79,28 @@ class FastCalls(FastQueries):
         """Called when a portal has run."""
         prepared, (formats, result_formats) = portal.prepared, portal.formats
         key, description = formats + b"," + result_formats, portal.description
-        if prepared.constants:  # it gets a plan of its own if it comes again
-            return
         known = prepared.known.get(key)
         is_learned = known is not None and known.source is description and known.epoch == self.epoch
         if is_learned or description.parameters is not prepared.types or self._sql.encoding != "utf-8":
             return
         shortcut = self._control(description.statement, tag) or self._sql.shortcut(description)
-        if shortcut is not None:
+        if shortcut is None:
+            return
+        known = self._known(description.statement, shortcut, portal.row_format, tag)
+        known.source, known.reader = description, prepared.flat_reader(formats)
+        known.text = description.statement.text
+        known.reader_needs_context = prepared.needs_context
+        known.portal_of = partial(_suspended, prepared, description, portal.row_format, portal.formats)
+        if (general := prepared.general) is None:
             if len(prepared.known) == FORMATS_MAX:
                 prepared.known.clear()
-            known = prepared.known[key] = self._known(description.statement, shortcut, portal.row_format, tag)
-            known.source, known.reader = description, prepared.flat_reader(formats)
-            known.text = description.statement.text
-            known.reader_needs_context = prepared.needs_context
-            known.portal_of = partial(_suspended, prepared, description, portal.row_format, portal.formats)
+            prepared.known[key] = known
+        elif len(general.text) <= TEXT_CHARACTERS_MAX and prepared.definition is not None:
+            self._make_room()
+            known.constants, known.free = list(general.constants), general.free
+            known.unnamed_of = partial(_unprepared, self._sql, prepared.definition)
+            declared = UINT16.pack(len(prepared.declared)) + b"".join(map(UINT32.pack, prepared.declared))
+            self.shapes[general.shape, declared, key] = known
 
     def learn_text(self, text: str, statement: Statement, row_format: RowFormat, tag: str) -> None:
         """Called when a Query of one statement has run."""
@@ -96,20 +109,39 @@ class FastCalls(FastQueries):
         shortcut = self._control(statement, tag) or self._sql.text_shortcut(text)
         if shortcut is None:
             return
-        if len(self.texts) + len(self.shapes) >= TEXTS_MAX:
-            self.texts.clear()
-            self.shapes.clear()
+        self._make_room()
         known = self._known(statement, shortcut, row_format, tag)
         if not shortcut.places:
             self.texts[text] = known
         elif (lifted := sql_text.lift(text)) is not None:
-            known.source = lifted[1]
+            known.constants, known.free = lifted[1], shortcut.places
             self.shapes[lifted[0]] = known
 
     def learn_empty(self, text: str) -> None:
         """Called for a Query without a statement, by which pools test a connection."""
-        if len(self.texts) < TEXTS_MAX and len(text) <= TEXT_CHARACTERS_MAX and self._sql.encoding == "utf-8":
-            self.texts[text] = Known(_nothing, _nothing, False, (), None, b"", b"", False, self.epoch)
+        self._learn_answer(text, Shortcut(_nothing, _nothing, False, ()), EMPTY_QUERY)
+
+    def learn_reset(self, text: str, statements: Sequence[Statement], out: bytearray, start: int) -> None:
+        """Called when a Query of several statements has run, whose answer begins at `start` in `out`."""
+        if (shortcut := self._sql.reset_shortcut(statements)) is None:
+            return
+        answer = bytearray()
+        while start < len(out):
+            end = start + 1 + INT32.unpack_from(out, start + 1)[0]
+            if out[start] in _OF_RESULTS:
+                answer += out[start:end]
+            start = end
+        self._learn_answer(text, shortcut, bytes(answer))
+
+    def _learn_answer(self, text: str, shortcut: Shortcut, answer: bytes) -> None:
+        if len(text) <= TEXT_CHARACTERS_MAX and self._sql.encoding == "utf-8":
+            self._make_room()
+            self.texts[text] = Known(*shortcut, None, answer, b"", False, self.epoch)
+
+    def _make_room(self) -> None:
+        if len(self.texts) + len(self.shapes) >= TEXTS_MAX:
+            self.texts.clear()
+            self.shapes.clear()
 
     def _known(self, statement: Statement, shortcut: Shortcut, row_format: RowFormat, tag: str) -> Known:
         return Known(

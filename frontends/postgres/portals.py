@@ -23,12 +23,21 @@ from phantomdb.frontends.postgres.formats import (
     BINARY_FORMAT,
     TEXT_FORMAT,
     RowFormat,
+    binary_flags,
     depends_on_settings,
     type_for,
     value_reader,
 )
-from phantomdb.frontends.postgres.messages import ProtocolViolation, ResultTypeChanged
-from phantomdb.frontends.sql.statements import Columns, Cursor, Description, PreparedStatement, Statement, Statements
+from phantomdb.frontends.postgres.messages import UINT16, ProtocolViolation, ResultTypeChanged
+from phantomdb.frontends.sql.statements import (
+    Columns,
+    Cursor,
+    Description,
+    GeneralText,
+    PreparedStatement,
+    Statement,
+    Statements,
+)
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import Result
@@ -61,6 +70,7 @@ class Prepared(PreparedStatement):
             declared[index] if index < len(types) and types[index] is not None else shown_oid(type_)
             for index, type_ in enumerate(self.types)
         ]
+        self._all_oids = self.oids
         self.needs_context = depends_on_settings(self.types)
         self._made_in = sql.session.catalog.version, sql.scope
         self._users_types = [index for index, type_ in enumerate(self.types) if shown_oid(type_) not in TYPES]
@@ -72,6 +82,8 @@ class Prepared(PreparedStatement):
         self._formats: dict[tuple[bytes, str], RowFormat] = {}
         self.known: dict[bytes, Known] = {}  # by the formats of Bind (fast_calls.py)
         self.constants: list[object] = []  # the values of the last parameters, which the client has not got
+        self.general: GeneralText | None = None  # what has them as parameters
+        self.declared = declared
 
     @cached_property
     def definition(self) -> Definition | None:
@@ -79,17 +91,18 @@ class Prepared(PreparedStatement):
         shown = _shown(self._description.columns)
         return None if self._text is None else Definition(self._text, tuple(self.oids), shown, self.created_s)
 
-    def with_constants(self, sql: Statements, text: str, constants: Sequence[object]) -> Prepared:
+    def with_constants(self, sql: Statements, text: str, general: GeneralText, declared: Sequence[int]) -> Prepared:
         """Returns the statement of a client in whose `text` the last parameters are constants. Raises the errors of
         converting them."""
-        count, written = len(self.types) - len(constants), copy.copy(self)
+        count, written = general.parameter_count, copy.copy(self)
         if self._constant_reader is None:
             self._constant_reader = value_reader(
                 self.types[count:], self.oids[count:], TEXT_FORMAT, "utf-8", keeps_types=True
             )
         with sql.context():
-            written.constants = self._constant_reader.read([str(value).encode() for value in constants])
+            written.constants = self._constant_reader.read([str(value).encode() for value in general.values])
         written.oids, written.known, written._text = self.oids[:count], {}, text
+        written.general, written.declared, written._all_oids = general, declared, self.oids
         return written
 
     def stand_for(self, definition: Definition) -> None:
@@ -158,8 +171,10 @@ class Prepared(PreparedStatement):
         return reader
 
     def flat_reader(self, formats: bytes) -> ValueReader:
-        """Returns a reader for UTF-8 that refuses arrays for which for_values() has another description."""
-        return value_reader(self.types, self.oids, formats, "utf-8", keeps_types=True)
+        """Returns a reader for UTF-8 that refuses arrays for which for_values() has another description. It
+        takes the texts of the `constants` after the client's values."""
+        flags = binary_flags(formats, len(self.oids), "parameter") + [False] * len(self.constants)
+        return value_reader(self.types, self._all_oids, b"".join(map(UINT16.pack, flags)), "utf-8", keeps_types=True)
 
     def row_format(self, sql: Statements, formats: bytes, encoding: str) -> RowFormat:
         """Returns the format of the rows, as described() has last described them."""
@@ -175,7 +190,7 @@ class Prepared(PreparedStatement):
 
 
 class Moved(PreparedStatement):
-    """A statement that the client has prepared at another node, and has not used at this one yet."""
+    """A statement that is prepared when the client uses it: another node has had its Parse, or fast_calls.py has."""
 
     def __init__(self, sql: Statements, definition: Definition) -> None:
         self._sql, self.definition, self.created_s = sql, definition, definition.created_s

@@ -49,6 +49,7 @@ from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.lifting import (
     LONG_LIST,
     Constant,
+    GeneralText,
     Liftable,
     LongLists,
     Template,
@@ -127,8 +128,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return None
         shape, constants, rows = lifted
         if rows is not None:
-            is_all = shape.rstrip("; ").endswith(sql_text.ROWS)
-            return self._insert_each(row_text(text), unified(rows)) if is_all else None
+            return self._insert_rows(shape, rows)
         if not constants:
             return None
         if len(constants) >= LONG_LIST and (long := self._listed(text)) is not None:
@@ -137,49 +137,55 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return self._generally(text, shape, constants, self.execute_stored)
 
     def run_part(self, statement: parse.Statement) -> Result:
-        rows = statement.constant_rows if self.session.engine.shortcuts.are_on else None
-        if rows is None:
+        lifted = statement.constant_rows if self.session.engine.shortcuts.are_on else None
+        if lifted is None:
             return self.run(statement)
         earlier, text = list(self.notices), self.configuration.text
         self.notices.clear()
         try:
-            result = self._insert_each(row_text(statement.text), unified(rows))
-        except QueryError as error:
-            if error.position is not None:
-                error.position += statement.start
-            raise
+            result = self._insert_rows(*lifted)
         finally:
             self.notices[:0], self.configuration.text = earlier, text
         return self.run(statement) if result is None else result
 
-    def _insert_each(self, text: str, rows: Sequence[Parameters]) -> Result | None:
-        """Runs the INSERT of one row for each of `rows`. Returns None if a default or a trigger could tell that from
-        one statement."""
-        if self.session.catalog.has_functions:
+    def _insert_rows(self, shape: str, constants: Sequence[tuple[Constant, ...]]) -> Result | None:
+        """Runs an INSERT of rows of constants by the plan of one row. Returns None if it needs the plan of the whole
+        text."""
+        session, text, rows = self.session, row_text(shape), unified(constants)
+        try:
+            (statement,) = self._plans.statements(text)
+            first = self.bind(statement, rows[0])
+        except QueryError:  # the whole text will raise it, with its position
+            return None
+        if not isinstance(first.statement, plan.Insert):
+            return None
+        if session.catalog.has_functions:
             from phantomdb.core.query.changes.stable_calls import stable_defaults
 
-            try:
-                statement = self.bind(self._plans.statements(text, rows[0])[0], rows[0]).statement
-            except QueryError:  # the whole text will raise it, with its position
+            if stable_defaults(session.catalog, first.statement.table):
                 return None
-            catalog = self.session.catalog
-            if isinstance(statement, plan.Insert) and (
-                stable_defaults(catalog, statement.table) or self._fires_for_each(statement, rows)
-            ):
-                return None
-        return Result(tag="INSERT", row_count=self.execute_many(text, rows))
+        fast = first.fast if isinstance(first.fast, FastChange) else None
+        if fast and fast.apply_many and fast.names is None and (count := self._run_many(fast, rows)) is not None:
+            return Result(tag="INSERT", row_count=count)
+        if (typical := representative(rows)) is None:
+            return None
 
-    def _fires_for_each(self, statement: plan.Insert, rows: Sequence[Parameters]) -> bool:
-        """Returns whether the table has triggers, and execute_many() would make a statement of each row."""
-        catalog, executor = self.session.catalog, self.session.executor
-        if not getattr(catalog.get(statement.table), "triggers", None):
-            return False
-        return not (
-            self.session.identity.limited_rights(catalog) is None
-            and representative(rows) is not None
-            and executor.as_it_runs(statement) is statement
-            and executor.program(statement, catalog).takes_many
-        )
+        def work(bound: BoundStatement) -> Result | None:
+            assert isinstance(bound.statement, plan.Insert)
+            values = [parameter_values(bound.keys, row) for row in rows]
+            return session.insert_rows(bound.statement, values, bound.used, bound.version)
+
+        try:
+            return session.backend.run(session, "sql", text, self.bound, statement, typical, work)
+        except QueryError as error:
+            error.position = None  # it would be one in `text`
+            raise
+
+    def _run_many(self, fast: FastChange, rows: Sequence[Sequence[object]]) -> int | None:
+        began_s = fast.start_clock()
+        if (changed := fast.run_many(self.session, rows)) is not None:
+            fast.note(self.session, began_s, changed)
+        return changed
 
     def _generally(
         self, text: str, shape: str, constants: Sequence[Constant], run: Callable[[str, Parameters], T]
@@ -218,16 +224,16 @@ class SqlSession(KnownTexts, BaseSqlSession):
         long = long_lists(text)
         return long if long is not None and self._plans.statements(long.text)[0].word in _WITH_PARAMETERS else None
 
-    def generalized(self, text: str) -> tuple[str, int, list[Constant]] | None:
-        """Returns, for a text that may have parameters, the text in which further parameters replace its constants, the
-        number of its own, and the values of the others. Returns None if no other text has differed from it only in such
-        constants."""
+    def generalized(self, text: str) -> GeneralText | None:
+        """Returns, for a text that may have parameters, the one in which further parameters replace its constants.
+        Returns None if no other text has differed from it only in such constants."""
         shape, constants, rows = _lifted(text) or ("", [], None)
         if not constants or rows is not None or not self.session.engine.shortcuts.are_on:
             return None
         template = self._template(text, shape, constants)
-        values = [constants[index] for index in template.free]
-        return (template.text(text, constants), template.parameter_count, values) if values else None
+        if not template.free:
+            return None
+        return GeneralText(template.text(text, constants), template.parameter_count, shape, constants, template.free)
 
     def _template(self, text: str, shape: str, constants: Sequence[Constant]) -> Template:
         """Returns the template of the shape, once that has seen this text."""
@@ -303,11 +309,9 @@ class SqlSession(KnownTexts, BaseSqlSession):
         self._fast, self._scope = self._plans.fast(self.session), self.session.scope
         key = fast_key(text, rows[0])
         fast = None if key is None else self._fast.get(text) or self._fast.get(key)
-        if isinstance(fast, FastChange) and not isinstance(rows[0], dict):
-            began_s = fast.start_clock()
-            if (changed := fast.run_many(self.session, rows)) is not None:  # type: ignore[arg-type]
-                fast.note(self.session, began_s, changed)
-                return changed
+        is_fast = isinstance(fast, FastChange) and not isinstance(rows[0], dict)
+        if is_fast and (changed := self._run_many(fast, rows)) is not None:  # type: ignore[arg-type]
+            return changed
 
         def counted() -> int:
             count = self._execute_many(statement, rows, key)

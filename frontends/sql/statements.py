@@ -48,6 +48,7 @@ from phantomdb.frontends.sql.routes import Destination, NotLearned, TextRoutes
 from phantomdb.frontends.sql.session_statements import SessionStatement
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.settings.checks import milliseconds
+from phantomdb.frontends.sql.syntax.lifting import GeneralText
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
@@ -57,7 +58,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.values.styles import Styles
     from phantomdb.frontends.sql.frontend import SqlSession
-    from phantomdb.frontends.sql.syntax.lifting import Constant
 
 __all__ = [
     "Columns",
@@ -65,6 +65,7 @@ __all__ = [
     "Cursor",
     "Description",
     "Destination",
+    "GeneralText",
     "NotLearned",
     "PreparedStatement",
     "Shortcut",
@@ -90,6 +91,7 @@ _PLAIN_CONTROLS = {
     "TRANS_STMT_COMMIT": "COMMIT",
     "TRANS_STMT_ROLLBACK": "ROLLBACK",
 }
+_RESETS = {"SELECT PG_ADVISORY_UNLOCK_ALL()", "CLOSE ALL", "UNLISTEN *", "RESET ALL"}
 _UNKNOWN = 705
 
 
@@ -217,9 +219,9 @@ class Statements:
                 statement.require_syntax()
         return statements
 
-    def generalized(self, text: str) -> tuple[str, int, list[Constant]] | None:
-        """Returns the text with further parameters for the constants in which it differs from earlier ones, the number
-        of its own parameters, and those constants. Returns None if it has no such constants."""
+    def generalized(self, text: str) -> GeneralText | None:
+        """Returns the text with further parameters for the constants in which it differs from earlier ones, or None if
+        it has no such constants."""
         return self._sql.generalized(text)
 
     def type_of(self, oid: int) -> Type | None:
@@ -480,6 +482,26 @@ class Statements:
             return None
         shortcut = self._shortcut(Control(tag, statement.text), ())
         return shortcut._replace(run=lambda *_: None) if shortcut is not None and "options" in node else shortcut
+
+    def reset_shortcut(self, statements: Sequence[Statement]) -> Shortcut | None:
+        """Returns the shortcut of statements that have just run, if they are those by which a pool resets a connection
+        after each use. It serves while there is nothing to reset."""
+        session, settings = self.session, self.session.settings
+        if len(statements) > len(_RESETS) or not _RESETS.issuperset([one.text.upper() for one in statements]):
+            return None
+        if "pg_catalog" in session.search_path[1:] or not session.engine.shortcuts.are_on:  # a user's function may win
+            return None
+        values, result = settings.values.copy(), Result()
+        counters = [(RunCounter("sql", one.text, is_sampled=False), int(self.is_query(one))) for one in statements]
+
+        def run(_session: Session, _values: Sequence[object]) -> Result | None:
+            if session.in_transaction or session.holds_state or settings.channels or settings.values != values:
+                return None
+            for counter, row_count in counters:
+                counter.note(session, 0, row_count)
+            return result
+
+        return Shortcut(run, run, False, ())
 
     def _savepoint_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
         if not self.session.engine.shortcuts.are_on:

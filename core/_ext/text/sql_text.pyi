@@ -10,7 +10,7 @@ NUMBER: int
 PARAMETER: int
 OPERATOR: int
 MARK: int
-ROWS: str
+ROW_VALUE: str
 
 def tokens(text: str) -> list[tuple[int, int, int]]:
     """(kind, start, stop) of each token, in bytes of UTF-8. An unterminated one runs to the end of the text."""
@@ -29,4 +29,5 @@ def lists(text: str, least: int) -> list[tuple[int, int, list[int | Decimal | st
 def lift(
     text: str,
 ) -> tuple[str, list[int | Decimal | str], list[tuple[int | Decimal | str | bool | None, ...]] | None] | None:
-    """(shape, constants, rows of an INSERT that has several). None: the text has no shape."""
+    """(shape, constants, rows). `rows`: the constants of each row of an INSERT, if it has several that differ in
+    nothing else, and no other constants. None: the text has no shape."""

@@ -23,8 +23,9 @@ cdef extern from "Python.h":
 # Kinds of tokens. ESCAPED: a text constant whose value is not just what stands between two quotes.
 WORD, NAME, TEXT, ESCAPED, NUMBER, PARAMETER, OPERATOR, MARK = range(1, 9)
 
-# Ends the shape of an INSERT of several rows with nothing after them.
-ROWS = "\2rows"
+# Stands for a constant in the one row that the shape of an INSERT of several rows has.
+ROW_VALUE = "\2r"
+cdef bytes _PLAIN_FORM = ROW_VALUE.encode()
 
 cdef enum Kind:
     END = 0
@@ -45,6 +46,7 @@ cdef enum:
     CLASS_SPECIAL = 16               # an operator with one of these may end in + or -
     LIFTED = 2                       # the byte that stands for a constant in a shape; its class follows
     SHAPE_BYTES = 512                # of most shapes; longer ones go to the heap
+    MANY_ROWS = 16                   # fewer rows with casts or DEFAULT are quicker by a plan for their number
     DIGITS_MAX = 18                  # of a whole number that fits 64 bits whatever its digits are
 
 cdef unsigned char _classes[256]
@@ -370,54 +372,108 @@ cdef object _constant(const unsigned char *s, Py_ssize_t size, Token *token, bin
     return _NOTHING if value is None else value
 
 
-cdef list _row(const unsigned char *s, Py_ssize_t size, Token *token):
+cdef object _value(const unsigned char *s, Py_ssize_t size, Token *token):
+    """_constant() in a list, where NULL, TRUE and FALSE count as constants, too."""
+    cdef unsigned char kind = 0
+    if token.kind != KIND_WORD:
+        return _constant(s, size, token, True, &kind)
+    if _is_word(s, token, "null", 4):
+        return None
+    return True if _is_word(s, token, "true", 4) else False if _is_word(s, token, "false", 5) else _NOTHING
+
+
+cdef inline bint _is_mark(const unsigned char *s, Token *token, char mark) noexcept nogil:
+    return token.kind == KIND_MARK and s[token.start] == mark and token.stop == token.start + 1
+
+
+cdef list _list(const unsigned char *s, Py_ssize_t size, Token *token):
     """The constants in the parentheses that `token` opens; `token` becomes the closing one. None if they hold anything
     else."""
-    cdef unsigned char kind = 0
-    cdef list row = []
-    if token.kind != KIND_MARK or s[token.start] != c'(':
+    cdef list items = []
+    if not _is_mark(s, token, c'('):
         return None
     while True:
         _next(s, size, token.stop, token)
-        value = _constant(s, size, token, True, &kind)
-        if value is _NOTHING:
-            if _is_word(s, token, "null", 4):
-                value = None
-            elif _is_word(s, token, "true", 4):
-                value = True
-            elif _is_word(s, token, "false", 5):
-                value = False
-            else:
-                return None
-        row.append(value)
-        if _next(s, size, token.stop, token) != KIND_MARK or token.stop != token.start + 1:
+        if (value := _value(s, size, token)) is _NOTHING:
             return None
-        if s[token.start] == c')':
-            return row
-        if s[token.start] != c',':
-            return None
+        items.append(value)
+        _next(s, size, token.stop, token)
+        if not _is_mark(s, token, c','):
+            return items if _is_mark(s, token, c')') else None
 
 
-cdef list _rows(const unsigned char *s, Py_ssize_t size, Py_ssize_t *at, Py_ssize_t *first):
-    """The rows after VALUES, if there are several and they hold only constants; else None. `at` is moved past them, and
-    `first` past the first one."""
-    cdef Token token
-    cdef Py_ssize_t offset = at[0], width = -1
-    cdef list rows = [], row
+cdef tuple _row(const unsigned char *s, Py_ssize_t size, Token *token, list forms, bint is_first):
+    """_list() for a row of VALUES. A text may have a cast there, and a cell may be a word such as DEFAULT, if all rows
+    agree in that. `forms` has each column's text with ROW_VALUE for its constant, or None while it has only had
+    NULL."""
+    cdef list values = []
+    cdef Py_ssize_t column = 0
+    if not _is_mark(s, token, c'('):
+        return None
     while True:
-        _next(s, size, offset, &token)
-        row = _row(s, size, &token)
-        if row is None:
+        _next(s, size, token.stop, token)
+        if (value := _value(s, size, token)) is not _NOTHING:
+            values.append(value)
+            form = None if value is None else _PLAIN_FORM
+        elif token.kind == KIND_WORD:
+            form = <bytes> (<const char *> s)[token.start:token.stop]
+        else:
             return None
-        if width < 0:
-            width, first[0] = PyList_GET_SIZE(row), token.stop
-        elif width != PyList_GET_SIZE(row):
+        _next(s, size, token.stop, token)
+        if type(value) is str and token.kind == KIND_MARK and token.stop == token.start + 2:     # ::
+            if _next(s, size, token.stop, token) != KIND_WORD:
+                return None
+            form = _PLAIN_FORM + b"::" + <bytes> (<const char *> s)[token.start:token.stop]
+            _next(s, size, token.stop, token)
+        if is_first:
+            forms.append(form)
+        elif column == PyList_GET_SIZE(forms):
             return None
-        rows.append(tuple(row))
-        at[0] = token.stop
-        if _next(s, size, token.stop, &token) != KIND_MARK or s[token.start] != c',':
-            return rows if PyList_GET_SIZE(rows) > 1 else None
-        offset = token.stop
+        elif form is not forms[column] and form != forms[column]:
+            if form is not None and forms[column] is not None:
+                return None
+            forms[column] = form or forms[column]
+            if not (<bytes> forms[column]).startswith(_PLAIN_FORM):                              # NULL beside a word
+                return None
+        column += 1
+        if not _is_mark(s, token, c','):
+            return tuple(values) if _is_mark(s, token, c')') and column == PyList_GET_SIZE(forms) else None
+
+
+cdef list _rows(const unsigned char *s, Py_ssize_t size, Py_ssize_t *at, Buffer *shape):
+    """The constants of the rows after VALUES, if there are several, and nothing else tells them apart; else None. `at`
+    is moved past them, and one row is added to the shape."""
+    cdef Token token
+    cdef Py_ssize_t stop
+    cdef list rows = [], forms = []
+    token.stop = at[0]
+    while not rows or _is_mark(s, &token, c','):
+        _next(s, size, token.stop, &token)
+        if not (row := _row(s, size, &token, forms, not rows)):
+            return None
+        rows.append(row)
+        stop = token.stop
+        _next(s, size, stop, &token)
+    forms = [form or _PLAIN_FORM for form in forms]
+    if len(rows) < (2 if forms.count(_PLAIN_FORM) == len(forms) else MANY_ROWS) or not _ends_insert(s, size, token):
+        return None
+    written = b" (" + b", ".join(forms) + b")"
+    raise_if(buffer_append(shape, <const char *> <bytes> written, len(written)))
+    at[0] = stop
+    return rows
+
+
+cdef bint _ends_insert(const unsigned char *s, Py_ssize_t size, Token token) except -1:
+    """Whether the rest of the text is at most ON CONFLICT and RETURNING, without constants and parameters."""
+    cdef unsigned char kind = 0
+    if _is_word(s, &token, "on", 2) or _is_word(s, &token, "returning", 9):
+        while token.kind != END and not _is_mark(s, &token, c';'):
+            if token.kind == KIND_PARAMETER or _constant(s, size, &token, False, &kind) is not _NOTHING:
+                return False
+            _next(s, size, token.stop, &token)
+    while _is_mark(s, &token, c';'):
+        _next(s, size, token.stop, &token)
+    return token.kind == END
 
 
 cdef inline bint _may_be_signed(const unsigned char *s, Token *before) noexcept nogil:
@@ -449,7 +505,7 @@ def lists(str text not None, Py_ssize_t least):
     while _next(s, size, at, &token) != END:
         if _is_word(s, &last, "in", 2):
             end = token
-            items = _row(s, size, &end)
+            items = _list(s, size, &end)
             if items is not None and PyList_GET_SIZE(items) >= least:
                 result.append((token.stop, end.start, items))
                 token = end
@@ -458,14 +514,14 @@ def lists(str text not None, Py_ssize_t least):
 
 
 def lift(str text not None):
-    cdef Py_ssize_t size, at = 0, copied = 0, rows_at, first = 0
+    cdef Py_ssize_t size, at = 0, copied = 0
     cdef const unsigned char *s = <const unsigned char *> PyUnicode_AsUTF8AndSize(text, &size)
     cdef Token token, last
     cdef Buffer shape
     cdef char storage[SHAPE_BYTES]
     cdef unsigned char kind = 0
     cdef list values = [], rows = None
-    cdef bint is_insert = False
+    cdef bint awaits_rows = False
     if memchr(s, LIFTED, size) != NULL or memchr(s, 0, size) != NULL:
         return None
     last.kind = END
@@ -475,7 +531,7 @@ def lift(str text not None):
             if token.kind == KIND_TEXT and (last.kind == KIND_TEXT or last.kind == KIND_ESCAPED):
                 return None                                  # one text over several lines
             if last.kind == END:
-                is_insert = _is_word(s, &token, "insert", 6)
+                awaits_rows = _is_word(s, &token, "insert", 6)
             # blanks and comments between two tokens mean one blank
             if at and token.start > at:
                 raise_if(buffer_byte(&shape, c' '))
@@ -488,21 +544,19 @@ def lift(str text not None):
                 raise_if(buffer_byte(&shape, LIFTED))
                 raise_if(buffer_byte(&shape, kind))
             at, last = token.stop, token
-            if is_insert and rows is None and _is_word(s, &token, "values", 6):
-                rows_at = at
-                rows = _rows(s, size, &rows_at, &first)
-                if rows is not None:
-                    if values:
-                        return None
-                    raise_if(buffer_byte(&shape, LIFTED))
-                    raise_if(buffer_append(&shape, "rows", 4))
-                    at, last.kind = rows_at, KIND_MARK
-                    last.start = rows_at - 1
-        if rows is not None and values:
-            return None
+            if not awaits_rows:
+                continue
+            if _is_word(s, &token, "values", 6):
+                rows, awaits_rows = _rows(s, size, &at, &shape), False
+            elif values or token.kind == KIND_PARAMETER or _is_mark(s, &token, c';') or _begins_query(s, &token):
+                awaits_rows = False
         return PyUnicode_DecodeUTF8(<const char *> shape.data, shape.size, NULL), values, rows
     finally:
         buffer_free(&shape)
+
+
+cdef inline bint _begins_query(const unsigned char *s, Token *token) noexcept:
+    return _is_word(s, token, "select", 6) or _is_word(s, token, "with", 4) or _is_word(s, token, "table", 5)
 
 
 cdef inline int raise_if(int status) except -1:

@@ -15,6 +15,8 @@ from json.encoder import encode_basestring
 from operator import call
 from typing import Any
 
+from phantomdb.core import context
+from phantomdb.core._ext.text import json_values
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.aggregates import aggregate
 from phantomdb.core.functions.json.operators import (
@@ -25,14 +27,21 @@ from phantomdb.core.functions.json.operators import (
     pairs_of_two,
     require_scalar_key,
 )
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, Pattern, Volatility, scalar
-from phantomdb.core.types import unchanged
 from phantomdb.core.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Kind, Type, array
 from phantomdb.core.values.casts import fields_of, writer
 from phantomdb.core.values.json_text import store_in_order, store_jsonb, store_spelled, unmarked
 
 Writer = Callable[[Any], str]
 _LINE_FEED = ",\n "
+_FORMS = {
+    Kind.INT: json_values.INTEGER,
+    Kind.BOOL: json_values.BOOLEAN,
+    Kind.DECIMAL: json_values.NUMERIC,
+    Kind.TIMESTAMP: json_values.TIMESTAMP,
+    Kind.TIMESTAMPTZ: json_values.TIMESTAMP,
+}
 
 
 def _writer(type_: Type) -> Writer:
@@ -42,21 +51,27 @@ def _writer(type_: Type) -> Writer:
 
 @lru_cache(maxsize=1024)
 def _named_writer(type_: Type, _full_name: str) -> Writer:
-    write = _writer_of_values(type_)
-    return lambda value: "null" if value is None else write(value)
+    scale = None if type_.precision is None else type_.scale or 0
+    zone_now = (lambda: context.current().zone) if type_.kind is Kind.TIMESTAMPTZ else None
+    return json_values.ValueWriter(_form(type_), _writer_of_values(type_), scale, zone_now)
+
+
+def _form(type_: Type) -> int:
+    if type_ == JSON_TEXT:
+        return json_values.JSON
+    if type_.is_text or type_.enumeration is not None:
+        return json_values.TEXT
+    return (
+        _FORMS.get(type_.kind, json_values.OTHER) if type_.is_primitive and type_.name != "oid" else json_values.OTHER
+    )
 
 
 def _writer_of_values(type_: Type) -> Writer:
-    if type_ == JSON_TEXT:
-        return unchanged
+    """Returns the function for the values that ValueWriter does not know."""
     if type_.element is not None:
         return partial(_array, _writer(type_.element), ",")
     if type_.composite is not None:
         return _row_writer(type_.composite, ",")
-    if type_.is_text:
-        return encode_basestring
-    if type_.is_primitive and type_.kind in (Kind.INT, Kind.BOOL) and type_.name != "oid":
-        return writer(type_)
     if type_.is_primitive and type_.kind in (Kind.FLOAT, Kind.DECIMAL):
         return partial(_number, writer(type_), type_)
     return lambda value: store_jsonb(document_of(value, type_))
@@ -155,6 +170,7 @@ def _define(
         None,
         summary,
         is_made_for_types=True,
+        operation=Operation.WRITE_JSON,
         volatility=Volatility.STABLE,
         is_stable_in_postgresql=True,
         **properties,
@@ -252,7 +268,7 @@ _define(
     is_internal=True,
     shown_as="to_json({0})",
 )
-_COLLECTING = {"takes_types": True, "keeps_nulls": True}
+_COLLECTING = {"takes_types": True, "keeps_nulls": True, "operation": Operation.WRITE_JSON}
 aggregate("json_agg", (Like.ANY,), JSON_TEXT, _Array, None, "the values as a json array, NULLs included", **_COLLECTING)
 aggregate(
     "json_agg of rows",

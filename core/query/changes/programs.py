@@ -102,15 +102,15 @@ class ChangeProgram(Struct, frozen=True):
         executor: Queries,
         rows: RowTransaction,
         parameters: Sequence[object],
-        source: list[Row] | None = None,
+        source: Iterable[Row] | None = None,
         unfinished: Unfinished | None = None,
         readers: Sequence[ReadSubquery] | None = None,
         in_turn: Callable[[Iterable[Row]], Iterable[Row]] | None = None,
     ) -> int | list[Row]:
-        """Changes rows, and returns their number or the rows of RETURNING. `source`: the result of the query, if the
-        caller has it. `unfinished`: see RowChange.run(). `readers`: of the subqueries; without them these are
-        computed first, so that they see none of the changes. `in_turn`: wraps the source rows, which may be computed
-        between the writes. After an error the caller rolls back to a mark."""
+        """Changes rows, and returns their number or the rows of RETURNING. `source`: the rows of the query or of
+        VALUES, if the caller has them. `unfinished`: see RowChange.run(). `readers`: of the subqueries; without them
+        these are computed first, so that they see none of the changes. `in_turn`: wraps the source rows, which may be
+        computed between the writes. After an error the caller rolls back to a mark."""
         tail = tuple(parameters)
         if self.subqueries:
             if readers is None:
@@ -124,10 +124,10 @@ class ChangeProgram(Struct, frozen=True):
                 rows.transaction.core, rows, shaped if in_turn is None else in_turn(shaped), tail, checks, unfinished
             )
 
-        if self.query is None:
-            return write(self.rows_of_cells((tail,)))
         if source is not None:
             return write(source)
+        if self.query is None:
+            return write(self.rows_of_cells((tail,)))
         if self.tag == "INSERT":
             result = executor.query(self.query, rows, parameters, TO_STORE)
             return write(row for part in result.parts(PART_ROWS) for row in part)

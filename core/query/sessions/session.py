@@ -832,6 +832,18 @@ class Session(DefiningSession):
 
         return self.run(work)
 
+    def insert_rows(
+        self, statement: plan.Insert, parameters: Sequence[Sequence[object]], used: Iterable[int], version: int
+    ) -> Result | None:
+        """Runs Executor.insert_rows() as a statement. The last two arguments as for execute()."""
+
+        def work(rows: RowTransaction) -> Result | None:
+            _require_version(rows, version)
+            rows.fence_all(used, writes=True)
+            return self.executor.insert_rows(statement, rows, parameters)
+
+        return self.run(work)
+
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
         """The rows of "sessions", "locks", "statements" or "traffic" that the session's role may see."""
         from phantomdb.core.activity.views import Viewer

@@ -11,10 +11,16 @@ _Run: TypeAlias = Callable[[Session, Sequence[object]], Result | None]
 
 class Known:
     """A Shortcut (its first four arguments) with what its answer needs. `writer` None: it gives no rows. An empty
-    `tag`: it is the empty query."""
+    `tag`: its answer is always `head`."""
 
     source: object
-    """What it was learned from: a description, or the constants of a text."""
+    """The description that it was learned from, if it has had a Parse."""
+    constants: list[Any]
+    """If it is found by its shape: those of the text that it was learned from."""
+    free: tuple[int, ...]
+    """Which of them may have other values."""
+    unnamed_of: Callable[[str], object]
+    """The unnamed statement for another text of that shape."""
     text: str
     reader: ValueReader | None
     reader_needs_context: bool
@@ -59,7 +65,8 @@ class FastQueries:
     unnamed: object
     parsed: dict[bytes, Any]
     texts: dict[str, Known]
-    shapes: dict[str, Known]
+    shapes: dict[str | tuple[str, bytes, bytes], Known]
+    """Of a Query by its shape; of a Parse also by its declared types and the formats of Bind."""
     def __init__(
         self,
         session: Session,

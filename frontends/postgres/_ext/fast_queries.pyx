@@ -24,7 +24,7 @@ cdef enum:
     PORTION_ROWS = 500               # converted at a time
 
 cdef bytes PARSE_COMPLETE = b"1\0\0\0\4", BIND_COMPLETE = b"2\0\0\0\4", SUSPENDED = b"s\0\0\0\4"
-cdef bytes EMPTY_QUERY = b"I\0\0\0\4", IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
+cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
 cdef bytes DESCRIBE_PORTAL = b"D\0\0\0\6P\0", EXECUTE = b"E\0\0\0\x09\0", SYNC = b"S\0\0\0\4"
 
 
@@ -36,7 +36,9 @@ cdef class Known:
     cdef RowWriter writer
     cdef bytes head, tag
     cdef readonly long epoch
-    cdef public object source, portal_of
+    cdef public object source, portal_of, unnamed_of
+    cdef public list constants
+    cdef public tuple free
     cdef public str text
     cdef public ValueReader reader
     cdef public bint reader_needs_context
@@ -93,15 +95,15 @@ cdef inline const char *end_of(const char *at, const char *end, char letter) noe
 
 
 cdef bint has_shape_of(list constants, Known known) except -1:
-    """Whether the constants are those that the statement was learned with; its values need only have their classes."""
-    cdef list learned = known.source
+    """Whether the constants are those that the statement was learned with; the free ones need only have their classes."""
+    cdef list learned = known.constants
     cdef Py_ssize_t i, free = 0
     if len(constants) != len(learned):
         return False
     for i in range(len(constants)):
         if type(constants[i]) is not type(learned[i]):
             return False
-        if free < len(known.places) and known.places[free] == i:
+        if free < len(known.free) and known.free[free] == i:
             free += 1
         elif constants[i] != learned[i] or (type(learned[i]) is not int and str(constants[i]) != str(learned[i])):
             return False
@@ -196,12 +198,13 @@ cdef class FastQueries:
         cdef const char *stop = end_of(at[0], end, c'P')
         cdef bint is_parsed = stop != NULL, is_described
         cdef object unnamed = self.unnamed
+        cdef bytes parse = None, formats
         cdef tuple fields
         cdef Known known
         cdef Request request
         if is_parsed:
-            unnamed = self.parsed.get(PyBytes_FromStringAndSize(at[0] + <int> HEAD_BYTES, stop - at[0] - HEAD_BYTES))
-            at[0] = stop
+            parse = PyBytes_FromStringAndSize(at[0] + <int> HEAD_BYTES, stop - at[0] - HEAD_BYTES)
+            unnamed, at[0] = self.parsed.get(parse), stop
         stop = end_of(at[0], end, c'B')
         if stop == NULL or (fields := bind_fields(at[0] + <int> HEAD_BYTES, stop)) is None or fields[0] or (
                 is_parsed and fields[1]):
@@ -210,18 +213,39 @@ cdef class FastQueries:
         if not skip(&stop, end, EXECUTE) or end - stop < 4:
             return None
         prepared = self.named.get((<bytes> fields[1]).decode()) if fields[1] else unnamed
-        if type(prepared) is not self.prepared_class:
+        formats = <bytes> fields[2] + b"," + <bytes> fields[4]
+        known = (<dict> prepared.known).get(formats) if type(prepared) is self.prepared_class else None
+        if known is not None:
+            request = request_for(known, known.text, fields[3], False)
+            request.unnamed = unnamed
+        elif not is_parsed or unnamed is not None or (request := self.by_shape(parse, formats, fields[3])) is None:
             return None
-        known = (<dict> prepared.known).get(<bytes> fields[2] + b"," + <bytes> fields[4])
-        if known is None or known.epoch != self.epoch or len(fields[3]) != len(known.reader.functions):
+        known = request.known
+        if known.epoch != self.epoch or len(request.given) != len(known.reader.functions):
             return None
-        request = request_for(known, known.text, fields[3], False)
-        request.limit, request.unnamed, at[0] = load(stop, 4), unnamed, stop + 4
+        request.limit, at[0] = load(stop, 4), stop + 4
         if is_parsed:
             append(request.out, PARSE_COMPLETE)
         append(request.out, BIND_COMPLETE)
         if is_described:
             append(request.out, known.head)
+        return request
+
+    cdef Request by_shape(self, bytes parse, bytes formats, list raw):
+        """The request for an unnamed statement that differs from earlier ones only in constants."""
+        cdef Known known
+        cdef Request request
+        if not self.shapes or not parse.startswith(b"\0") or len(parse) > AT_ONCE_BYTES_MAX:
+            return None
+        written, _, declared = parse[1:].partition(b"\0")
+        if (lifted := self.lift(text := (<bytes> written).decode())) is None:
+            return None
+        shape, constants, _ = lifted
+        known = self.shapes.get((shape, declared, formats))
+        if known is None or not has_shape_of(constants, known):
+            return None
+        request = request_for(known, text, raw + [str(constants[place]).encode() for place in known.free], False)
+        request.unnamed = known.unnamed_of(text)
         return request
 
     # ---------------------------------------------------------------- running it
@@ -251,7 +275,7 @@ cdef class FastQueries:
         if result is None:
             return False
         if not known.tag:
-            append(request.out, EMPTY_QUERY)
+            append(request.out, known.head)
         elif known.writer is None:
             complete(request.out, known.tag, result.row_count)
         elif waits or known.is_change:                       # it must not run again

@@ -13,6 +13,7 @@ table is grouped by its whole primary key: it depends on that key, and becomes a
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cached_property
 from itertools import product
 from typing import TYPE_CHECKING, TypeGuard, TypeVar
 
@@ -59,12 +60,20 @@ class Grouping:
         self.aggregates: dict[plan.AggregateCall, plan.Column] = {}
         self.grouping_calls: dict[tuple[int, ...], plan.Column] = {}
         self.sets: list[tuple[int, ...]] | None = None
-        self._own = source.scope.numbers()
-        self._outer: set[int] = set()  # columns of the queries around this one
-        outer = source.scope.outer
+
+    @cached_property
+    def _own(self) -> set[int]:
+        return self.source.scope.numbers()
+
+    @cached_property
+    def _outer(self) -> set[int]:
+        """The columns of the queries around this one."""
+        numbers: set[int] = set()
+        outer = self.source.scope.outer
         while outer is not None:
-            self._outer |= outer.numbers()
+            numbers |= outer.numbers()
             outer = outer.outer
+        return numbers
 
     def apply(self, tree: plan.Node, parts: Outputs) -> tuple[plan.Node, Outputs]:
         """Returns (plan, parts) with the grouping in the plan; the same when there is nothing to group."""

@@ -53,6 +53,21 @@ class Liftable(NamedTuple):
     parameter_count: int = 0  # that the text has already
 
 
+class GeneralText(NamedTuple):
+    """A text in which further parameters follow the `parameter_count` that it had. They replace those of the
+    `constants` of its `shape` that are `free`."""
+
+    text: str
+    parameter_count: int
+    shape: str
+    constants: Sequence[Constant]
+    free: tuple[int, ...]
+
+    @property
+    def values(self) -> list[Constant]:
+        return [self.constants[index] for index in self.free]
+
+
 class Template:
     """The statements of one shape. `free`: which of their constants are parameters; the others stay in the text, where
     the planner can use their values. `first`: the hashes of the first statement's constants. `liftable` None: it has

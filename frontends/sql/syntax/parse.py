@@ -210,15 +210,15 @@ class Statement(Struct, dict=True):
         """Raises SyntaxFailure or StatementTooComplex if `node` would."""
         if self.constant_rows is not None:
             with suppress(QueryError):  # the whole text gives it the right position
-                Statement(row_text(self.text)).require_syntax()
+                Statement(row_text(self.constant_rows[0])).require_syntax()
                 return
         _ = self.node
 
     @cached_property
-    def constant_rows(self) -> list[tuple[int | Decimal | str | bool | None, ...]] | None:
-        """The rows of an INSERT that ends with several rows of constants, which need not be parsed."""
+    def constant_rows(self) -> tuple[str, list[tuple[int | Decimal | str | bool | None, ...]]] | None:
+        """The shape and the rows of an INSERT of several rows of constants, which need not be parsed."""
         lifted = sql_text.lift(self.text) if self.word == "INSERT" else None
-        return lifted[2] if lifted is not None and lifted[0].endswith(sql_text.ROWS) else None
+        return None if lifted is None or lifted[2] is None else (lifted[0], lifted[2])
 
     @cached_property
     def kind(self) -> str:
@@ -377,20 +377,10 @@ class Statement(Struct, dict=True):
         return self.placed(kind(f"{message}; PostgreSQL's SQL has: {hint}" if hint else message, position=location))
 
 
-def row_text(text: str) -> str:
-    """Returns the text of an INSERT of constant rows, with one row of parameters in their place."""
-    tokens = sql_text.tokens(text)
-    data = text.encode()
-    values = next(number for number, (_, start, stop) in enumerate(tokens) if data[start:stop].upper() == b"VALUES")
-    width, depth = 1, 0
-    for _, start, stop in tokens[values + 1 :]:
-        word = data[start:stop]
-        depth += (word == b"(") - (word == b")")
-        if depth == 0:
-            break
-        width += word == b","
-    row = ", ".join(f"${number}" for number in range(1, width + 1))
-    return f"{data[: tokens[values][2]].decode()} ({row})"
+def row_text(shape: str) -> str:
+    """Returns the text of an INSERT of one row of parameters, from the shape of one that has rows of constants."""
+    first, *others = shape.split(sql_text.ROW_VALUE)
+    return first + "".join([f"${number}{rest}" for number, rest in enumerate(others, 1)])
 
 
 def split(text: str) -> list[Statement]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from typing import Any
@@ -19,6 +19,7 @@ from phantomdb.server.node import brief_waits
 from tests.support.postgresql.wire import (
     FLUSH,
     SYNC,
+    Message,
     Wire,
     bind,
     describe,
@@ -49,10 +50,14 @@ def request(way: str, text: str, *values: int) -> bytes:
 
 
 def ask(client: Wire, way: str, text: str, *values: int) -> list[object]:
+    return values_in(client.ask(request(way, text, *values)))
+
+
+def values_in(answers: Iterable[Message]) -> list[object]:
     """The values of the rows, or the SQLSTATE."""
     return [
         answer.fields["C"] if answer.letter == "E" else int(answer.values[0] or b"")
-        for answer in client.ask(request(way, text, *values))
+        for answer in answers
         if answer.letter in "DE"
     ]
 
@@ -145,6 +150,29 @@ def test_a_query_takes_a_thread_if_it_could_take_long(
         until(lambda: threads_taken(admission, lambda: ask(wire, way, text, 3)) == 0)
     else:
         assert all(threads_taken(admission, lambda: ask(wire, way, text, 3)) for _ in range(5))
+
+
+def nested(build: str, depth: int) -> str:
+    text = "SELECT to_json(n) AS j FROM t WHERE id < 3"
+    for _ in range(depth):
+        text = f"SELECT {build} AS j FROM ({text} OFFSET 0) inside"
+    return text
+
+
+@pytest.mark.parametrize(
+    ("text", "is_brief"),
+    [
+        (nested("json_agg(json_build_object('a', j, 'b', j))", 2), True),
+        (nested("json_agg(j)", 3), False),
+        (nested("json_build_array(j, j, j, j)", 9), False),
+        (nested("json_build_array(json_build_array(j) ->> 0)", 2), False),
+    ],
+    ids=["page", "aggregates", "repeated", "escaped"],
+)
+def test_json_takes_a_thread_if_it_could_grow_long(wire: Wire, admission: Admission, text: str, is_brief: bool) -> None:
+    first = wire.ask(query(text))
+    assert letters(first).startswith("TD") and wire.ask(query(text)) == first
+    assert (threads_taken(admission, lambda: wire.ask(query(text))) == 0) == is_brief
 
 
 def test_statements_that_take_no_time_are_admitted_with_the_one_before(wire: Wire, admission: Admission) -> None:
@@ -283,6 +311,53 @@ def test_texts_with_parameters_that_differ_in_constants_share_a_plan(db: phantom
     with pytest.raises(PhantomError) as direct:
         db.sql(text.format(7, "x") % 11)
     assert caught.value.diag.statement_position == str(direct.value.position)
+
+
+def test_texts_with_parameters_that_differ_in_constants_take_no_thread(wire: Wire, admission: Admission) -> None:
+    def found(low: object, high: bytes, column: str = "id") -> list[object]:
+        text = f"SELECT {column} FROM t WHERE id >= {low} AND id <= $1 AND n = 0 ORDER BY id"
+        return values_in(wire.ask(parse(text), bind(high), execute(), SYNC))
+
+    wire.ask(query("INSERT INTO t SELECT i, 0 FROM generate_series(3, 9) i"))
+    for low in range(1, 5):
+        assert found(low, b"5") == list(range(low, 6))
+    assert threads_taken(admission, lambda: found(5, b"7")) == 0
+    assert found(6, b"7") == [6, 7]
+    assert values_in(wire.ask(bind(b"8"), execute(), SYNC)) == [6, 7, 8]  # it is the unnamed statement now
+    assert found(7, b"x") == ["22P02"]
+    assert found(7, b"8", "id + 1") == [8, 9] and found(7, b"8", "id + 2") == [9, 10]
+    assert found(6.5, b"8") == [7, 8]
+    wire.ask(query("ALTER TABLE t DROP n"))
+    assert found(8, b"9") == ["42703"]
+
+
+POOL_RESET = "SELECT pg_advisory_unlock_all();\nCLOSE ALL;\nUNLISTEN *;\nRESET ALL;"
+
+
+def test_the_reset_of_a_pool_takes_no_thread_if_nothing_is_to_reset(wire: Wire, admission: Admission) -> None:
+    wire.ask(query("SET application_name = 'first'"))
+    first = [answer for answer in wire.ask(query(POOL_RESET)) if answer.letter != "S"]
+    assert wire.ask(query(POOL_RESET)) == first
+    assert threads_taken(admission, lambda: wire.ask(query(POOL_RESET))) == 0
+    wire.ask(query("CREATE EXTENSION pg_stat_statements"))
+    assert values_in(wire.ask(query("SELECT calls FROM pg_stat_statements WHERE query = 'CLOSE ALL'"))) == [3]
+
+
+@pytest.mark.parametrize(
+    ("change", "left"),
+    [
+        ("SELECT pg_advisory_lock(1)", "SELECT 1 FROM pg_locks WHERE locktype = 'advisory'"),
+        ("DECLARE kept CURSOR WITH HOLD FOR SELECT 1", "SELECT 1 FROM pg_cursors"),
+        ("LISTEN news", "SELECT 1 FROM pg_listening_channels()"),
+        ("SET app.tenant = 7", "SELECT 1 WHERE current_setting('app.tenant', true) = '7'"),
+    ],
+)
+def test_the_reset_of_a_pool_resets_when_it_is_known(wire: Wire, change: str, left: str) -> None:
+    for text in (POOL_RESET, POOL_RESET, change):
+        wire.ask(query(text))
+    assert values_in(wire.ask(query(left))) == [1]
+    wire.ask(query(POOL_RESET))
+    assert values_in(wire.ask(query(left))) == []
 
 
 def batch(way: str, *steps: tuple[Any, ...]) -> bytes:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from decimal import Decimal
 
 import pgparse
@@ -247,3 +247,81 @@ def test_texts_that_differ_only_in_values_have_one_shape() -> None:
         [],
         None,
     )
+
+
+LINES = """
+CREATE TABLE line (id serial PRIMARY KEY, code integer UNIQUE, parent integer REFERENCES line (code), at timestamptz,
+    body bytea, note text DEFAULT 'none');
+INSERT INTO line (code) VALUES (3);
+CREATE VIEW shown AS SELECT id, code, parent, at, body, note FROM line;
+"""
+TRIGGER = """
+CREATE FUNCTION counted() RETURNS trigger LANGUAGE plpgsql
+    AS 'BEGIN UPDATE line SET note = note || (SELECT count(*) FROM added) WHERE id = 1; RETURN NULL; END';
+CREATE TRIGGER once AFTER INSERT ON line REFERENCING NEW TABLE AS added EXECUTE FUNCTION counted();
+"""
+POLICY = """
+CREATE ROLE clerk; GRANT ALL ON line TO clerk; GRANT ALL ON line_id_seq TO clerk;
+ALTER TABLE line ENABLE ROW LEVEL SECURITY; CREATE POLICY low ON line USING (code < current_setting('app.most')::int);
+SET app.most = 100; SET ROLE clerk;
+"""
+
+
+def lines(codes: Iterable[int], into: str = "line") -> str:
+    """An INSERT whose rows refer to the last one."""
+    *_, last = codes = list(codes)
+    at = ["NULL", "'2024-03-01T10:00:00+01:00'::timestamptz", "'2024-03-01'::timestamptz"]
+    rows = [f"(DEFAULT, {code}, {last}, {at[code % 3]}, '\\x0{code % 9}'::bytea, DEFAULT)" for code in codes]
+    return f"INSERT INTO {into} VALUES {', '.join(rows)}"
+
+
+def outcome(setup: str, text: str) -> tuple[object, ...]:
+    with sql_database(LINES + setup) as sql:
+        try:
+            result = sql.execute(text)
+            answer: object = result.tag, result.row_count, result.names, result.has_rows and result.fetchall()
+        except QueryError as error:
+            answer = error.sqlstate
+        return answer, sql.execute("SELECT * FROM line ORDER BY id").fetchall()
+
+
+@pytest.mark.parametrize("setup", ["", TRIGGER, POLICY], ids=["plain", "trigger", "policy"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        lines(range(6, 30)),
+        lines(range(6, 30)) + " RETURNING id, note, at;",
+        lines(range(6, 30)) + " RETURNING (SELECT max(code) FROM line)",
+        lines(range(6, 30), "shown") + " RETURNING *",
+        lines(range(20)) + " RETURNING id",
+        lines(range(90, 110)) + " RETURNING id",
+        lines(range(20)) + " ON CONFLICT DO NOTHING RETURNING code",
+        lines(range(20)) + " ON CONFLICT (code) DO UPDATE SET body = excluded.body RETURNING code, body",
+        lines([*range(20), 7]) + " ON CONFLICT (code) DO UPDATE SET body = excluded.body",
+        lines(range(6, 30)) + " RETURNING $1",
+        lines(range(6, 30)) + " RETURNING code + 1",
+        lines(range(6, 30)) + " LIMIT 2",
+        lines(range(6, 30)) + ", (NULL, 31, NULL, NULL, NULL, DEFAULT)",
+        lines(range(6, 30)) + ", (DEFAULT, 31, NULL, '2024-03-01 10:00'::date, NULL, DEFAULT)",
+        lines(range(6, 30)) + ", (DEFAULT, 31, NULL, 'soon'::timestamptz, NULL, DEFAULT) RETURNING id",
+        lines(range(6, 30)) + ", (DEFAULT, 31)",
+        "INSERT INTO line (code) VALUES (4), (5) RETURNING id; INSERT INTO line (code) VALUES (6), (7) RETURNING id",
+        "INSERT INTO line (parent) SELECT code FROM line UNION ALL VALUES (3), (3)",
+        "INSERT INTO line (parent) VALUES (3) UNION ALL VALUES (3), (3)",
+    ],
+    ids=lambda text: text[-60:],
+)
+def test_rows_of_constants_do_what_their_whole_text_does(setup: str, text: str, monkeypatch) -> None:
+    by_one_row = outcome(setup, text)
+    monkeypatch.setattr(sql_text, "lift", lambda _text: None)
+    assert by_one_row == outcome(setup, text)
+
+
+@pytest.mark.parametrize("setup", ["", TRIGGER, POLICY], ids=["plain", "trigger", "policy"])
+@pytest.mark.parametrize("end", ["", "RETURNING id", "ON CONFLICT (code) DO UPDATE SET body = excluded.body"])
+def test_many_rows_with_casts_and_defaults_are_not_parsed(setup: str, end: str, monkeypatch) -> None:
+    with sql_database(LINES + setup) as sql:
+        texts, parse = [], pgparse.parse
+        monkeypatch.setattr(pgparse, "parse", lambda text: texts.append(text) or parse(text))
+        assert sql.execute(f"{lines(range(50, 80))} {end}").row_count == 30
+        assert texts and not any("79" in parsed for parsed in texts)

@@ -1,0 +1,168 @@
+"""The generic passes over plans. core/plans/rewrite.py tells this module the classes, and exports its functions."""
+cimport cython
+from cpython.object cimport PyObject_TypeCheck, PyTypeObject
+
+from msgspec.structs import replace
+
+cdef extern from "Python.h":
+    int Py_EnterRecursiveCall(const char *where) except -1
+    void Py_LeaveRecursiveCall()
+
+cdef object _part_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter
+
+
+def set_classes(part_names, plan):
+    global _part_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter
+    _part_names, _Part, _Expression, _Node, _Call = part_names, plan.Part, plan.Expression, plan.Node, plan.Call
+    _Column, _Literal, _Parameter = plan.Column, plan.Literal, plan.Parameter
+
+
+cdef inline bint is_leaf(part) noexcept:
+    return type(part) is _Column or type(part) is _Literal or type(part) is _Parameter
+
+
+cdef inline bint is_a(part, cls) noexcept:
+    """isinstance(), which would ask the metaclass of structs."""
+    return PyObject_TypeCheck(part, <PyTypeObject *> cls)
+
+
+@cython.final
+cdef class _Walk:
+    cdef list waiting
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        cdef list waiting = self.waiting
+        cdef tuple names
+        while waiting:
+            part = waiting.pop()
+            if is_leaf(part):
+                return part
+            if type(part) is tuple:
+                for item in reversed(<tuple> part):
+                    waiting.append(item)
+                continue
+            names = _part_names[type(part)]
+            for name in reversed(names):
+                if (item := getattr(part, name)) is not None:
+                    waiting.append(item)
+            if is_a(part, _Part):
+                return part
+        raise StopIteration
+
+
+def walk(tree):
+    cdef _Walk parts = _Walk.__new__(_Walk)
+    parts.waiting = [tree]
+    return parts
+
+
+cdef class _Pass:
+    """Gives each part its replacement. This class asks `function`."""
+
+    cdef object function
+
+    def __init__(self, function):
+        self.function = function
+
+    cdef object changed(self, part):
+        return self.function(part)
+
+    @cython.final
+    cdef object of(self, part):
+        """changed(), which raises RecursionError where a function in Python would."""
+        Py_EnterRecursiveCall(" in a plan")
+        try:
+            return self.changed(part)
+        finally:
+            Py_LeaveRecursiveCall()
+
+    @cython.final
+    cdef tuple of_items(self, tuple items, first):
+        """`first` is the replacement of the first item, unless it is None."""
+        cdef list changed = None
+        cdef Py_ssize_t i
+        for i in range(len(items)):
+            item = first if i == 0 and first is not None else self.of(items[i])
+            if item is not items[i]:
+                if changed is None:
+                    changed = list(items)
+                changed[i] = item
+        return items if changed is None else tuple(changed)
+
+    @cython.final
+    cdef object with_operands(self, call, first):
+        cdef tuple arguments = tuple(call.arguments), operands = self.of_items(arguments, first)
+        return call if operands is arguments else _Call(call.type, call.name, operands)
+
+    @cython.final
+    cdef object with_parts(self, tree):
+        cdef dict changes = None
+        if type(tree) is tuple:
+            return self.of_items(tree, None)
+        for name in <tuple?> _part_names[type(tree)]:
+            before = getattr(tree, name)
+            if before is not None and (after := self.of(before)) is not before:
+                if changes is None:
+                    changes = {}
+                changes[name] = after
+        return tree if changes is None else replace(tree, **changes)
+
+
+@cython.final
+cdef class _Upwards(_Pass):
+    cdef object changed(self, part):
+        cdef list chain
+        if is_leaf(part):
+            return self.function(part)
+        if type(part) is not _Call:
+            part = self.with_parts(part)
+            return self.function(part) if is_a(part, _Part) else part
+        chain = [part]                                       # a + b + c + ... nests in its first argument
+        while (arguments := part.arguments) and is_a(part := arguments[0], _Call):
+            chain.append(part)
+        part = None
+        for call in reversed(chain):
+            part = self.function(self.with_operands(call, part))
+        return part
+
+
+@cython.final
+cdef class _Downwards(_Pass):
+    cdef bint is_inside
+
+    cdef object changed(self, part):
+        cdef list chain = []                                 # as above
+        if not is_a(part, _Expression):
+            return self.in_subquery().with_parts(part) if is_a(part, _Node) else self.with_parts(part)
+        while (replacement := self.function(part, self.is_inside)) is None and type(part) is _Call and part.arguments:
+            chain.append(part)
+            part = part.arguments[0]
+        if replacement is None:
+            replacement = part if is_leaf(part) else self.with_parts(part)
+        for call in reversed(chain):
+            replacement = self.with_operands(call, replacement)
+        return replacement
+
+    cdef _Downwards in_subquery(self):
+        cdef _Downwards inner = self if self.is_inside else _Downwards(self.function)
+        inner.is_inside = True
+        return inner
+
+
+def with_operands(call, first, function):
+    return _Pass(function).with_operands(call, first)
+
+
+def with_parts(tree, function):
+    return _Pass(function).with_parts(tree)
+
+
+def transform(tree, function):
+    return _Upwards(function).of(tree)
+
+
+def substitute(tree, function):
+    return _Downwards(function).of(tree)
