@@ -35,6 +35,7 @@ from phantomdb.frontends.postgres._ext.fields import (
     INTEGERS,
     NUMERIC,
     PARSED,
+    TEXTS,
     TIMESTAMP,
     TIMESTAMPTZ,
     UTF8,
@@ -182,7 +183,8 @@ def _input(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
         return BINARY_INTEGER if size else CALL, size, binary_reader(type_, encoding, oid)
     if type_.element is not None:
         size = _INTEGERS.get(shown_oid(type_.element), 0)
-        return INTEGERS if size else CALL, size, lambda data: _array(decoded(data, encoding), type_)
+        are_texts = shown_oid(type_.element) in _TEXTS and type_.element == TEXT and encoding == "utf-8"
+        return INTEGERS if size else TEXTS if are_texts else CALL, size, lambda data: _array(decoded(data, encoding), type_)
     read = caster(TEXT, type_)
     if encoding == "utf-8" and not size:
         return PARSED, 0, read

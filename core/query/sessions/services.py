@@ -6,6 +6,8 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
+from msgspec import Struct
+
 from phantomdb.core.catalog.catalog import relation_named
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
@@ -25,11 +27,11 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
 
 
-class SessionSequences:
+class SessionSequences(Struct):
     """nextval() and related functions for one statement: sequences by name, and this session's last values."""
 
-    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
-        self._session, self._rows = session, rows
+    _session: SessionState
+    _rows: RowTransaction
 
     def _find(self, name: str) -> SequenceObject:
         catalog = self._rows.catalog
@@ -94,11 +96,11 @@ class SessionSequences:
         return value
 
 
-class SessionLocks:
+class SessionLocks(Struct):
     """pg_advisory_lock() and related functions for one statement. One or two `numbers` identify a lock."""
 
-    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
-        self._session, self._rows = session, rows
+    _session: SessionState
+    _rows: RowTransaction
 
     def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool:
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has

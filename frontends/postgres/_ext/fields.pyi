@@ -10,6 +10,7 @@ _Converter: TypeAlias = tuple[int, int, Callable[[Any], object]]
 CALL: int
 INTEGER: int
 INTEGERS: int
+TEXTS: int
 PARSED: int
 BINARY_INTEGER: int
 BINARY_BOOLEAN: int

@@ -18,8 +18,8 @@ from decimal import Decimal
 import_datetime()
 
 cdef enum:
-    BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER, AS_LIST_OF_DIGITS, BY_FUNCTION_OF_UTF8
-    AS_BYTE, AS_MICROSECONDS, AS_BINARY_NUMERIC
+    BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER, AS_LIST_OF_DIGITS, AS_LIST_OF_UTF8
+    BY_FUNCTION_OF_UTF8, AS_BYTE, AS_MICROSECONDS, AS_BINARY_NUMERIC
     AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE, AS_NUMERIC, BY_FUNCTION_TO_UTF8
 
 cdef enum:
@@ -34,7 +34,7 @@ cdef enum:
 
 CALL, INTEGER, BINARY_INTEGER, UTF8, BOOLEAN = BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER
 # Only for parameters. The function of PARSED takes a text, not bytes.
-INTEGERS, PARSED = AS_LIST_OF_DIGITS, BY_FUNCTION_OF_UTF8
+INTEGERS, TEXTS, PARSED = AS_LIST_OF_DIGITS, AS_LIST_OF_UTF8, BY_FUNCTION_OF_UTF8
 # Only for columns. Their functions give a text, not bytes. The size of NUMERIC is its scale, or FREE_SCALE.
 FORMATTED, NUMERIC, FREE_SCALE = BY_FUNCTION_TO_UTF8, AS_NUMERIC, ANY_SCALE
 DATE, TIMESTAMP, TIMESTAMPTZ = AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE
@@ -322,25 +322,33 @@ cdef object simple_value(char code, int width, const char *data, Py_ssize_t size
             number = 10 * number + (data[i] - c'0')
         number = -number if first else number
         return number if fits(number, width) else None
-    if code == AS_LIST_OF_DIGITS and size > 2 and data[0] == c'{' and data[size - 1] == c'}':
-        return integers(width, data + 1, data + size - 1)
+    if (code == AS_LIST_OF_DIGITS or code == AS_LIST_OF_UTF8) and size > 2 and data[0] == c'{' and (
+            data[size - 1] == c'}'):
+        return elements(AS_DIGITS if code == AS_LIST_OF_DIGITS else AS_UTF8, width, data + 1, data + size - 1)
     return None
 
 
-cdef list integers(int width, const char *at, const char *end):
-    """The integers between commas. None: there is something else."""
-    cdef list numbers = []
-    cdef const char *comma
+cdef list elements(char code, int width, const char *at, const char *end):
+    """The values between commas: in quotes without a backslash, or integers. None: there is something else."""
+    cdef list values = []
+    cdef const char *stop
     while at <= end:
-        comma = <const char *> memchr(at, c',', end - at)
-        if comma == NULL:
-            comma = end
-        number = simple_value(AS_DIGITS, width, at, comma - at)
-        if number is None:
+        if at[0] == c'"':
+            stop = <const char *> memchr(at + 1, c'"', end - at - 1)
+            if stop == NULL or memchr(at, c'\\', stop - at) != NULL or (stop + 1 < end and stop[1] != c','):
+                return None
+            value, at = simple_value(code, width, at + 1, stop - at - 1), stop + 2
+        elif code == AS_DIGITS:
+            stop = <const char *> memchr(at, c',', end - at)
+            if stop == NULL:
+                stop = end
+            value, at = simple_value(code, width, at, stop - at), stop + 1
+        else:
             return None
-        numbers.append(number)
-        at = comma + 1
-    return numbers
+        if value is None:
+            return None
+        values.append(value)
+    return values
 
 
 cdef bytes take_name(const char **at, const char *end):

@@ -79,6 +79,8 @@ class _Entry(NamedTuple):
     version: int  # of the catalog that `signature` is from
     signature: Signature
     program: Program
+    guarded: tuple[int, ...]  # the slots of the parameters that have domains
+    is_result_guarded: bool
 
 
 class Programs(Bounded[Hashable, _Entry]):
@@ -99,7 +101,13 @@ class Programs(Bounded[Hashable, _Entry]):
             signature = signature._replace(result=composed(row))
         is_same = entry is not None and (entry.function, entry.signature) == (function, signature)
         program = entry.program if entry is not None and is_same else compiled(function, signature)
-        return self.put(key, _Entry(function, catalog.version, signature, program))
+        guarded = [
+            slot
+            for slot, parameter in enumerate(signature.parameters, 1)
+            if parameter.domain is not None or has_domains_inside(catalog, parameter.type)
+        ]
+        is_result_guarded = signature.result_domain is not None or has_domains_inside(catalog, signature.result)
+        return self.put(key, _Entry(function, catalog.version, signature, program, tuple(guarded), is_result_guarded))
 
 
 def compiled(function: Function, signature: Signature) -> Program:
@@ -238,12 +246,12 @@ def call(
         return fold(sql, function, arguments, attempt)
     rows = sql.session.transaction_state.rows if attempt is None else attempt
     assert rows is not None
-    _, _, signature, program = sql.session.engine.shared(Programs).of(function, rows.catalog)
-    result = signature.result
+    entry = sql.session.engine.shared(Programs).of(function, rows.catalog)
+    result = entry.signature.result
     if function.is_strict and any(argument is None for argument in arguments):
         values: list[Any] = [] if function.is_set else [None]
     else:
-        values = _results(sql, function, signature, program, arguments, attempt)
+        values = _results(sql, function, entry, arguments, attempt)
     if columns is None:
         return sql_value(values[0], result)
     if result.composite is None:
@@ -257,27 +265,27 @@ def call(
 def _results(
     sql: BaseSqlSession,
     function: Function,
-    signature: Signature,
-    program: Program,
+    entry: _Entry,
     arguments: Sequence[object],
     attempt: Attempt | None,
 ) -> list[object]:
+    signature, program = entry.signature, entry.program
     parameters = signature.parameters
     values = [None if item.passed is None else held_value(arguments[item.passed], item.type) for item in parameters]
     frame = Frame.of(sql, program.width, values, [item.type for item in parameters], signature.result, attempt)
     if function.is_generic:
         frame.types[1 + len(parameters)] = signature.result
-    for slot, parameter in enumerate(parameters, 1):
-        if parameter.domain is not None or parameter.type.innermost.composite is not None:
-            frame.guard(slot, parameter.domain)
-            if slot in frame.domains and parameter.passed is not None:
-                frame.require_domains(frame.values[slot], parameter.type, parameter.domain)
+    for slot in entry.guarded:
+        parameter = parameters[slot - 1]
+        frame.guard(slot, parameter.domain)
+        if parameter.passed is not None:
+            frame.require_domains(frame.values[slot], parameter.type, parameter.domain)
     _run(function, program, frame)
     if not function.is_set and not frame.returned:
         if not program.outputs and signature.result != VOID:
             raise NoReturn
         frame.returned.append(outputs_of(frame, program.outputs) if program.outputs else "")
-    if signature.result_domain is not None or has_domains_inside(frame.rows.catalog, signature.result):
+    if entry.is_result_guarded:
         for value in frame.returned:
             frame.require_domains(value, signature.result, signature.result_domain)
     return frame.returned
@@ -341,7 +349,7 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
     function = catalog.get(trigger.function)
     if not isinstance(function, Function):
         raise UndefinedFunction(f"the function of trigger {trigger.name} does not exist")
-    _, _, signature, program = programs.of(function, catalog, table.id, (trigger.old_table, trigger.new_table))
+    _, _, signature, program, *_ = programs.of(function, catalog, table.id, (trigger.old_table, trigger.new_table))
     row, declared = signature.result, [None] * (program.width - 3 - len(_OF_TRIGGERS))
     fields, names = row.composite, ((trigger.old_table, False), (trigger.new_table, True))
     assert fields is not None

@@ -216,3 +216,19 @@ def test_results_and_parameters_follow_the_sessions_styles(both: tuple[Wire, Wir
         for part in answer[1:2]
         if isinstance(part, bytes)
     )
+
+
+@pytest.mark.parametrize("type_", ["text[]", "smallint[]"])
+def test_arrays_with_quotes_are_read_as_postgresql_reads_them(both: tuple[Wire, Wire], type_: str) -> None:
+    ours, theirs = both
+    texts = r"""{"1","-2"} {"1",2} {"1"} {""} {"NULL"} {"1",NULL} {"1,2"} {"é"} {"\"1"} {"1\\"} {"1",} {,"1"} {"} {"1}
+        {"1";"2"} {"1"}} {"32768"} {{"1"},{"2"}} {"1"},{"2"} {"{1}"}""".split()
+    for text in texts:
+        assert echo(ours, type_, text.encode(), 0, 0) == echo(theirs, type_, text.encode(), 0, 0), text
+
+
+@pytest.mark.parametrize(("type_", "text"), CASES)
+def test_values_in_json_equal_postgresqls(both: tuple[Wire, Wire], type_: str, text: str) -> None:
+    asked = parse(f"SELECT json_build_array($1::{type_}, NULL::{type_})"), bind(text.encode()), execute(), SYNC
+    ours, theirs = ([answer.essence() for answer in client.ask(*asked)] for client in both)
+    assert ours == theirs

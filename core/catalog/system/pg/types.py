@@ -22,6 +22,7 @@ from phantomdb.core.catalog.system.types import (
     UserType,
     array_row,
     conversion_functions,
+    per_registered_types,
     type_modifier,
     type_row,
     user_type_row,
@@ -77,13 +78,21 @@ def _type(row: TypeRow, typtype: str = "") -> dict[str, object]:
     }
 
 
-def _built_ins(homes: Homes) -> Iterator[Row]:
-    vectors = {"int2vector": {"typelem": 21}, "oidvector": {"typelem": 26}}
+@per_registered_types
+def _listed() -> list[tuple[dict[str, object], str | None]]:
+    """The row of each type that no user has made, and the extension that brings it."""
+    vectors, rows = {"int2vector": {"typelem": 21}, "oidvector": {"typelem": 26}}, []
     for row in LISTED_TYPES.values():
         made = _type(row) | vectors.get(row.name, {})
         if (definition := registry.named(row.name)) is not None:
             made |= {"typtype": definition.typtype, "typispreferred": definition.is_preferred}
-        if (extension := EXTENSION_OF_TYPE.get(row.name.removeprefix("_"))) is None:
+        rows.append((made, EXTENSION_OF_TYPE.get(row.name.removeprefix("_"))))
+    return rows
+
+
+def _built_ins(homes: Homes) -> Iterator[Row]:
+    for made, extension in _listed():
+        if extension is None:
             yield made
         elif extension in homes:
             yield made | {"typnamespace": homes[extension]}
