@@ -473,9 +473,9 @@ class Session(DefiningSession):
         try:
             if transaction.is_pessimistic and uses_rows and not call_stack.is_enclosed:
                 return self._run_pessimistic(function, transaction, rows)
-            if rows.awaits_snapshot and uses_rows and not call_stack.depth:
+            if not call_stack.depth and transaction.core.may_refresh:
                 with Repetition(self, None):
-                    return self._run_behind_locks(function, rows)
+                    return self._run_behind_locks(function, rows, is_first=rows.awaits_snapshot and uses_rows)
             token = statement_context.enter(self._context(rows))
             try:
                 return function(rows)
@@ -495,14 +495,16 @@ class Session(DefiningSession):
             if is_query and uses_rows and not call_stack.is_enclosed:
                 rows.awaits_snapshot = False
 
-    def _run_behind_locks(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
-        """Runs a statement whose snapshot may move. After a wait for a lock on a table it starts again, with a new
-        snapshot."""
+    def _run_behind_locks(
+        self, function: Callable[[RowTransaction], T], rows: RowTransaction, *, is_first: bool = True
+    ) -> T:
+        """Runs a statement whose snapshot may move. It starts again if a lock has moved the snapshot past a definition;
+        if it `is_first` on its snapshot, also after a wait for a lock on a table."""
         state = self.transaction_state
         transaction = rows.transaction
         holder, mark, catalog = transaction.holder, transaction.core.mark(), rows.catalog
         build_count, notice_count, modes = len(state.pending_builds), len(self.notices), rows.constraint_modes
-        before, holder.can_repeat = holder.can_repeat, True
+        before, holder.can_repeat = holder.can_repeat, is_first
         try:
             while True:
                 token = statement_context.enter(self._context(rows))
@@ -546,8 +548,9 @@ class Session(DefiningSession):
         while True:
             call_stack.is_enclosed, call_stack.is_behind_lock = True, False
             try:
-                if transaction.renews or rows.awaits_snapshot:
-                    result = self._run_behind_locks(function, rows)
+                is_first = transaction.renews or rows.awaits_snapshot
+                if is_first or (not call_stack.depth and transaction.core.may_refresh):
+                    result = self._run_behind_locks(function, rows, is_first=is_first)
                 else:
                     with self.context(rows):
                         result = function(rows)
