@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
+from weakref import ref
 
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 from phantomdb.core.support.hints import hide
@@ -147,6 +149,7 @@ class Transaction(KeyTransaction):
         joined, self.holder.is_programs = _Joined(self), True
         session.join(joined)
         self._session, self._joined = session, joined
+        self.kv._after_refresh = partial(_follow_snapshot, ref(session))  # weak, since the session refers to `kv`
         if self._has_early_savepoint:
             self._at_join = session.mark()
 
@@ -183,6 +186,11 @@ hide(
     "validate_and_lock",
 )
 hide(TransactionKeyValue, "cover", "get_validated", "own_writes")
+
+
+def _follow_snapshot(joined: ref[Session]) -> None:
+    if (session := joined()) is not None:
+        session.transaction_state.follow_snapshot()
 
 
 class _Joined(KeyTransaction):

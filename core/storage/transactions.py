@@ -47,6 +47,8 @@ CONCURRENT_UPDATE = "could not serialize access due to concurrent update; run th
 class TransactionKeyValue(Resource, TransactionKeySpace):
     """The raw keyspace inside a transaction."""
 
+    _after_refresh: Callable[[], None] | None = None  # tells the transaction's session that the snapshot has moved
+
     def __init__(self, core: TransactionCore, prefix: int, term: Term, holder: LockHolder) -> None:
         super().__init__(core, prefix)
         self._core, self._term, self._holder = core, term, holder
@@ -61,7 +63,8 @@ class TransactionKeyValue(Resource, TransactionKeySpace):
         self._core.check_open()
         self._term.locks.acquire(self._holder, ("row", bytes(memoryview(key))), Mode.EXCLUSIVE, timeout_s)
         self._term.catch_up()
-        self._core.refresh()
+        if self._core.refresh() and self._after_refresh is not None:
+            self._after_refresh()
         return self.get_validated(key)
 
 
@@ -71,6 +74,7 @@ class KeyTransaction(Resource):
     __slots__ = ("__dict__", "__weakref__", "holder")
 
     _changes_catalog = False  # core/catalog/storage.py has saved one in it
+    _has_shown_catalog = False  # a query has read pg_class or the like, which reads no key
     is_programs = False  # of db.transaction(): its thread may hold another, so FOR SHARE must not wait
     is_passing = False  # at "read committed", it has gone on past the lock of a neighbour (locks/holder.py)
     _passed: Sequence[Owner] = ()  # the neighbours whose locks on tables it must not hinder by intents

@@ -234,8 +234,8 @@ MUTATIONS = {
     # transactions and compaction
     "get_for_update keeps its snapshot after waiting": Mutation(
         "core/storage/transactions.py",
-        "self._core.refresh()\n        return self.get_validated",
-        "return self.get_validated",
+        "if self._core.refresh() and self._after_refresh",
+        "if False and self._after_refresh",
         "tests/concurrency/test_invariants.py::test_counters_by_get_for_update_meet_no_conflict",
     ),
     "nobody looks for deadlocks": Mutation(

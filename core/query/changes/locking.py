@@ -82,9 +82,7 @@ def _renew(session: SessionState, rows: RowTransaction) -> None:
     if not rows.transaction.core.renew():
         time.sleep(PAUSE_S)
     rows.fenced.clear()
-    if session.transaction_state.unsaved(rows, rows.catalog) is not None:
-        rows.after_lock(True)
-        raise RetryableConflict("a definition has changed; run the transaction again")
+    session.transaction_state.require_same_catalog(rows)
 
 
 class LocksAtOnce:

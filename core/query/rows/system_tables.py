@@ -123,6 +123,8 @@ def system_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequen
         assembly.needs_rows, evaluation, token = True, assembly.context, object()
 
         def read(method: Callable[..., list[Values]], *more: Any) -> list[Values]:
+            if evaluation.rows is not None:
+                evaluation.rows.transaction._has_shown_catalog = True
             fields = partial(preparer.engine.fields.columns, rows=evaluation.rows)
             now = context.current()
             rows = method(system.VirtualContext(preparer.catalog, now.database, now.user, fields), positions, *more)

@@ -16,6 +16,7 @@ from phantomdb.core.errors.statements import (
     TransactionAborted,
 )
 from phantomdb.core.query.sessions.settings import Settings, SettingsMark
+from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
@@ -169,15 +170,22 @@ class TransactionState(TransactionFields):
 
     def refresh(self, rows: RowTransaction) -> bool:
         """Moves the snapshot to now if nothing has been read yet, and returns whether it did. At "read committed" the
-        snapshot stays, and the statement is run again instead. Raises RetryableConflict if the catalog has changed
-        since the statement was bound."""
+        snapshot stays, and the statement is run again instead. Raises as require_same_catalog()."""
         if rows.transaction.renews:
             return False
         moved = rows.transaction.refresh()
-        if moved and self.unsaved(rows, rows.catalog) is not None:
-            rows.after_lock(True)
-            raise RetryableConflict("a definition has changed; run the transaction again")
+        if moved:
+            self.require_same_catalog(rows)
         return moved
+
+    def require_same_catalog(self, rows: RowTransaction) -> None:
+        """Called when the snapshot has moved under a running statement. If the catalog has changed with it, this raises
+        LockAwaited, so that the statement starts again; or RetryableConflict, if a query has shown the old catalog."""
+        if self.unsaved(rows, rows.catalog) is None:
+            return
+        if rows.transaction._has_shown_catalog and not rows.transaction.holder.can_repeat:
+            raise RetryableConflict("a definition has changed; run the transaction again")
+        raise LockAwaited("a definition has changed; run the statement again")
 
     def note_lock(self, rows: RowTransaction, key: Hashable) -> None:
         """Records that a statement has taken a lock for its transaction. At "read committed" an enclosed routine must
@@ -203,8 +211,14 @@ class TransactionState(TransactionFields):
     def catalog_after_undo(self, rows: RowTransaction, earlier: Catalog) -> Catalog:
         """Returns the catalog to go on with after a rollback to the catalog `earlier`. The snapshot may have moved
         since, and then the changes of others stay."""
-        may_have_moved = rows.transaction.is_pessimistic or (self.is_owned and not rows.transaction._changes_catalog)
-        return self.caught_up(rows, earlier) if may_have_moved and not self._call_stack.is_enclosed else earlier
+        # A definition may call routines while its catalog is not saved yet.
+        is_callers = self._call_stack.depth and earlier is rows.catalog and not rows.transaction.is_pessimistic
+        return earlier if is_callers or self._call_stack.is_enclosed else self.caught_up(rows, earlier)
+
+    def follow_snapshot(self) -> None:
+        """Called when the program has moved the snapshot of its transaction between two statements."""
+        if (rows := self.rows) is not None:
+            rows.catalog = self.caught_up(rows, rows.catalog)
 
     def unsaved(self, rows: RowTransaction, catalog: Catalog) -> Catalog | None:
         """Returns the part of `catalog` that must be saved, or None if the store, as the transaction sees it, has it

@@ -41,7 +41,7 @@ _numbers = itertools.count(1 + int.from_bytes(os.urandom(7)))
 
 
 class LockAwaited(RetryableConflict):
-    """A statement has waited for a lock and holds it now. It must run again, to see what the previous holder did."""
+    """A statement has taken a lock, and must run again to see what others have done before it."""
 
 
 class LockMark(NamedTuple):
@@ -75,7 +75,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
     core: TransactionCore
     table: Locks
     locks_tables: bool = False  # its statements lock the tables that they use, and so wait for them
-    can_repeat: bool = False  # its running statement starts again after LockAwaited
+    can_repeat: bool = False  # its running statement starts again after a wait for a lock on a table
     rows: dict[RowLock, int] | None = None  # its locks in the engine, with their serials
     ranges: dict[tuple[bytes, bytes], int] | None = None  # those of LOCK TABLE
     for_commit: dict[tuple[Target, Mode], int] | None = None  # what its definitions have yet to lock
