@@ -473,9 +473,11 @@ class Session(DefiningSession):
         try:
             if transaction.is_pessimistic and uses_rows and not call_stack.is_enclosed:
                 return self._run_pessimistic(function, transaction, rows)
-            if not call_stack.depth and transaction.core.may_refresh:
+            is_first = rows.awaits_snapshot and uses_rows
+            is_part = call_stack.is_enclosed or transaction.holder.can_repeat  # of a statement that starts again itself
+            if not call_stack.depth and (is_first or (transaction.core.may_refresh and not is_part)):
                 with Repetition(self, None):
-                    return self._run_behind_locks(function, rows, is_first=rows.awaits_snapshot and uses_rows)
+                    return self._run_behind_locks(function, rows, is_first=is_first)
             token = statement_context.enter(self._context(rows))
             try:
                 return function(rows)
