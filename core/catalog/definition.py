@@ -63,6 +63,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.plans import plan
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import ANY, BIGINT, JSON, Kind, Type, with_documents
+from phantomdb.core.values.coercion import unlimited
 
 MAX_TABLE_COLUMNS = 1600  # including dropped ones, whose fields stay in older records; PostgreSQL's limit
 
@@ -447,7 +448,9 @@ def _check_replacement(old: View, view: View) -> None:
         has_free_digits = kind.kind is new_kind.kind is Kind.DECIMAL and not (
             _is_declared(old.query, position) and _is_declared(view.query, position)
         )
-        if with_documents(kind) != with_documents(new_kind) and not has_free_digits:
+        # Earlier releases gave `name::text` the type of `name`.
+        has_no_limit = unlimited(kind) == new_kind or kind == unlimited(new_kind)
+        if with_documents(kind) != with_documents(new_kind) and not (has_free_digits or has_no_limit):
             raise InvalidDefinition(
                 f'cannot change data type of view column "{name}" from {kind} to {new_kind}', table=view.name
             )

@@ -161,6 +161,12 @@ def without_parameters(type_: Type) -> Type:
     return replace(type_, precision=None, scale=None, length=None)
 
 
+def unlimited(type_: Type) -> Type:
+    """without_parameters() of a text or a timestamp, whose values every executor keeps alike under any limit."""
+    inner = type_.innermost
+    return without_parameters(type_) if inner.family == "text" or inner.is_datetime else type_
+
+
 def without_length(type_: Type) -> Type:
     """Text loses its declared length. A numeric keeps its digits, since they decide how it is written."""
     return without_parameters(type_) if type_.kind is Kind.TEXT else type_
