@@ -36,7 +36,7 @@ from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.from_clause import FromBinder, FromItem
 from phantomdb.frontends.sql.binding.rows import parts_of, subquery_of
 from phantomdb.frontends.sql.binding.scope import Scope
-from phantomdb.frontends.sql.binding.select_list import select_item
+from phantomdb.frontends.sql.binding.select_list import output_type, select_item
 from phantomdb.frontends.sql.binding.set_returning import SetCalls, has_set_call
 from phantomdb.frontends.sql.binding.subscripts import type_of_part, with_subscripts
 from phantomdb.frontends.sql.binding.updatable_views import UpdatableView, require_no_trigger_below, updatable
@@ -552,12 +552,12 @@ class ChangeBinder:
             stored.scope.relations[0].system[1] = "xmax", change
         others = [relation for relation in scope.relations if relation.table != table.id or relation.alias != alias]
         binder = ExpressionBinder(self.queries, Scope([*stored.scope.relations, *others]), c.RETURNING)
-        pairs = [pair for target in body["returningList"] for pair in select_item(target, binder)]
-        items = [
-            plan.Item(self.builder.column(value.type, name), value)
-            for name, value in ((name, self.builder.resolve_type(value)) for name, value in pairs)
-        ]
-        return plan.Returning(tuple(name for name, _ in pairs), tuple(items), columns)
+        listed = [(target, *item) for target in body["returningList"] for item in select_item(target, binder)]
+        items = []
+        for target, name, written in listed:
+            value = self.builder.resolve_type(written)
+            items.append(plan.Item(self.builder.column(output_type(target, value, binder) or value.type, name), value))
+        return plan.Returning(tuple(name for _, name, _ in listed), tuple(items), columns)
 
     # ---------------------------------------------------------------- MERGE
 

@@ -36,7 +36,7 @@ from phantomdb.frontends.sql.binding.grouping import Grouping, told_apart
 from phantomdb.frontends.sql.binding.locks import bind_locks
 from phantomdb.frontends.sql.binding.recursion import in_order, relation_names, require_ending
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
-from phantomdb.frontends.sql.binding.select_list import Outputs, referenced_item, select_item
+from phantomdb.frontends.sql.binding.select_list import Outputs, output_type, referenced_item, select_item
 from phantomdb.frontends.sql.binding.set_returning import has_set_call, with_set_calls
 from phantomdb.frontends.sql.binding.windows import extract_windows, named_windows
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
@@ -296,8 +296,9 @@ class QueryBinder(BaseQueryBinder):
         tree = plan.Filter(source.plan, where) if where is not None else source.plan
         binder = ExpressionBinder(self, source.scope, c.SELECT, windows)
         source.scope.has_grouping_sets = any("GroupingSet" in node for node in body.get("groupClause", ()))
-        items = [item for target in body.get("targetList", ()) for item in select_item(target, binder)]
-        items = told_apart(self, source.scope, items, body.get("groupClause", []))
+        listed = [(target, item) for target in body.get("targetList", ()) for item in select_item(target, binder)]
+        types = [output_type(target, value, binder) for target, (_, value) in listed]
+        items = told_apart(self, source.scope, [item for _, item in listed], body.get("groupClause", []))
         having = None
         if "havingClause" in body:
             having = ExpressionBinder(self, source.scope, c.HAVING, windows).condition(body["havingClause"])
@@ -333,6 +334,7 @@ class QueryBinder(BaseQueryBinder):
         tree, columns = self._finish(
             tree,
             names,
+            types,
             values,
             order,
             distinct is not None,
@@ -353,18 +355,20 @@ class QueryBinder(BaseQueryBinder):
         self,
         tree: plan.Node,
         names: Sequence[str],
+        types: Sequence[Type | None],
         values: Sequence[plan.Expression],
         order: Sequence[plan.SortKey],
         is_distinct: bool,
         distinct_on: Sequence[plan.Expression],
         kept: Sequence[plan.Column],
     ) -> tuple[plan.Node, tuple[plan.Column, ...]]:
-        """Adds Project, Distinct and Sort to the plan. `kept`: columns of the input that stay in the output."""
+        """Adds Project, Distinct and Sort to the plan. `types`: see output_type(). `kept`: columns of the input that
+        stay in the output."""
         items: list[plan.Item] = []
         columns: list[plan.Column] = []
         by_expression: dict[plan.Expression, plan.Column] = {}
-        for name, value in zip(names, values, strict=True):
-            column = self.builder.column(self.builder.resolve_type(value).type, name)
+        for name, type_, value in zip(names, types, values, strict=True):
+            column = self.builder.column(type_ or self.builder.resolve_type(value).type, name)
             if is_untyped(value) and isinstance(value, (plan.Literal, plan.Parameter)):
                 self.untyped[column.id] = value
             items.append(plan.Item(column, self.builder.resolve_type(value)))

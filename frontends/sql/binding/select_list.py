@@ -5,10 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
+from msgspec.structs import replace
+
 from phantomdb.core.errors.statements import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import substitute
+from phantomdb.core.values import Type, array
+from phantomdb.core.values.coercion import unlimited
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.rows import RowBinder
 from phantomdb.frontends.sql.binding.scope import NamedColumns
@@ -56,6 +61,20 @@ def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:
     if relation is None:
         raise UndefinedTable(f'missing FROM-clause entry for table "{alias}"', position=position)
     return list(relation.columns)
+
+
+def output_type(target: pg.Node, value: plan.Expression, binder: BaseExpressionBinder) -> Type | None:
+    """Returns the type of an item's column, or None if it is that of its value. A cast that only lifts a limit leaves
+    no trace in the value, so that an index or a group of `name` also serves `name::text`."""
+    cast = target["ResTarget"]["val"].get("TypeCast")
+    if cast is None or (wider := unlimited(value.type)) == value.type:
+        return None
+    written = type_of(cast["typeName"], binder.queries.names, tests_elements=True).innermost
+    return _named_like(wider, written.name) if unlimited(written) == written else None
+
+
+def _named_like(type_: Type, name: str) -> Type:
+    return replace(type_, name=name) if type_.element is None else array(_named_like(type_.element, name))
 
 
 def referenced_item(node: pg.Node, items: NamedColumns, clause: str) -> plan.Expression | None:

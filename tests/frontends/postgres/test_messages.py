@@ -71,6 +71,14 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
             "SET LOCAL lock_timeout = 5",
         )
     ],
+    "a cast lifts the limit of a column": [
+        query("CREATE TABLE u (id integer PRIMARY KEY, v varchar(3)); INSERT INTO u VALUES (1, 'a')"),
+        *thrice(
+            run("SELECT v::text, v::varchar, v::varchar(3), v FROM u WHERE id = $1", b"1") + SYNC,
+            run("UPDATE u SET v = 'b' WHERE id = $1 RETURNING v::text", b"1") + SYNC,
+            query("SELECT v::text FROM u"),
+        ),
+    ],
     "a result for each statement": [query("SELECT 1 AS a; INSERT INTO t VALUES (4) RETURNING id; SHOW TimeZone")],
     "a query is a transaction": [
         query("INSERT INTO t VALUES (4); SELECT 1 / 0; SELECT 2"),
