@@ -24,3 +24,4 @@ SELECT x FROM (SELECT at::timestamp AS x FROM t) s WHERE x > '2020-01-01 00:00:0
 WITH RECURSIVE longer AS (SELECT v::text FROM t UNION ALL SELECT v || 'xy' FROM longer WHERE length(v) < 5)
     SELECT * FROM longer ORDER BY 1;
 WITH changed AS (UPDATE t SET v = v RETURNING v::text) SELECT pg_typeof(v)::text, v FROM changed;
+SELECT pg_typeof(x)::text, pg_typeof(y)::text FROM copied;

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import lru_cache
 from typing import Any, Protocol, cast
 
 from msgspec import Struct, field
@@ -131,14 +130,9 @@ RowPrinter = Callable[[Node, Sequence[int]], str]  # (plan, column ids) -> SELEC
 ItemPrinter = Callable[[Type, Sequence[Value]], str]  # (type, values) -> SELECT them as a column
 
 
-@lru_cache(maxsize=4096)
-def _resolved(name: str, types: tuple[Type, ...]) -> Resolved:
-    return registry.resolve(name, types)
-
-
 def overload_of(call: Call | AggregateCall) -> Resolved:
     """The overload a call means; its arguments have been converted already."""
-    return _resolved(call.name, tuple([argument.type for argument in call.arguments]))
+    return registry.resolve(call.name, tuple([argument.type for argument in call.arguments]))
 
 
 class ExpressionPrinter(Struct):
@@ -493,14 +487,14 @@ class ExpressionPrinter(Struct):
             _is_compared_by_key(name, left.type) or (left.type.is_padded and right.type.is_padded)
         ):
             return self.sort_key(left), self.sort_key(right)
-        test = self.environment.functions.call(_resolved(name, (left.type, right.type)), ["l", "r"])
+        test = self.environment.functions.call(registry.resolve(name, (left.type, right.type)), ["l", "r"])
         return (self.print(left), self.print(right)) if test.strip("()") == f"l {name} r" else None
 
     def compare(self, name: str, left: Expression, right: Expression) -> str:
         if name in _COMPARING and _is_compared_by_key(name, left.type):
             return self.compare_keys(name, left, right)
         return self.environment.functions.call(
-            _resolved(name, (left.type, right.type)), [self.print(left), self.print(right)]
+            registry.resolve(name, (left.type, right.type)), [self.print(left), self.print(right)]
         )
 
     def compare_rows(self, name: str, pairs: Sequence[tuple[Expression, Expression]]) -> str:
@@ -587,7 +581,7 @@ class ExpressionPrinter(Struct):
         functions, key = self.environment.functions, call.order_by[0]
         items = functions.aggregate(overload_of(call), arguments, is_distinct=True, tail=tail)
         flags = [str(flag).upper() for flag in (key.is_descending, key.nulls_first)]
-        return functions.call(_resolved("sorted by rank", (call.type, BOOL, BOOL)), [items, *flags])
+        return functions.call(registry.resolve("sorted by rank", (call.type, BOOL, BOOL)), [items, *flags])
 
     def window(self, call: WindowCall, volatile: Texts) -> str:
         parts = []
