@@ -184,7 +184,11 @@ def _input(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
     if type_.element is not None:
         size = _INTEGERS.get(shown_oid(type_.element), 0)
         are_texts = shown_oid(type_.element) in _TEXTS and type_.element == TEXT and encoding == "utf-8"
-        return INTEGERS if size else TEXTS if are_texts else CALL, size, lambda data: _array(decoded(data, encoding), type_)
+        return (
+            INTEGERS if size else TEXTS if are_texts else CALL,
+            size,
+            lambda data: _array(decoded(data, encoding), type_),
+        )
     read = caster(TEXT, type_)
     if encoding == "utf-8" and not size:
         return PARSED, 0, read

@@ -63,7 +63,8 @@ class Prepared(PreparedStatement):
 
     def __init__(self, sql: Statements, statement: Statement, declared: Sequence[int], text: str | None = None) -> None:
         self.is_empty, self._text = not statement.text, text
-        types = [sql.type_of(oid) for oid in declared]
+        named = {oid: sql.type_of(oid) for oid in dict.fromkeys(declared)}  # a long INSERT repeats a few
+        types = [named[oid] for oid in declared]
         statement, found = (statement, ()) if self.is_empty else sql.prepare(statement, types)
         super().__init__(statement, found)
         self.oids = [

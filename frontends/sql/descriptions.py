@@ -37,13 +37,14 @@ Columns = tuple[tuple[str, ...], tuple[Type, ...]]  # names and types
 
 class Description(Struct, frozen=True):
     """`parameters`: the types of $1, $2, ... `columns` None: it gives no rows. `bound`: its plan in that `scope` of
-    the session, if it has one."""
+    the session, if it has one. `row`: of an INSERT of many rows, the one of a single row, whose plan it uses."""
 
     statement: Statement
     parameters: tuple[Type, ...]
     columns: Columns | None
     bound: BoundStatement | None = None
     scope: object = None
+    row: Description | None = None
 
 
 def parameters_of(

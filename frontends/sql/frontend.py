@@ -38,6 +38,7 @@ from phantomdb.frontends.sql.parameters import (
     PLAIN,
     FastKey,
     Parameters,
+    TypedValues,
     fast_key,
     parameter_types,
     parameter_values,
@@ -128,7 +129,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return None
         shape, constants, rows = lifted
         if rows is not None:
-            return self._insert_rows(shape, rows)
+            return self._insert_constants(shape, rows)
         if not constants:
             return None
         if len(constants) >= LONG_LIST and (long := self._listed(text)) is not None:
@@ -143,18 +144,22 @@ class SqlSession(KnownTexts, BaseSqlSession):
         earlier, text = list(self.notices), self.configuration.text
         self.notices.clear()
         try:
-            result = self._insert_rows(*lifted)
+            result = self._insert_constants(*lifted)
         finally:
             self.notices[:0], self.configuration.text = earlier, text
         return self.run(statement) if result is None else result
 
-    def _insert_rows(self, shape: str, constants: Sequence[tuple[Constant, ...]]) -> Result | None:
-        """Runs an INSERT of rows of constants by the plan of one row. Returns None if it needs the plan of the whole
-        text."""
-        session, text, rows = self.session, row_text(shape), unified(constants)
+    def _insert_constants(self, shape: str, constants: Sequence[tuple[Constant, ...]]) -> Result | None:
+        return self.insert_rows(self._plans.statements(row_text(shape))[0], unified(constants))
+
+    def insert_rows(
+        self, statement: parse.Statement, rows: Sequence[Sequence[object]], types: tuple[Type, ...] | None = None
+    ) -> Result | None:
+        """Runs an INSERT of many rows by the `statement` for one. `types`: of the values, if they are declared. Returns
+        None if it needs the plan of the whole text."""
+        session, example = self.session, rows[0] if types is None else TypedValues(rows[0], types)
         try:
-            (statement,) = self._plans.statements(text)
-            first = self.bind(statement, rows[0])
+            first = self.bind(statement, example)
         except QueryError:  # the whole text will raise it, with its position
             return None
         if not isinstance(first.statement, plan.Insert):
@@ -167,7 +172,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         fast = first.fast if isinstance(first.fast, FastChange) else None
         if fast and fast.apply_many and fast.names is None and (count := self._run_many(fast, rows)) is not None:
             return Result(tag="INSERT", row_count=count)
-        if (typical := representative(rows)) is None:
+        if (typical := representative(rows) if types is None else example) is None:
             return None
 
         def work(bound: BoundStatement) -> Result | None:
@@ -176,9 +181,9 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return session.insert_rows(bound.statement, values, bound.used, bound.version)
 
         try:
-            return session.backend.run(session, "sql", text, self.bound, statement, typical, work)
+            return session.backend.run(session, "sql", statement.text, self.bound, statement, typical, work)
         except QueryError as error:
-            error.position = None  # it would be one in `text`
+            error.position = None  # it would be one in the text for one row
             raise
 
     def _run_many(self, fast: FastChange, rows: Sequence[Sequence[object]]) -> int | None:

@@ -14,8 +14,10 @@ import contextvars
 import copy
 import datetime
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from functools import partial
+from itertools import cycle
+from operator import is_
 from typing import IO, TYPE_CHECKING, Literal, NamedTuple, TypeVar, cast
 
 from phantomdb.core import context
@@ -255,6 +257,9 @@ class Statements:
     def prepare(self, statement: Statement, declared: Sequence[Type | None] = ()) -> tuple[Statement, tuple[Type, ...]]:
         """Returns the statement to describe, and the types of $1, $2, ...: as declared, or as it asks for them."""
         self._require_usable(statement)
+        with suppress(QueryError):  # the whole text gives it the right position
+            if (row := _one_row(statement, declared)) is not None:
+                return statement, self.prepare(row.statement, row.types)[1] * row.row_count
         statement, declared = without_voids(statement, declared)
         catalog, session = self.session.catalog, self.session
         key = statement.text, tuple(declared), catalog.version, session.name, session.scope
@@ -275,6 +280,10 @@ class Statements:
     def describe(self, statement: Statement, parameters: tuple[Type, ...]) -> Description:
         """Returns the statement as it would run now. A repeated call costs little."""
         self._require_usable(statement)
+        with suppress(QueryError):  # as above
+            if parameters and (row := _one_row(statement, parameters)) is not None:
+                one = descriptions.describe(self._sql, row.statement, parameters[: len(row.types)])
+                return Description(statement, parameters, one.columns, one.bound, one.scope, one)
         return descriptions.describe(self._sql, statement, parameters)
 
     def origins(self, names: tuple[str, ...]) -> list[tuple[int, int]] | None:
@@ -361,11 +370,13 @@ class Statements:
         self._sql.configuration.text = statement.text
 
         def work() -> Result:
-            if bound is not None and session.settings.only_executor is None and description.scope == session.scope:
+            result = None
+            if (row := description.row) is not None:
+                rows = list(zip(*[iter(values)] * len(row.parameters), strict=True))
+                result = self._sql.insert_rows(row.statement, rows, row.parameters)
+            elif bound is not None and session.settings.only_executor is None and description.scope == session.scope:
                 result = _again(bound.fast, bound.in_session, session, [values[int(key)] for key in bound.keys])
-                if result is not None:
-                    return result
-            return self._sql.run(statement, descriptions.typed(description, values))
+            return self._sql.run(statement, descriptions.typed(description, values)) if result is None else result
 
         return self._within(statement, work, is_last=is_last)
 
@@ -449,6 +460,10 @@ class Statements:
 
     def shortcut(self, description: Description) -> Shortcut | None:
         """Returns the shortcut of a statement, if it has one. It holds while `scope` is the same."""
+        if description.row is not None:  # a new plan could change the columns of RETURNING
+            places = tuple(range(len(description.parameters)))
+            whole = Shortcut(lambda _, values: self.run(description, values), None, False, places)
+            return whole if description.columns is None else None
         bound = description.bound
         shortcut = None if bound is None else self._shortcut(bound.fast or bound.in_session, bound.keys)
         if bound is None or shortcut is None:
@@ -582,6 +597,24 @@ class _Conversion:
             ),
             name,
         )
+
+
+class _Row(NamedTuple):
+    """The INSERT for each of the rows, and the types of its parameters as far as they are known."""
+
+    statement: Statement
+    types: Sequence[Type | None]
+    row_count: int
+
+
+def _one_row(statement: Statement, types: Sequence[Type | None]) -> _Row | None:
+    """Returns None unless the statement inserts many rows that are alike, also in the `types` of their parameters."""
+    if statement.parameter_rows is None:
+        return None
+    row, count = statement.parameter_rows
+    own = types[: len(row.parameters)]
+    are_alike = not types or (len(types) == len(own) * count and all(map(is_, types, cycle(own))))
+    return _Row(row, own, count) if are_alike and VOID not in own else None
 
 
 def _again(

@@ -27,7 +27,8 @@ def lists(text: str, least: int) -> list[tuple[int, int, list[int | Decimal | st
     in bytes of UTF-8."""
 
 def lift(
-    text: str,
+    text: str, *, of_parameters: bool = False
 ) -> tuple[str, list[int | Decimal | str], list[tuple[int | Decimal | str | bool | None, ...]] | None] | None:
     """(shape, constants, rows). `rows`: the constants of each row of an INSERT, if it has several that differ in
-    nothing else, and no other constants. None: the text has no shape."""
+    nothing else, and no other constants. `of_parameters`: the rows have parameters instead, and `rows` their numbers.
+    None: the text has no shape."""

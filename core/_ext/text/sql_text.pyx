@@ -382,6 +382,12 @@ cdef object _value(const unsigned char *s, Py_ssize_t size, Token *token):
     return True if _is_word(s, token, "true", 4) else False if _is_word(s, token, "false", 5) else _NOTHING
 
 
+cdef object _parameter(const unsigned char *s, Token *token):
+    if token.kind != KIND_PARAMETER or not 1 < token.stop - token.start <= DIGITS_MAX:
+        return _NOTHING
+    return int((<const char *> s)[token.start + 1:token.stop])
+
+
 cdef inline bint _is_mark(const unsigned char *s, Token *token, char mark) noexcept nogil:
     return token.kind == KIND_MARK and s[token.start] == mark and token.stop == token.start + 1
 
@@ -402,17 +408,17 @@ cdef list _list(const unsigned char *s, Py_ssize_t size, Token *token):
             return items if _is_mark(s, token, c')') else None
 
 
-cdef tuple _row(const unsigned char *s, Py_ssize_t size, Token *token, list forms, bint is_first):
+cdef tuple _row(const unsigned char *s, Py_ssize_t size, Token *token, list forms, bint is_first, bint of_parameters):
     """_list() for a row of VALUES. A text may have a cast there, and a cell may be a word such as DEFAULT, if all rows
     agree in that. `forms` has each column's text with ROW_VALUE for its constant, or None while it has only had
-    NULL."""
+    NULL. `of_parameters`: the numbers of parameters take the place of the constants."""
     cdef list values = []
     cdef Py_ssize_t column = 0
     if not _is_mark(s, token, c'('):
         return None
     while True:
         _next(s, size, token.stop, token)
-        if (value := _value(s, size, token)) is not _NOTHING:
+        if (value := _parameter(s, token) if of_parameters else _value(s, size, token)) is not _NOTHING:
             values.append(value)
             form = None if value is None else _PLAIN_FORM
         elif token.kind == KIND_WORD:
@@ -420,7 +426,9 @@ cdef tuple _row(const unsigned char *s, Py_ssize_t size, Token *token, list form
         else:
             return None
         _next(s, size, token.stop, token)
-        if type(value) is str and token.kind == KIND_MARK and token.stop == token.start + 2:     # ::
+        if token.kind == KIND_MARK and token.stop == token.start + 2:                            # ::
+            if type(value) is not (int if of_parameters else str):
+                return None
             if _next(s, size, token.stop, token) != KIND_WORD:
                 return None
             form = _PLAIN_FORM + b"::" + <bytes> (<const char *> s)[token.start:token.stop]
@@ -440,7 +448,7 @@ cdef tuple _row(const unsigned char *s, Py_ssize_t size, Token *token, list form
             return tuple(values) if _is_mark(s, token, c')') and column == PyList_GET_SIZE(forms) else None
 
 
-cdef list _rows(const unsigned char *s, Py_ssize_t size, Py_ssize_t *at, Buffer *shape):
+cdef list _rows(const unsigned char *s, Py_ssize_t size, Py_ssize_t *at, Buffer *shape, bint of_parameters):
     """The constants of the rows after VALUES, if there are several, and nothing else tells them apart; else None. `at`
     is moved past them, and one row is added to the shape."""
     cdef Token token
@@ -449,7 +457,7 @@ cdef list _rows(const unsigned char *s, Py_ssize_t size, Py_ssize_t *at, Buffer 
     token.stop = at[0]
     while not rows or _is_mark(s, &token, c','):
         _next(s, size, token.stop, &token)
-        if not (row := _row(s, size, &token, forms, not rows)):
+        if not (row := _row(s, size, &token, forms, not rows, of_parameters)):
             return None
         rows.append(row)
         stop = token.stop
@@ -513,7 +521,7 @@ def lists(str text not None, Py_ssize_t least):
     return result
 
 
-def lift(str text not None):
+def lift(str text not None, *, bint of_parameters=False):
     cdef Py_ssize_t size, at = 0, copied = 0
     cdef const unsigned char *s = <const unsigned char *> PyUnicode_AsUTF8AndSize(text, &size)
     cdef Token token, last
@@ -547,7 +555,7 @@ def lift(str text not None):
             if not awaits_rows:
                 continue
             if _is_word(s, &token, "values", 6):
-                rows, awaits_rows = _rows(s, size, &at, &shape), False
+                rows, awaits_rows = _rows(s, size, &at, &shape, of_parameters), False
             elif values or token.kind == KIND_PARAMETER or _is_mark(s, &token, c';') or _begins_query(s, &token):
                 awaits_rows = False
         return PyUnicode_DecodeUTF8(<const char *> shape.data, shape.size, NULL), values, rows

@@ -16,6 +16,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
+from itertools import chain
 from typing import TYPE_CHECKING, TypeGuard, TypeVar
 
 from msgspec import Struct
@@ -52,6 +53,7 @@ _WORD = re.compile(r"[A-Za-z_]+")
 _PARAMETER_LIST = re.compile(rb"IN\s*\((\s*\$\d+(?:\s*,\s*\$\d+)+)\s*\)", re.IGNORECASE)
 _SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax|cmin|cmax|tableoid)\b", re.IGNORECASE)
 MAX_TEXT_CHARACTERS = 64 << 20
+MANY_ROWS = 100  # of parameters; a statement with fewer is worth its own plan, which runs with less work
 # libpg_query writes its tree recursively and never looks at the stack. A level of the tree takes at least two
 # characters ("+1") and about a hundred bytes of stack; a short text fits into the stack of any thread.
 _SHORT_CHARACTERS = 4096
@@ -219,6 +221,18 @@ class Statement(Struct, dict=True):
         """The shape and the rows of an INSERT of several rows of constants, which need not be parsed."""
         lifted = sql_text.lift(self.text) if self.word == "INSERT" else None
         return None if lifted is None or lifted[2] is None else (lifted[0], lifted[2])
+
+    @cached_property
+    def parameter_rows(self) -> tuple[Statement, int] | None:
+        """The INSERT of one row and the number of rows, for one of many that differ only in their parameters, and have
+        these in order."""
+        if self.word != "INSERT" or self.text.count("$") < MANY_ROWS:
+            return None
+        shape, _, rows = sql_text.lift(self.text, of_parameters=True) or ("", None, None)
+        if rows is None or len(rows) < MANY_ROWS:
+            return None
+        numbers = list(chain.from_iterable(rows))
+        return (Statement(row_text(shape)), len(rows)) if numbers == list(range(1, len(numbers) + 1)) else None
 
     @cached_property
     def kind(self) -> str:

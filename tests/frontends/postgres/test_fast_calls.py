@@ -76,6 +76,12 @@ def port(db: phantomdb.Database, admission: Admission) -> Iterator[int]:
 
 
 @pytest.fixture
+def shortcuts(db: phantomdb.Database) -> None:
+    if not db.stats()["shortcuts"]:
+        pytest.skip("fast paths are off")
+
+
+@pytest.fixture
 def client(wire: Wire, way: str) -> Wire:
     """It has run each statement a few times, without an effect."""
     for text in ("BEGIN", READ, ADD, "COMMIT", "ROLLBACK"):
@@ -169,6 +175,7 @@ def nested(build: str, depth: int) -> str:
     ],
     ids=["page", "aggregates", "repeated", "escaped"],
 )
+@pytest.mark.usefixtures("shortcuts")
 def test_json_takes_a_thread_if_it_could_grow_long(wire: Wire, admission: Admission, text: str, is_brief: bool) -> None:
     first = wire.ask(query(text))
     assert letters(first).startswith("TD") and wire.ask(query(text)) == first
@@ -313,6 +320,7 @@ def test_texts_with_parameters_that_differ_in_constants_share_a_plan(db: phantom
     assert caught.value.diag.statement_position == str(direct.value.position)
 
 
+@pytest.mark.usefixtures("shortcuts")
 def test_texts_with_parameters_that_differ_in_constants_take_no_thread(wire: Wire, admission: Admission) -> None:
     def found(low: object, high: bytes, column: str = "id") -> list[object]:
         text = f"SELECT {column} FROM t WHERE id >= {low} AND id <= $1 AND n = 0 ORDER BY id"
@@ -334,6 +342,7 @@ def test_texts_with_parameters_that_differ_in_constants_take_no_thread(wire: Wir
 POOL_RESET = "SELECT pg_advisory_unlock_all();\nCLOSE ALL;\nUNLISTEN *;\nRESET ALL;"
 
 
+@pytest.mark.usefixtures("shortcuts")
 def test_the_reset_of_a_pool_takes_no_thread_if_nothing_is_to_reset(wire: Wire, admission: Admission) -> None:
     wire.ask(query("SET application_name = 'first'"))
     first = [answer for answer in wire.ask(query(POOL_RESET)) if answer.letter != "S"]
