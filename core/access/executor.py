@@ -221,7 +221,7 @@ class GuardedExecutor(Executor):
         program: ChangeProgram,
         rows: RowTransaction,
         parameters: Sequence[object],
-        source: list[Row] | None = None,
+        source: Iterable[Row] | None = None,
         unfinished: Unfinished | None = None,
         readers: Sequence[ReadSubquery] | None = None,
     ) -> Result:

@@ -95,7 +95,7 @@ cdef inline const char *end_of(const char *at, const char *end, char letter) noe
 
 
 cdef bint has_shape_of(list constants, Known known) except -1:
-    """Whether the constants are those that the statement was learned with; the free ones need only have their classes."""
+    """Whether the constants are those that the statement was learned with; free ones need only have their classes."""
     cdef list learned = known.constants
     cdef Py_ssize_t i, free = 0
     if len(constants) != len(learned):
