@@ -32,7 +32,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.catalog.objects import Action, ForeignKey, Index, IndexState, Table
+from phantomdb.core.catalog.objects import Action, ForeignKey, Index, Table
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.indexes.keys import after, picker
 from phantomdb.core.indexes.layout import IndexLayout
@@ -81,9 +81,8 @@ class Reference(ReferenceRule):
             if sorted(key.target_columns) == sorted(parent.table.key_columns)
             else next(
                 index
-                for index in parent.indexes
+                for index in parent.plain_indexes
                 if index.index.is_unique
-                and is_plain_index(index.index)
                 and not index.index.is_deferrable
                 and sorted(_columns(index.index)) == sorted(key.target_columns)
             )
@@ -404,24 +403,13 @@ def _child_access(
     each of these in the foreign key. `formats`: of the parent's keys, by the child's columns; the index needs the same,
     or it would have another equality."""
     count, wanted = len(key.columns), sorted(key.columns)
-    for index in (None, *[index for index in layout.indexes if is_plain_index(index.index)]):
+    for index in (None, *layout.plain_indexes):
         first = (layout.table.key_columns if index is None else _columns(index.index))[:count]
         if index is None and layout.table.spread_paths:  # its key begins with a field, not with the column
             continue
         if sorted(first) == wanted and (index or layout).keys.formats[:count] == tuple(map(formats.get, first)):
             return index, [key.columns.index(number) for number in first]
     return None
-
-
-def is_plain_index(index: Index) -> bool:
-    """Whether the index has one entry for each row, made of stored columns only, and reads may use it."""
-    return (
-        index.state is IndexState.PUBLIC
-        and index.predicate is None
-        and index.is_ordered
-        and not index.is_multi_key
-        and all(part.column is not None and not part.path for part in index.columns)
-    )
 
 
 def _columns(index: Index) -> list[int]:

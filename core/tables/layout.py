@@ -13,6 +13,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
+from msgspec.structs import replace
+
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_format import RowFormat
 from phantomdb.core._ext.rows.row_reader import (
@@ -32,6 +34,7 @@ from phantomdb.core.catalog.objects import (
     FLEXIBLE_KEY,
     ROW_ID,
     Column,
+    Index,
     IndexState,
     Table,
 )
@@ -53,7 +56,8 @@ _NO_CONTEXT = EvaluationContext()  # expressions in a definition have no paramet
 
 
 class TableLayout:
-    """The layout of the rows under one definition of a table."""
+    """The layout of the rows under one definition of a table. It shares what it can with `other`, the layout of another
+    definition."""
 
     __slots__ = (
         "_dropped",
@@ -74,6 +78,7 @@ class TableLayout:
         "keys",
         "missing",
         "not_null",
+        "plain_indexes",
         "positions",
         "primary_index",
         "record_codec",
@@ -84,7 +89,7 @@ class TableLayout:
         "triggers",
     )
 
-    def __init__(self, table: Table) -> None:
+    def __init__(self, table: Table, other: TableLayout | None = None) -> None:
         self.table = table
         self.has_hidden_key = table.has_hidden_key
         columns = table.columns
@@ -117,8 +122,9 @@ class TableLayout:
         stored_at |= {number: first + at for at, number in enumerate(table.record_columns) if number != ROW_ID}
         self._pick_row = picker([stored_at[column.id] for column in columns])
 
-        self.indexes = tuple(
-            method_of(index, table).layout(index, table, self.positions)
+        shared = {} if other is None else other._indexes_for(table)
+        self.indexes: tuple[IndexLayout, ...] = tuple(
+            shared.get(id(index)) or method_of(index, table).layout(index, table, self.positions)
             for index in table.stored_indexes
             if index.state is not IndexState.DROPPING
         )
@@ -128,6 +134,7 @@ class TableLayout:
                 index.decode_row = self.decode
         # those that a foreign key can use
         self.referable_indexes = tuple([index for index in self.indexes if index.index.is_unique and index.plain])
+        self.plain_indexes = tuple([index for index in self.indexes if is_plain_index(index.index)])
         self.expiry = Expiry.of(self.indexes)
         self.not_null = tuple(
             position
@@ -163,6 +170,14 @@ class TableLayout:
                 for at, column in enumerate(columns)
             ],
         )
+
+    def _indexes_for(self, table: Table) -> dict[int, IndexLayout]:
+        """The layouts of indexes that also hold in another definition, by the identity of the index. A partitioned
+        table has the indexes of all its partitions, and a new definition whenever one of these changes."""
+        own = self.table
+        rest = replace(table, indexes=own.indexes, checks=own.checks, foreign_keys=own.foreign_keys)
+        is_alike = table.columns is own.columns and rest == own  # equal types may still have different names
+        return {id(layout.index): layout for layout in self.indexes} if is_alike else {}
 
     def reader(self, engine: Engine, sources: Sequence[Source | None]) -> RowReader:
         """Reads, for each row, the stored columns with these ids, and fields; ROW_KEY and ROW_RECORD stand for the
@@ -285,6 +300,17 @@ class TableLayout:
             if layout.index.id == number:
                 return layout
         raise KeyError(number)
+
+
+def is_plain_index(index: Index) -> bool:
+    """Whether the index has one entry for each row, made of stored columns only, and reads may use it."""
+    return (
+        index.state is IndexState.PUBLIC
+        and index.predicate is None
+        and index.is_ordered
+        and not index.is_multi_key
+        and all(part.column is not None and not part.path for part in index.columns)
+    )
 
 
 def _prefix_picker(table: Table, positions: dict[int, int]) -> Callable[[Sequence[Value]], Row] | None:

@@ -24,7 +24,7 @@ class LayoutCache:
         if layout is None or layout.table is not table:
             from phantomdb.core.tables.layout import TableLayout
 
-            layout = self._layouts[table.id] = TableLayout(table)
+            layout = self._layouts[table.id] = TableLayout(table, layout)
         return layout
 
     def keep_only(self, tables: Iterable[int]) -> None:

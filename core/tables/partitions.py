@@ -23,7 +23,7 @@ PAGE_ROWS = 4096
 
 
 def _matching(rows: RowTransaction, item: TransferRows | RefuseRows) -> Iterator[tuple[bytes, Row]]:
-    layout = TableLayout(item.before)
+    layout = rows.layouts.of(item.before)
     if item.condition is None:
         return rows.scan(layout)
     keys = _row_keys(rows, layout, item.condition)

@@ -27,7 +27,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix
 from phantomdb.core.catalog.objects import ForeignKey, Table
 from phantomdb.core.indexes.keys import OrderedKeys, after, picker
-from phantomdb.core.tables.constraints import Departure, Reference, is_plain_index, same_keys
+from phantomdb.core.tables.constraints import Departure, Reference, same_keys
 from phantomdb.core.tables.rows import RowTransaction, get_validated
 from phantomdb.core.tables.unique_keys import beginning_with
 from phantomdb.core.values import Kind, Value
@@ -185,9 +185,8 @@ def _tenant_access(
     their first parts its place among the tenant's columns followed by the foreign key's. If no index begins with the
     foreign key, these may be the tenant's alone. None: a search through all tenants reads less."""
     both, row_key = [*tenant, *columns], child.table.key_columns
-    plain = [index for index in child.indexes if is_plain_index(index.index)]
     ways: list[tuple[IndexLayout | None, OrderedKeys, Sequence[int | None]]] = [(None, child.keys, row_key)]
-    for index in plain:
+    for index in child.plain_indexes:
         parts = [part.column for part in index.index.columns]
         ways.append(
             (index, index.keys, parts)

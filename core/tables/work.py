@@ -23,7 +23,7 @@ from phantomdb.core._ext.rows.sorted_entries import SortedEntries
 from phantomdb.core.catalog import constraints as catalog_constraints
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, id_prefix, id_range, statistics_key
-from phantomdb.core.catalog.objects import IndexState, Table
+from phantomdb.core.catalog.objects import ForeignKey, IndexState, Table
 from phantomdb.core.catalog.work import (
     BuildIndex,
     Change,
@@ -84,8 +84,11 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
             case DropRange():
                 rows.delete_ranges([id_range(item.id)])
                 rows.catalog_space.delete(_progress_key(item.id))
+            case RefuseRows() | TransferRows() if _is_empty(rows, item.table):
+                pass
             case BuildIndex():
-                _build_all(rows, item)
+                if _is_building(rows.catalog, item.table, item.index) or not _is_empty(rows, item.table):
+                    _build_all(rows, item)
             case RebuildIndex():
                 rows.delete_ranges([id_range(item.index)])
                 _build_all(rows, BuildIndex(item.table, item.index))
@@ -134,13 +137,23 @@ def put_off_builds(
     rows: RowTransaction, change: Change, own: Container[int] = ()
 ) -> tuple[Change, tuple[BuildIndex, ...]]:
     """The change without index builds on large tables, and those builds: call build_index for each after the commit.
-    `own`: tables that no other session sees, so their builds need not be postponed."""
-    later = tuple(
-        item
-        for item in change.work
-        if isinstance(item, BuildIndex) and item.table not in own and not _is_small(rows, item.table)
-    )
-    return change._replace(work=tuple(item for item in change.work if item not in later)), later
+    `own`: tables that no other session sees, so their builds need not be postponed. The index of a table that stays
+    empty is public at once, which saves a second change of the catalog."""
+    catalog, later = change.catalog, list[BuildIndex]()
+    filled = {item.target for item in change.work if isinstance(item, TransferRows | CopyRows)}
+    for item in change.work:
+        if not isinstance(item, BuildIndex):
+            continue
+        if item.table not in filled and _is_empty(rows, item.table):
+            catalog = catalog_constraints.set_index_state(catalog, item.table, item.index, IndexState.PUBLIC)
+        elif item.table not in own and not _is_small(rows, item.table):
+            later.append(item)
+    return Change(catalog, tuple([item for item in change.work if item not in later]), change.created), tuple(later)
+
+
+def _is_empty(rows: RowTransaction, table: int) -> bool:
+    """Most tables of a migration are, and work on them needs no layout. This is a read like that of the work itself."""
+    return next(iter(rows.space.scan(*id_range(table), False, 1)), None) is None
 
 
 def _is_small(rows: RowTransaction, table: int) -> bool:
@@ -228,6 +241,9 @@ def _fill(rows: RowTransaction, item: FillColumn) -> None:
 
 def _rewrite(rows: RowTransaction, item: RewriteRows) -> None:
     """Rows keep their values; their keys and all entries are replaced."""
+    if _is_empty(rows, item.before.id):
+        rows.delete_ranges(map(id_range, item.before.stored_ids))
+        return
     statement = RowStatement(rows)
     before = TableLayout(item.before)
     writer = statement.writer(item.after.id, is_upkeep=True)
@@ -271,27 +287,36 @@ def _convert(rows: RowTransaction, item: ConvertColumn) -> None:
 
 
 def _validate(rows: RowTransaction, item: ValidateNotNull | ValidateCheck | ValidateForeignKey) -> None:
-    layout = rows.layout(item.table)
-    table = layout.table
+    table = rows.catalog.table(item.table)
     rows.fence(table.id)
+    if isinstance(item, ValidateForeignKey):
+        _validate_key(rows, table, next(key for key in table.foreign_keys if key.name == item.name))
+        return
+    if _is_empty(rows, table.id):
+        return
+    layout = rows.layout(table.id)
     if isinstance(item, ValidateNotNull):
         position = layout.positions[item.column]
         for _, row in rows.scan(layout):
             if row[position] is None:
                 raise violations.null_in_column(table, position)
-    elif isinstance(item, ValidateCheck):
+    else:
         holds = dict(layout.checks)[item.name]
         for _, row in rows.scan(layout):
             if holds(row) is False:
                 raise violations.check_of_some_row(*violations.declared(rows.catalog, table, item.name))
-    else:
-        key = next(key for key in table.foreign_keys if key.name == item.name)
-        rows.fence(key.target)
-        reference = new_reference(layout, key, rows.layout(key.target))
-        writer = RowStatement(rows).writer(table.id, is_upkeep=True) if rows.transaction.core.engine.has_rules else None
-        stored = (row for _, row in rows.scan(layout))
-        for row in stored if writer is None else writer.expecting(stored):
-            reference.require_parent(rows.transaction.core, rows, row)
+
+
+def _validate_key(rows: RowTransaction, table: Table, key: ForeignKey) -> None:
+    rows.fence(key.target)
+    if _is_empty(rows, table.id):
+        return
+    layout = rows.layout(table.id)
+    reference = new_reference(layout, key, rows.layout(key.target))
+    writer = RowStatement(rows).writer(table.id, is_upkeep=True) if rows.transaction.core.engine.has_rules else None
+    stored = (row for _, row in rows.scan(layout))
+    for row in stored if writer is None else writer.expecting(stored):
+        reference.require_parent(rows.transaction.core, rows, row)
 
 
 # -------------------------------------------------------------------- in steps
