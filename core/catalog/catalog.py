@@ -84,6 +84,7 @@ class Catalog:
         "_listed",
         "_names",
         "_users",
+        "mentions",
         "new_id",
         "objects",
         "rights",
@@ -99,6 +100,7 @@ class Catalog:
         self._extensions: dict[int, dict[str, Extension]] | None = None  # by database; likewise
         self._listed: dict[int, list[CatalogObject]] = {}  # the databases, roles and schemas, by scope; likewise
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
+        self.mentions: PersistentMap[int, frozenset[int]] = PersistentMap()  # by object: kinds/dependencies.py
         items = list(objects)
         self._has_roles = any(isinstance(item, RoleDefinition) for item in items)
         self.objects = PersistentMap((item.id, item) for item in items)
@@ -408,6 +410,8 @@ class Catalog:
         old = self.objects.get(number)
         after = Catalog.__new__(Catalog)
         after.new_id, after.rights = self.new_id, {}
+        mentions = self.mentions
+        after.mentions = mentions.changed((number,), ()) if number in mentions else mentions
         after._has_roles = self._has_roles or isinstance(item, RoleDefinition)
         after._functions = None if isinstance(item or old, Function) else self._functions
         after._extensions = None if isinstance(item or old, Extension) else self._extensions
@@ -416,10 +420,12 @@ class Catalog:
         after._names, after._users = self._names, self._users
         names, old_names = names_of(item), names_of(old)
         if names != old_names:
-            for position, name in enumerate(names):
-                if item is not None and (self._names.get(name, number) != number or name in names[:position]):
+            kept, seen = set(old_names), set[_Name]()
+            for name in names:
+                if item is not None and (name in seen or (name not in kept and name in self._names)):
                     raise duplicate_error(item, name[1])
-            after._names = self._names.changed(old_names, zip(names, repeat(number)))
+                seen.add(name)
+            after._names = self._names.changed(kept - seen, zip(seen - kept, repeat(number)))
         used, old_used = used_by(item), used_by(old)
         if used != old_used:
             left = {of: self._users[of] - {number} for of in old_used - used}
@@ -492,6 +498,14 @@ def used_by(item: CatalogObject | None) -> frozenset[int]:
     if isinstance(item, SequenceObject) and item.owner is not None:
         return frozenset((item.owner[0],))
     return frozenset()
+
+
+def changed_keys(old: CatalogObject | None, new: CatalogObject | None) -> tuple[set[ForeignKey], set[ForeignKey]]:
+    """The foreign keys that an object has lost, and those that it has gained. The keys that it has kept are not even
+    hashed: a table has those of all its partitions, each with a condition."""
+    had, has = ({id(key): key for key in item.foreign_keys} if isinstance(item, Table) else {} for item in (old, new))
+    lost, gained = {had[key] for key in had.keys() - has}, {has[key] for key in has.keys() - had}
+    return lost - gained, gained - lost
 
 
 def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], text: str) -> Relation | None:

@@ -53,7 +53,7 @@ _INT_MIN, _INT_MAX = -(1 << 63), (1 << 64) - 1  # the range of MessagePack's int
 _MODULES = ((objects, ""), (data_types, ""), (plan, "plan."))
 _OF_TABLES = frozenset({objects.Column, objects.Index, objects.Check, objects.ForeignKey, objects.Trigger})
 _DEPTH_IN_TABLES = MAX_DEPTH - 2  # that is left for an item of a tuple in a table
-_encoded_parts: Bounded[int, tuple[object, Raw]] = Bounded(500)
+_encoded_parts: Bounded[int, tuple[object, Raw]] = Bounded(5000)  # a table has those of all its partitions
 
 
 class _StoredType(Struct):
@@ -305,6 +305,12 @@ def _with_twin(call: plan.Call | plan.AggregateCall | plan.TableFunction) -> obj
 # -------------------------------------------------------------------- the classes
 
 
+def prepare_classes() -> None:
+    """Reads the annotations of all classes now, rather than at the first use of each."""
+    for tag in _classes():
+        _shape(tag)
+
+
 @cache
 def _classes() -> dict[str, type[Struct]]:
     """By tag."""
@@ -360,9 +366,10 @@ def _check_of(hint: Any) -> Check:
     if origin is types.UnionType or origin is typing.Union:
         leaves = frozenset(part for part in arguments if part in _PLAIN or part in _SCALARS)
         others = tuple(_check_of(part) for part in arguments if part not in leaves)
+        exact = leaves.union(part for part in arguments if part in _tags())  # spares most values the other checks
         takes_uuids = hint is values.Value  # an annotation that does not name their class
         return lambda value: (
-            type(value) in leaves
+            type(value) in exact
             or any(check(value) for check in others)
             or (datetime.datetime in leaves and isinstance(value, datetime.datetime))  # infinity
             or (takes_uuids and (is_uuid(value) or isinstance(value, datetime.date)))

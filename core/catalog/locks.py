@@ -15,7 +15,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog, names_of, scope_of, used_by
+from phantomdb.core.catalog.catalog import Catalog, changed_keys, names_of, scope_of, used_by
 from phantomdb.core.catalog.objects import (
     CatalogObject,
     Database,
@@ -87,7 +87,7 @@ def _locks_on_parents(before: Catalog, after: Catalog, changed: list[int]) -> It
     """On the tables that gain or lose a foreign key which references them. A key that only moves to another table, as
     in ATTACH PARTITION, does not stop their readers: one that holds the partitioned table would deadlock."""
     keys = [[getattr(catalog.get(number), "foreign_keys", ()) for catalog in (before, after)] for number in changed]
-    gaining = {key.target for old, new in keys for key in new if key not in old}
+    gaining = {key.target for number in changed for key in changed_keys(before.get(number), after.get(number))[1]}
     for old_and_new in keys:
         had, has = ({(key.columns, key.target) for key in some} for some in old_and_new)
         for _, target in had ^ has:
@@ -118,7 +118,7 @@ def _mode_of_field(relation: Table | View | Sequence, name: str, old: object, ne
         return Mode.ACCESS_EXCLUSIVE
     if name == "triggers":
         return Mode.SHARE_ROW_EXCLUSIVE
-    if list(map(_without_remarks, kept)) != list(map(_without_remarks, old)):
+    if kept != old and list(map(_without_remarks, kept)) != list(map(_without_remarks, old)):
         return Mode.ACCESS_EXCLUSIVE
     if not added:
         return None if name == "indexes" else Mode.SHARE_UPDATE_EXCLUSIVE

@@ -8,10 +8,10 @@ looking only into the dicts that they do not share.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping
-from itertools import compress
+from collections.abc import Hashable, Iterable, Iterator, Mapping, ValuesView
+from itertools import chain, compress
 from operator import is_not
-from typing import TypeVar, overload
+from typing import Any, TypeVar, overload
 
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
@@ -46,8 +46,10 @@ class PersistentMap(Mapping[K, V]):
         return key in self._buckets[hash(key) % BUCKET_COUNT]
 
     def __iter__(self) -> Iterator[K]:
-        for bucket in self._buckets:
-            yield from bucket
+        return chain.from_iterable(self._buckets)
+
+    def values(self) -> ValuesView[V]:
+        return _Values(self)
 
     def __len__(self) -> int:
         return sum(map(len, self._buckets))
@@ -79,3 +81,12 @@ class PersistentMap(Mapping[K, V]):
             for key in ours.keys() | theirs.keys():
                 if ours.get(key) is not theirs.get(key):
                     yield key
+
+
+class _Values(ValuesView[V]):
+    """Does not look up each key again, as ValuesView does."""
+
+    _mapping: PersistentMap[Any, V]
+
+    def __iter__(self) -> Iterator[V]:
+        return chain.from_iterable(map(dict.values, self._mapping._buckets))

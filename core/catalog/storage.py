@@ -28,7 +28,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.catalog.catalog import IMPLIED, Catalog, joined_version
+from phantomdb.core.catalog.catalog import IMPLIED, Catalog, changed_keys, joined_version
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.keys import (
     CATALOG_PREFIX,
@@ -48,7 +48,7 @@ from phantomdb.core.catalog.keys import (
     upkeep_key,
 )
 from phantomdb.core.catalog.newer import newer_part, without_descriptions
-from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Function, Sequence, Table, TableStatistics
+from phantomdb.core.catalog.objects import CatalogObject, Function, Sequence, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_VERSION
@@ -126,7 +126,7 @@ def _save_objects(
     touched: set[int] = set()  # tables whose incoming foreign keys changed
     for number in catalog.objects.differences(before.objects):
         old, item = before.objects.get(number), catalog.objects.get(number)
-        touched |= {key.target for key in _keys_of(old) ^ _keys_of(item)}
+        touched |= {key.target for key in set.union(*changed_keys(old, item))}
         _mark_upkeep(keys, number, old, item)
         item = _save_restart_counter(keys, old, item)
         if item is not None:
@@ -201,10 +201,6 @@ def _version_of(row: bytes | None) -> int:
     if len(row) != VERSION_BYTES:
         raise CorruptionError("the version row of the catalog cannot be read")
     return int.from_bytes(row, "big")
-
-
-def _keys_of(item: CatalogObject | None) -> set[ForeignKey]:
-    return set(item.foreign_keys) if isinstance(item, Table) else set()
 
 
 # -------------------------------------------------------------------- in memory

@@ -71,10 +71,10 @@ def with_key_formats(before: Catalog, change: Change, allowed_format: int) -> Ch
             and (formats, table.shard_prefix) != (old.key_formats, old.shard_prefix)
         )
         is_written_anew = old is None or number in rewritten or needs_rewrite
-        earlier = {} if old is None else {index.id: _types(index, old) for index in old.indexes}
+        earlier = {} if old is None else {index.id: index for index in old.indexes}
         indexes = []
         for index in table.indexes:
-            if earlier.get(index.id) != _types(index, table):
+            if old is None or index.id not in earlier or not _has_same_types(earlier[index.id], old, index, table):
                 # Nothing stands in for a method that the older nodes lack, so the catalog will refuse it.
                 is_current = is_finalized or not is_built_in(index.method)
                 wanted = current(index, table) if is_current else _as_released(index, table)
@@ -140,6 +140,11 @@ def _as_released(index: Index, table: Table) -> Index:
 
 def _types(index: Index, table: Table) -> list[Type]:
     return [expression_of(part, table).type for part in index.columns]
+
+
+def _has_same_types(old_index: Index, old: Table, index: Index, table: Table) -> bool:
+    is_untouched = old_index is index and old.columns is table.columns
+    return is_untouched or _types(old_index, old) == _types(index, table)
 
 
 def _key_types(table: Table) -> list[tuple[Place, Type]]:

@@ -19,6 +19,7 @@ from msgspec.structs import astuple, replace
 
 from phantomdb.core.catalog import objects
 from phantomdb.core.catalog.catalog import Catalog, container_of, relation_named
+from phantomdb.core.catalog.dependencies import LEAVES
 from phantomdb.core.catalog.extensions import extension_used_by, is_always_there
 from phantomdb.core.catalog.kinds import KINDS, describe
 from phantomdb.core.catalog.objects import (
@@ -51,7 +52,8 @@ class Default(NamedTuple):
 
 
 Part = Column | Default | Check | ForeignKey | Index | Trigger | Policy
-_WITHOUT_PARTS = frozenset({type(None), bool, int, str})
+_WITHOUT_IDS = frozenset({Column, objects.StoredExpression, plan.Column, plan.Literal})  # the most common nodes
+BY_NAME = -1  # in mentions(): some relation or extension
 
 
 class Dependency(NamedTuple):
@@ -85,19 +87,46 @@ def dependencies(catalog: Catalog, item: CatalogObject, search_path: Sequence[st
     """All that `item` needs. `search_path` finds the sequences that calls such as nextval('receipt') name."""
     database = catalog.database_of(item)
     yield Dependency(item, None, {container_of(item)}, isinstance(item, Extension) and is_always_there(item.name))
-    if isinstance(item, objects.Sequence) and item.owner is not None:
-        yield Dependency(item, None, {item.owner[0]}, is_automatic=True)
-    if isinstance(item, UserRange):
-        yield Dependency(item, None, {item.partner}, is_automatic=item.is_multirange)
-    if isinstance(item, View) and item.partition is not None:
-        yield Dependency(item, None, set(item.depends_on), is_automatic=True)
-        return
+    for number, is_automatic in _wholes(item):
+        yield Dependency(item, None, {number}, is_automatic)
     for part, definition, ids in _parts(item):
         used = set() if definition is None else used_by(catalog, database, definition, search_path)
         used.update(filter(None, ids))
         used.discard(item.id)
         if used:
             yield Dependency(item, part, used)
+
+
+def mentions(catalog: Catalog, items: Sequence[CatalogObject]) -> list[frozenset[int]]:
+    """For each object of the catalog, the ids that occur anywhere in it: all that dependencies() finds but its
+    container, and those of the objects that it has a copy of. BY_NAME stands for those that are looked up by a name.
+    This follows from the object alone, so later catalogs inherit it."""
+    known = catalog.mentions
+    if new := [(item.id, _mentioned(item)) for item in items if item.id not in known]:
+        known = catalog.mentions = known.changed((), new)
+    return [known[item.id] for item in items]
+
+
+def _mentioned(item: CatalogObject) -> frozenset[int]:
+    found: set[int | None] = {number for number, _ in _wholes(item)}
+    for _, _, ids in _parts(item):
+        found.update(ids)
+    for node in _nodes(item, is_complete=True):
+        if type(node) not in _WITHOUT_IDS:
+            found.update(_ids_in(node))
+            if relation_text(node) is not None or extension_used_by(node):
+                found.add(BY_NAME)
+    return frozenset(filter(None, found))
+
+
+def _wholes(item: CatalogObject) -> Iterator[tuple[int, bool]]:
+    """The objects that this one belongs to, other than its container, and whether it goes with them by itself."""
+    if isinstance(item, objects.Sequence) and item.owner is not None:
+        yield item.owner[0], True
+    elif isinstance(item, UserRange):
+        yield item.partner, item.is_multirange
+    elif isinstance(item, View) and item.partition is not None:
+        yield item.partition.root, True
 
 
 def _parts(item: CatalogObject) -> Iterator[tuple[Part | None, object, Sequence[int | None]]]:
@@ -114,6 +143,8 @@ def _parts(item: CatalogObject) -> Iterator[tuple[Part | None, object, Sequence[
         yield from ((check, check, ()) for check in item.own_checks)
         yield from ((key, None, (key.target,)) for key in item.foreign_keys)
         yield from ((index, index, ()) for index in item.indexes)
+    elif isinstance(item, View) and item.partition is not None:
+        return  # its parts are stored in the root
     elif isinstance(item, View) and (item.triggers or item.defaults):
         yield None, replace(item, triggers=(), defaults=()), ()
         yield from ((Default(column), column.default, ()) for column in table_for(item).columns if column.default)
@@ -131,24 +162,28 @@ def used_by(catalog: Catalog, database: int, definition: object, search_path: Se
     extensions = catalog.extensions(database)
     used: set[int | None] = set()
     for part in _nodes(definition):
-        if type(part) in KINDS:
-            used.add(part.id)  # type: ignore[attr-defined]
-        if isinstance(part, View):
-            used.update(part.depends_on)
-        elif isinstance(part, plan.Scan):
-            used.add(part.table)
-        elif isinstance(part, FunctionParameter | objects.Transition):
-            used.add(part.domain)
-        elif isinstance(part, objects.Support):
-            used.add(part.function)
-        elif isinstance(part, plan.AnyCall):
-            used.add(plan.called_object(part))
-            if (text := relation_text(part)) is not None:
-                relation = relation_named(catalog, database, search_path, text)
-                used.add(None if relation is None else relation.id)
+        used.update(_ids_in(part))
+        if (text := relation_text(part)) is not None:
+            relation = relation_named(catalog, database, search_path, text)
+            used.add(None if relation is None else relation.id)
         if extensions and (name := extension_used_by(part)) in extensions and not is_always_there(name):
             used.add(extensions[name].id)
     return {number for number in used if number and catalog.get(number) is not None}
+
+
+def _ids_in(node: Struct) -> Sequence[int | None]:
+    """The ids that one node of a definition holds."""
+    if isinstance(node, View):
+        return node.id, *node.depends_on
+    if type(node) in KINDS:
+        return (node.id,)  # type: ignore[attr-defined]
+    if isinstance(node, plan.Scan):
+        return (node.table,)
+    if isinstance(node, (FunctionParameter, objects.Transition)):
+        return (node.domain,)
+    if isinstance(node, objects.Support):
+        return (node.function,)
+    return (plan.called_object(node),) if isinstance(node, plan.AnyCall) else ()
 
 
 @lru_cache(maxsize=256)
@@ -159,9 +194,10 @@ def _uses_nothing(type_: Type) -> bool:
     )
 
 
-def _nodes(definition: object) -> Iterator[Struct]:
-    """All structs in a definition. The columns of a scan are left out: it lists those that nothing reads, too. So are
-    the fields of a named composite type that the definition uses, since the type or its table depends on them."""
+def _nodes(definition: object, *, is_complete: bool = False) -> Iterator[Struct]:
+    """All structs in a definition but plain types. Unless `is_complete`, the columns of a scan are left out: it lists
+    those that nothing reads, too. So are the fields of a named composite type that the definition uses, since the type
+    or its table depends on them."""
     waiting = [definition]
     while waiting:
         item = waiting.pop()
@@ -169,7 +205,7 @@ def _nodes(definition: object) -> Iterator[Struct]:
             waiting += item
         elif isinstance(item, Type) and _uses_nothing(item):
             continue
-        elif isinstance(item, Struct) and not isinstance(item, plan.ScanColumn):
+        elif isinstance(item, Struct) and (is_complete or not isinstance(item, plan.ScanColumn)):
             yield item
-            if item is definition or not (isinstance(item, Composite) and item.id):
-                waiting += [field for field in astuple(item) if field.__class__ not in _WITHOUT_PARTS]
+            if is_complete or item is definition or not (isinstance(item, Composite) and item.id):
+                waiting += [field for field in astuple(item) if field.__class__ not in LEAVES]

@@ -24,13 +24,14 @@ from phantomdb.core.catalog.dependencies import (
     without_keys_to,
 )
 from phantomdb.core.catalog.kinds import describe
-from phantomdb.core.catalog.kinds.dependencies import Default, Dependency, dependencies
+from phantomdb.core.catalog.kinds.dependencies import BY_NAME, Default, Dependency, dependencies, mentions
 from phantomdb.core.catalog.objects import (
     CatalogObject,
     Check,
     Column,
     Database,
     Domain,
+    Extension,
     ForeignKey,
     Index,
     Policy,
@@ -100,25 +101,31 @@ class _Users:
         goes_with_table = isinstance(item, objects.Sequence) and item.owner is not None and item.owner[0] in doomed
         may_be_named = isinstance(item, objects.Sequence) and not goes_with_table and self._search_path is not None
         if isinstance(item, Relation) and not may_be_named:
-            owners = [*self._catalog.users(item.id), *self._other_users[item.id]]
+            owners = self._catalog.users(item.id)
         else:
-            owners = [*self._relation_users[item.id], *self._other_users[item.id]]
+            owners = self._among(self._relation_users, item)
+        owners += self._among(self._other_users, item)
         owners = [owner for owner in owners if not (isinstance(owner, Table) and owner.id in doomed)]
         return (dependency for owner in owners for dependency in self._dependencies(owner).get(item.id, ()))
 
-    @cached_property
-    def _relation_users(self) -> dict[int, list[CatalogObject]]:
-        return self._by_used(item for item in self._catalog.objects.values() if isinstance(item, Relation))
+    def _among(self, users: dict[int, set[int]], item: CatalogObject) -> list[CatalogObject]:
+        """Returns those that may use the object, in the order of their ids."""
+        by_name = users[BY_NAME] if isinstance(item, Relation | Extension) else ()
+        return [self._catalog.objects[number] for number in sorted(users[item.id].union(by_name))]
 
     @cached_property
-    def _other_users(self) -> dict[int, list[CatalogObject]]:
-        return self._by_used([item for item in self._catalog.objects.values() if type(item) not in _RELATIONS])
+    def _relation_users(self) -> dict[int, set[int]]:
+        return self._by_mentioned([item for item in self._catalog.objects.values() if type(item) in _RELATIONS])
 
-    def _by_used(self, owners: Iterable[CatalogObject]) -> dict[int, list[CatalogObject]]:
-        users: dict[int, list[CatalogObject]] = defaultdict(list)
-        for owner in sorted(owners, key=lambda owner: owner.id):
-            for number in self._dependencies(owner):
-                users[number].append(owner)
+    @cached_property
+    def _other_users(self) -> dict[int, set[int]]:
+        return self._by_mentioned([item for item in self._catalog.objects.values() if type(item) not in _RELATIONS])
+
+    def _by_mentioned(self, owners: Sequence[CatalogObject]) -> dict[int, set[int]]:
+        users: dict[int, set[int]] = defaultdict(set)
+        for owner, numbers in zip(owners, mentions(self._catalog, owners), strict=True):
+            for number in numbers:
+                users[number].add(owner.id)
         return users
 
     def _dependencies(self, owner: CatalogObject) -> dict[int, list[Dependency]]:

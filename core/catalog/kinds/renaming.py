@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog, Relation
+from phantomdb.core.catalog.dependencies import with_parts_replaced
 from phantomdb.core.catalog.kinds import duplicate_error, kind_of
+from phantomdb.core.catalog.kinds.dependencies import mentions
 from phantomdb.core.catalog.objects import CatalogObject, Schema
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.types import UserRange
@@ -39,23 +40,12 @@ def replace_object(catalog: Catalog, named: CatalogObject) -> Change:
     """Replaces the object of this id, and each copy of it that another object contains."""
     if not kind_of(named).is_embedded:
         return Change(catalog.with_object(named))
-    for item in list(catalog.objects.values()):
-        if (after := _with(item, named)) is not item:
+
+    def replacement(part: Any) -> CatalogObject | None:
+        return named if type(part) is type(named) and part.id == named.id else None
+
+    items = list(catalog.objects.values())
+    for item, numbers in zip(items, mentions(catalog, items), strict=True):
+        if named.id in numbers and (after := with_parts_replaced(item, replacement)) is not item:
             catalog = catalog.with_object(after)
     return Change(catalog)
-
-
-def _with(value: Any, named: CatalogObject) -> Any:
-    if type(value) is type(named) and value.id == named.id:
-        return named
-    if isinstance(value, tuple):
-        items = [_with(item, named) for item in value]
-        return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
-    if not isinstance(value, Struct):
-        return value
-    changed = {
-        name: after
-        for name in value.__struct_fields__
-        if (after := _with(before := getattr(value, name), named)) is not before
-    }
-    return replace(value, **changed) if changed else value

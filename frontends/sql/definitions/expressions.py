@@ -191,8 +191,10 @@ def _is_immutable(queries: BaseQueryBinder, bound: plan.Expression, clause: Clau
         return part
 
     others: list[plan.Expression] = []
-    whole = transform(bound, trusted)
-    parts = list(walk(transform(inlined(queries, (whole, *others)), trusted)))
+    parts = list(walk(bound))
+    if any(plan.called_routine(part) is not None or plan.calls_python(part) for part in parts):
+        whole = transform(bound, trusted)
+        parts = list(walk(transform(inlined(queries, (whole, *others)), trusted)))
     return all(_volatility(part) is Volatility.IMMUTABLE for part in parts) and (
         clause is GENERATED or not any(map(_is_stable_there, parts))
     )

@@ -274,7 +274,7 @@ def _require_not_inherited(names: Names, drop: pg.DropStmt) -> None:
             relation = names.catalog.find(names.path(owner[0]), owner[1])
             if relation is not None and partition_of(names.catalog, relation.id):
                 is_inherited = name in inherited_triggers(names.catalog, relation.id)
-        elif names.catalog.find_index(names.path(owner[0]), name) is None:
+        elif names.catalog.find_index(names.path(owner[0]), name) is None and _has_partitioned_tables(names.catalog):
             with suppress(UndefinedTable):
                 is_inherited = bool(_index(names, QualifiedName(owner[0], name)).parent)
         if is_inherited:

@@ -15,8 +15,19 @@ from msgspec.structs import replace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import views_over
 from phantomdb.core.catalog.dependencies import parts as parts_of
+from phantomdb.core.catalog.dependencies import with_parts_replaced
 from phantomdb.core.catalog.functions import calls as calls_function
-from phantomdb.core.catalog.objects import Domain, Function, IndexState, StoredExpression, Table, Trigger, View
+from phantomdb.core.catalog.kinds.dependencies import mentions
+from phantomdb.core.catalog.objects import (
+    CatalogObject,
+    Domain,
+    Function,
+    IndexState,
+    StoredExpression,
+    Table,
+    Trigger,
+    View,
+)
 from phantomdb.core.catalog.work import BuildIndex, Change, DropRange, RebindView, RowWork
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
@@ -43,7 +54,7 @@ def with_replaced(ddl: DdlContext, catalog: Catalog, function: Function) -> Chan
         function.settings,
     )
     builds: list[RowWork] = []
-    for item in list(catalog.objects.values()):
+    for item in _possible_callers(catalog, function) if old.language else list(catalog.objects.values()):
         if not isinstance(item, Table | Domain | Function) and not (isinstance(item, View) and item.triggers):
             continue
         if old.owned_by and not _calls(item, function):  # a role's function is inlined into no other
@@ -71,6 +82,17 @@ def with_replaced(ddl: DdlContext, catalog: Catalog, function: Function) -> Chan
                     ),
                 ).catalog
     return Change(catalog, tuple(builds))
+
+
+def _possible_callers(catalog: Catalog, function: Function) -> list[CatalogObject]:
+    """Returns the function, and the objects that call any other, since this one may be inlined into that."""
+    items = list(catalog.objects.values())
+    functions = {item.id for item in items if isinstance(item, Function)}
+    return [
+        item
+        for item, numbers in zip(items, mentions(catalog, items), strict=True)
+        if item is function or (functions & numbers) - {item.id}
+    ]
 
 
 def _calls(item: object, function: Function) -> bool:
@@ -113,19 +135,14 @@ def reindexed(catalog: Catalog, table: int, numbers: Container[int]) -> Change:
 
 
 def _with_expressions(value: Any, change: Callable[[StoredExpression], StoredExpression]) -> Any:
-    if isinstance(value, StoredExpression):
-        return change(value)
-    if isinstance(value, tuple):
-        items = [_with_expressions(item, change) for item in value]
-        return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
-    if not isinstance(value, Struct) or isinstance(value, Type):
-        return value
-    changed = {
-        name: after
-        for name in value.__struct_fields__
-        if name != "materialized" and (after := _with_expressions(before := getattr(value, name), change)) is not before
-    }
-    return replace(value, **changed) if changed else value
+    """Changes the stored expressions of a definition, but not those of the query that fills a materialized view."""
+
+    def replacement(part: Struct) -> object:
+        if isinstance(part, StoredExpression):
+            return change(part)
+        return part if isinstance(part, Type) or (isinstance(part, View) and part is not value) else None
+
+    return with_parts_replaced(value, replacement)
 
 
 def _with_indexes(catalog: Catalog, before: Table, after: Table, builds: list[RowWork], function: int) -> Table:

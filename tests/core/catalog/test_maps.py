@@ -21,7 +21,7 @@ def test_any_history_equals_a_dict(first: dict[int, int], changes: list[tuple[se
         model = {key: value for key, value in model.items() if key not in gone} | added
         made = before.changed(gone, added.items())
         assert made == model and len(made) == len(model)
-        assert before == old
+        assert before == old and sorted(made.values()) == sorted(model.values())
         expected = {key for key in model.keys() | old.keys() if model.get(key) is not old.get(key)}
         assert set(made.differences(before)) == expected
     for key in range(-1, 30):

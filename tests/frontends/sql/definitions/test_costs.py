@@ -1,0 +1,125 @@
+"""The work of a definition follows what it changes, and what it skips does not alter its result."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+import phantomdb
+from phantomdb.core.catalog.kinds import dependencies, renaming
+from phantomdb.core.catalog.storage import CatalogCache
+from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors.statements import CheckViolation, DependentObjects, UniqueViolation
+from phantomdb.core.indexes.layout import IndexLayout
+from phantomdb.core.tables.layout import TableLayout
+from phantomdb.frontends.sql.routines import replacing
+
+ON_EMPTY_TABLES = [
+    "CREATE UNIQUE INDEX ON t (a)",
+    "ALTER TABLE t ADD PRIMARY KEY (a)",
+    "ALTER TABLE t ADD CHECK (a > 1)",
+    "ALTER TABLE t ALTER b SET NOT NULL",
+    "ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES parent",
+    "ALTER TABLE whole ATTACH PARTITION t FOR VALUES IN (2)",
+]
+TABLES = """CREATE TABLE t (a int, b int); CREATE TABLE parent (a int PRIMARY KEY);
+    CREATE TABLE whole (a int, b int) PARTITION BY LIST (a)"""
+
+
+def calls_of(monkeypatch: pytest.MonkeyPatch, owner: object, name: str) -> list[tuple[Any, ...]]:
+    """The arguments of each call from now on."""
+    calls, function = list[tuple[Any, ...]](), getattr(owner, name)
+
+    def noted(*arguments: Any) -> Any:
+        calls.append(arguments)
+        return function(*arguments)
+
+    monkeypatch.setattr(owner, name, noted)
+    return calls
+
+
+@pytest.mark.parametrize("statement", ON_EMPTY_TABLES)
+def test_a_definition_on_an_empty_table_saves_the_catalog_once_and_needs_no_layout(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, statement: str
+) -> None:
+    db.sql(TABLES)
+    saves, layouts = calls_of(monkeypatch, CatalogCache, "change"), calls_of(monkeypatch, TableLayout, "__init__")
+    db.sql(statement)
+    assert (len(saves), layouts) == (1, [])
+
+
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
+@pytest.mark.parametrize("statement", ON_EMPTY_TABLES)
+def test_a_definition_that_has_seen_an_empty_table_does_not_commit_after_rows_have_come(
+    db: phantomdb.Database, statement: str, isolation: Any
+) -> None:
+    db.sql(TABLES)
+    with pytest.raises(RetryableConflict), db.transaction(isolation=isolation) as transaction:
+        transaction.sql("SELECT * FROM parent")
+        db.sql("INSERT INTO t VALUES (1, NULL), (1, NULL)")
+        transaction.sql(statement)
+
+
+def test_a_table_is_not_empty_for_the_transaction_that_has_filled_it(db: phantomdb.Database) -> None:
+    db.sql(TABLES)
+    for statement, error in ((ON_EMPTY_TABLES[0], UniqueViolation), (ON_EMPTY_TABLES[-1], CheckViolation)):
+        with pytest.raises(error), db.transaction() as transaction:
+            transaction.sql("INSERT INTO t VALUES (1, 1), (1, 2)")
+            transaction.sql(statement)
+
+
+def test_a_change_of_one_partition_does_not_lay_out_the_indexes_of_the_others(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    db.sql(TABLES)
+    for number in range(3):
+        db.sql(f"CREATE TABLE p{number} PARTITION OF whole FOR VALUES IN ({number})")
+        db.sql(f"CREATE UNIQUE INDEX ON p{number} (b); INSERT INTO whole VALUES ({number}, 1)")
+    layouts = calls_of(monkeypatch, IndexLayout, "__init__")
+    db.sql("DROP TABLE p0; CREATE INDEX new ON p1 (a); INSERT INTO whole VALUES (1, 2)")
+    assert {index.name for _, index, *_ in layouts} <= {"new", "p1_b_idx"}
+    with pytest.raises(UniqueViolation):
+        db.sql("INSERT INTO whole VALUES (2, 1)")
+
+
+def test_an_index_follows_its_column_to_another_position(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE t (a int, b int UNIQUE, c int); INSERT INTO t VALUES (1, 2, 3); ALTER TABLE t DROP a")
+    with pytest.raises(UniqueViolation):
+        db.sql("INSERT INTO t VALUES (2, 4)")
+
+
+def test_objects_that_have_not_changed_are_not_searched_again(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    function = "CREATE OR REPLACE FUNCTION {}() RETURNS int LANGUAGE sql AS 'SELECT 1'"
+    db.sql("CREATE TABLE t (a int CHECK (a > 0)); CREATE VIEW v AS TABLE t; CREATE TYPE mood AS ENUM ('a')")
+    db.sql(f"{function.format('f')}; {function.format('g')}; DROP FUNCTION g")
+    searches = [
+        calls_of(monkeypatch, dependencies, "_parts"),
+        calls_of(monkeypatch, renaming, "with_parts_replaced"),
+        calls_of(monkeypatch, replacing, "_with_expressions"),
+    ]
+    db.sql(f"{function.format('f')}; ALTER TYPE mood ADD VALUE 'b'; DROP FUNCTION f; DROP TYPE mood")
+    assert {item.name for calls in searches for item, *_ in calls} == {"f", "mood"}
+
+
+def test_what_an_object_uses_is_found_again_after_it_has_changed(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE t (a int); CREATE TYPE mood AS ENUM ('a'); CREATE TYPE other AS ENUM (); DROP TYPE other")
+    db.sql("ALTER TABLE t ADD m mood")
+    with pytest.raises(DependentObjects):
+        db.sql("DROP TYPE mood")
+
+
+def test_a_new_label_reaches_the_fields_of_composite_columns(db: phantomdb.Database) -> None:
+    db.sql("CREATE TYPE mood AS ENUM ('a'); CREATE TYPE pair AS (m mood); CREATE TABLE t (a int, m mood, p pair)")
+    db.sql("CREATE TABLE u (p pair); CREATE VIEW v AS SELECT a FROM t; ALTER TYPE mood ADD VALUE 'b'")
+    db.sql("INSERT INTO u VALUES ('(b)'); INSERT INTO t VALUES (1, 'b', '(b)')")
+    assert db.sql("SELECT a, (p).m::text FROM v, u").fetchall() == [(1, "b")]
+
+
+def test_a_replaced_function_reaches_what_calls_it_through_another(db: phantomdb.Database) -> None:
+    function = "CREATE OR REPLACE FUNCTION {}() RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT {}'"
+    db.sql(f"{function.format('f', 1)}; {function.format('g', 'f()')}; CREATE TABLE t (a int DEFAULT g())")
+    db.sql(function.format("f", 2))
+    assert db.sql("INSERT INTO t DEFAULT VALUES RETURNING a").fetchall() == [(2,)]
