@@ -22,10 +22,11 @@ def warm_up() -> None:
         _import_all(name)
     for name in _MODULES:
         import_module(name)
-    from phantomdb.core.catalog import system
+    from phantomdb.core.catalog import codec, system
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import DEFAULT_DATABASE
 
+    codec.prepare_classes()
     for table in system.all_tables().values():
         if table.common is not None:
             table.rows(system.VirtualContext(Catalog(), DEFAULT_DATABASE), ())

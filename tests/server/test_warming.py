@@ -10,15 +10,17 @@ import pytest
 PROGRAM = """
 import sys
 import phantomdb
+from phantomdb.core.catalog import codec
 from phantomdb.server.warming import warm_up
 
 warm_up()
 with phantomdb.open(":memory:") as db:
-    before = set(sys.modules)
+    before, shapes = set(sys.modules), codec._shape.cache_info().misses
     db.sql("CREATE TABLE item (id serial PRIMARY KEY, at timestamptz DEFAULT now(), price numeric CHECK (price > 0))")
     db.sql("INSERT INTO item (price) VALUES (1) ON CONFLICT DO NOTHING")
     db.sql("SELECT to_char(at, 'YYYY'), sum(price) FROM item GROUP BY 1").fetchall()
     db.sql("SELECT typname, proname FROM pg_type JOIN pg_proc p ON p.oid = typreceive").fetchall()
+    assert codec._shape.cache_info().misses == shapes
     print([name for name in set(sys.modules) - before if name.startswith(("phantomdb.core", "phantomdb.frontends"))])
 """
 SEARCHES = """

@@ -163,7 +163,8 @@ scalar(
 def parse_ident(text: str, is_strict: bool = True) -> list[str]:
     names: list[str] = []
     position = 0
-    part = re.compile(r'\s*(?:"((?:[^"]|"")*)"|([A-Za-z_\x80-\U0010ffff][\w$\x80-\U0010ffff]*))\s*', re.ASCII)
+    # A class with the range of all characters beyond ASCII would take milliseconds to compile.
+    part = re.compile(r'\s*(?:"((?:[^"]|"")*)"|((?:[A-Za-z_]|[^\0-\x7f])(?:[\w$]|[^\0-\x7f])*))\s*', re.ASCII)
     while True:
         match = part.match(text, position)
         if match is None or match.group(1) == "":
