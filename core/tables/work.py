@@ -137,14 +137,13 @@ def put_off_builds(
     rows: RowTransaction, change: Change, own: Container[int] = ()
 ) -> tuple[Change, tuple[BuildIndex, ...]]:
     """The change without index builds on large tables, and those builds: call build_index for each after the commit.
-    `own`: tables that no other session sees, so their builds need not be postponed. The index of a table that stays
-    empty is public at once, which saves a second change of the catalog."""
+    `own`: tables that no other session sees, so their builds need not be postponed. The index of an empty table is
+    public at once, which saves a second change of the catalog."""
     catalog, later = change.catalog, list[BuildIndex]()
-    filled = {item.target for item in change.work if isinstance(item, TransferRows | CopyRows)}
     for item in change.work:
         if not isinstance(item, BuildIndex):
             continue
-        if item.table not in filled and _is_empty(rows, item.table):
+        if _is_empty(rows, item.table):
             catalog = catalog_constraints.set_index_state(catalog, item.table, item.index, IndexState.PUBLIC)
         elif item.table not in own and not _is_small(rows, item.table):
             later.append(item)
