@@ -338,12 +338,18 @@ class Backend:
             raise DuplicateStatement(f'prepared statement "{name}" already exists')
         if not name:
             self.fast.unnamed = None
-        prepared = self._host.run("prepare", partial(self._prepared, None if name else body, text, declared))
+        prepared = self._host.run("prepare", partial(self._current, None if name else body, text, declared))
         if name:
+            prepared.is_named = True
             self._sql.prepared[name] = prepared
         else:
             self.fast.unnamed = prepared
         self._output.put(PARSE_COMPLETE)
+
+    def _current(self, key: bytes | None, text: str, declared: Sequence[int]) -> Prepared:
+        """Returns _prepared(), as it is after the definitions that its run would wait for."""
+        prepared = self._prepared(key, text, declared)
+        return self._prepared(key, text, declared) if prepared.awaits_definitions(self._sql) else prepared
 
     def _prepared(self, key: bytes | None, text: str, declared: Sequence[int]) -> Prepared:
         """Returns the statement of a Parse. An unnamed one is cached under `key`, since many drivers send it again for
@@ -392,6 +398,7 @@ class Backend:
         if not isinstance(prepared, Prepared):
             prepared = adopted(self._sql, prepared)
             if name:
+                prepared.is_named = True
                 self._sql.prepared[name] = prepared
             else:
                 self.fast.unnamed = prepared

@@ -83,7 +83,9 @@ class FastCalls(FastQueries):
         is_learned = known is not None and known.source is description and known.epoch == self.epoch
         if is_learned or description.parameters is not prepared.types or self._sql.encoding != "utf-8":
             return
-        shortcut = self._control(description.statement, tag) or self._sql.shortcut(description)
+        shortcut = self._control(description.statement, tag) or self._sql.shortcut(
+            description, keeps_types=prepared.is_named
+        )
         if shortcut is None:
             return
         known = self._known(description.statement, shortcut, portal.row_format, tag)

@@ -85,6 +85,7 @@ class Prepared(PreparedStatement):
         self.constants: list[object] = []  # the values of the last parameters, which the client has not got
         self.general: GeneralText | None = None  # what has them as parameters
         self.declared = declared
+        self.is_named = False
 
     @cached_property
     def definition(self) -> Definition | None:
@@ -105,6 +106,10 @@ class Prepared(PreparedStatement):
         written.oids, written.known, written._text = self.oids[:count], {}, text
         written.general, written.declared, written._all_oids = general, declared, self.oids
         return written
+
+    def awaits_definitions(self, sql: Statements) -> bool:
+        """Waits as PostgreSQL's Parse does. Returns whether it has to be parsed again."""
+        return sql.await_definitions(self._description) and self._made_in[0] != sql.session.catalog.version
 
     def stand_for(self, definition: Definition) -> None:
         """Makes it the statement that another node has prepared. Raises ResultTypeChanged if the client has been told

@@ -12,12 +12,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from decimal import Decimal
 from functools import cache
+from itertools import chain
 from types import ModuleType
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core._ext.rows.statement_runs import KnownTexts
 from phantomdb.core._ext.text import sql_text
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import (
     CharacterNotInRepertoire,
     FeatureNotSupported,
@@ -62,7 +65,8 @@ from phantomdb.frontends.sql.syntax.lifting import (
 from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Function, Table, Trigger
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Function, Trigger
     from phantomdb.core.context import Configuration
     from phantomdb.core.plans.builder import Builder
     from phantomdb.core.query.fast.attempts import Attempt
@@ -164,6 +168,10 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return None
         if not isinstance(first.statement, plan.Insert):
             return None
+        table = session.catalog.get(first.statement.table)
+        is_collection = types is None and isinstance(table, Table) and table.is_flexible
+        if is_collection and Decimal in map(type, chain.from_iterable(rows)):  # see _liftable()
+            return None
         if session.catalog.has_functions:
             from phantomdb.core.query.changes.stable_calls import stable_defaults
 
@@ -246,10 +254,11 @@ class SqlSession(KnownTexts, BaseSqlSession):
         if (template := templates.get(shape)) is None:
             return templates.put(shape, Template(list(map(hash, constants))))
         if template.may_free(constants):
-            return templates.put(shape, template.freed(constants, lambda: self._liftable(text)))
+            return templates.put(shape, template.freed(constants, lambda: self._liftable(text, constants)))
         return template
 
-    def _liftable(self, text: str) -> Liftable:
+    def _liftable(self, text: str, constants: Sequence[Constant]) -> Liftable:
+        """A collection stores 1.5 as a float if it is written so, but as a decimal if it is a parameter."""
         statements = self._plans.statements(text)
         if len(statements) != 1 or "current_query" in text:
             return Liftable()
@@ -262,7 +271,11 @@ class SqlSession(KnownTexts, BaseSqlSession):
             if index.predicate is not None
         ]
         fixed = {part.name for part in walk(tuple(predicates)) if isinstance(part, plan.Column)}
-        return liftable(statements[0], fixed)
+        found = liftable(statements[0], fixed)
+        fractions = {number for number in found.constants if isinstance(constants[number], Decimal)}
+        if fractions and _may_change_collection(statements[0], names.catalog):
+            return found._replace(constants=found.constants - fractions)
+        return found
 
     def _execute(self, text: str, parameters: Parameters) -> Result:
         """Parses, binds and runs the text."""
@@ -491,6 +504,15 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return BoundQuery(bound.statement, parameter_values(bound.keys, parameters), bound.version)
 
         return LiveQuery(own.session, bind, mismatches)
+
+
+def _may_change_collection(statement: parse.Statement, catalog: Catalog) -> bool:
+    """Looks in all schemas, since sessions with any search path share a template."""
+    changes = filter(None, map(parse.change_in, parse.nodes_in(statement.node)))
+    names = {change["relation"]["relname"] for change in changes}
+    return bool(names) and any(
+        isinstance(item, Table) and item.is_flexible and item.name in names for item in catalog.objects.values()
+    )
 
 
 def _require_parameters(parameters: object) -> None:

@@ -286,6 +286,15 @@ class Statements:
                 return Description(statement, parameters, one.columns, one.bound, one.scope, one)
         return descriptions.describe(self._sql, statement, parameters)
 
+    def await_definitions(self, description: Description) -> bool:
+        """Waits for the transactions that redefine the statement's tables, and returns whether there may have been
+        any."""
+        used, strong = description.bound.used if description.bound else (), self.session.engine.store.term.locks.strong
+        if not strong or strong.keys().isdisjoint(self.session.catalog.with_tables_below(used)):
+            return False
+        self.session.run(lambda rows: rows.unguarded.use_tables(used), writes=False, is_query=False)
+        return True
+
     def origins(self, names: tuple[str, ...]) -> list[tuple[int, int]] | None:
         """Returns the oid of the table and the number of each column, by the `names` of a query's result or
         description."""
@@ -458,19 +467,21 @@ class Statements:
 
     # ---------------------------------------------------------------- shortcuts
 
-    def shortcut(self, description: Description) -> Shortcut | None:
-        """Returns the shortcut of a statement, if it has one. It holds while `scope` is the same."""
-        if description.row is not None:  # a new plan could change the columns of RETURNING
+    def shortcut(self, description: Description, *, keeps_types: bool) -> Shortcut | None:
+        """Returns the shortcut of a statement, if it has one. It holds while `scope` is the same. `keeps_types`: its
+        parameters have their types whatever is defined later, since the client does not prepare it again."""
+        # If the client has been told nothing that a new plan could change, the shortcut never needs to give up.
+        takes_any_plan = description.columns is None and (keeps_types or not description.parameters)
+        if description.row is not None:
             places = tuple(range(len(description.parameters)))
             whole = Shortcut(lambda _, values: self.run(description, values), None, False, places)
-            return whole if description.columns is None else None
+            return whole if takes_any_plan else None
         bound = description.bound
         shortcut = None if bound is None else self._shortcut(bound.fast or bound.in_session, bound.keys)
         if bound is None or shortcut is None:
             return None
-        if description.columns is not None or sorted(shortcut.places) != list(range(len(description.parameters))):
+        if not takes_any_plan or sorted(shortcut.places) != list(range(len(description.parameters))):
             return shortcut._replace(run=partial(_again, bound.fast, bound.in_session))
-        # The client has been told nothing that a new plan could change, so this never needs to give up.
         order = sorted(range(len(shortcut.places)), key=shortcut.places.__getitem__)
         return shortcut._replace(run=lambda _, values: self.run(description, [values[place] for place in order]))
 

@@ -332,7 +332,7 @@ cdef object _number_value(const unsigned char *s, Token *token, bint is_negative
     if "." not in text:
         return None
     kind[0] = c'd'
-    return Decimal("-" + text if is_negative else text)
+    return Decimal("-" + text if is_negative and text.strip("0.") else text)         # a numeric has no negative zero
 
 
 cdef bint _is_word(const unsigned char *s, Token *token, const char *word, Py_ssize_t size) noexcept nogil:

@@ -421,6 +421,45 @@ def test_a_new_connection_learns_the_present_types_of_parameters(db: phantomdb.D
     assert described() == b"\0\1" + (20).to_bytes(4, "big")
 
 
+@pytest.mark.parametrize("count", [1, 100])
+@pytest.mark.parametrize("is_under_way", [False, True])
+@pytest.mark.parametrize("runs", [0, 3])
+def test_an_unnamed_change_follows_the_types_of_its_columns(
+    db: phantomdb.Database, begun: Callable[[], Wire], wire: Wire, count: int, is_under_way: bool, runs: int
+) -> None:
+    db.sql("CREATE TABLE seen (at date)")
+    rows = ", ".join(f"(${number})" for number in range(1, count + 1))
+    insert = parse(f"INSERT INTO seen VALUES {rows}") + bind(*[b"2024-03-01 12:34"] * count) + execute() + SYNC
+    for _ in range(runs):
+        wire.ask(insert)
+    assert letters(behind_definition(db, begun(), wire, insert, is_under_way=is_under_way)) == "12CZ"
+    assert db.sql("SELECT count(*) FROM seen WHERE at::time = '12:34'").scalar() == count
+
+
+@pytest.mark.parametrize("runs", [0, 3])
+@pytest.mark.parametrize("before", ["SELECT", "BEGIN"])
+def test_an_unnamed_query_has_the_columns_of_the_definition_that_it_waits_for(
+    db: phantomdb.Database, begun: Callable[[], Wire], wire: Wire, runs: int, before: str
+) -> None:
+    db.sql("CREATE TABLE seen (at date); INSERT INTO seen VALUES ('2024-03-01')")
+    select = parse("SELECT at FROM seen WHERE at > $1") + bind(b"2024-01-01") + execute() + SYNC
+    for request_ in [select] * runs + [query(before)]:
+        wire.ask(request_)
+    assert behind_definition(db, begun(), wire, select)[2].values == [b"2024-03-01 00:00:00"]
+
+
+def behind_definition(
+    db: phantomdb.Database, defining: Wire, client: Wire, sent: bytes, *, is_under_way: bool = True
+) -> list[Message]:
+    defining.ask(query("ALTER TABLE seen ALTER at TYPE timestamp" + "; COMMIT" * (not is_under_way)))
+    with ThreadPoolExecutor() as pool:
+        answers = pool.submit(client.ask, sent)
+        if is_under_way:
+            until(lambda: db.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'").scalar())
+            defining.ask(query("COMMIT"))
+        return answers.result(PATIENCE_S)
+
+
 def test_a_prepared_statement_takes_a_new_label_of_an_enum(db: phantomdb.Database, connect: Connect) -> None:
     db.sql("CREATE TYPE mood AS ENUM ('sad', 'ok')")
     client, text = connect(prepare_threshold=0), "SELECT %s::mood < 'ok', %s::mood[]::text"

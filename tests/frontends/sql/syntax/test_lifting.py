@@ -325,3 +325,24 @@ def test_many_rows_with_casts_and_defaults_are_not_parsed(setup: str, end: str, 
         monkeypatch.setattr(pgparse, "parse", lambda text: texts.append(text) or parse(text))
         assert sql.execute(f"{lines(range(50, 80))} {end}").row_count == 30
         assert texts and not any("79" in parsed for parsed in texts)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "INSERT INTO things (_id, size) VALUES ({0}, {0}.5), (-{0}, 1)",
+        "INSERT INTO things (_id, size) VALUES ({0}, {0}.5)",
+        "INSERT INTO things (_id) VALUES (0) ON CONFLICT (_id) DO UPDATE SET size = {0}.5",
+        "WITH changed AS (UPDATE things SET size = {0}.5 WHERE _id = 0) SELECT 1",
+    ],
+)
+def test_a_fraction_in_a_repeated_statement_stays_a_float_in_a_collection(sql: SqlSession, text: str) -> None:
+    sql.execute("CREATE COLLECTION things; INSERT INTO things (_id) VALUES (0)")
+    for number in range(1, 5):
+        sql.execute(text.format(number))
+        assert type(sql.execute("SELECT max(size) FROM things").scalar()) is float
+
+
+def test_a_constant_is_never_a_negative_zero(sql: SqlSession) -> None:
+    sql.execute("CREATE TABLE sizes (size float8); INSERT INTO sizes VALUES (-0.0), (-0.5)")
+    assert sql.execute("SELECT size::text FROM sizes ORDER BY size").fetchall() == [("-0.5",), ("0",)]
