@@ -77,6 +77,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _WITH_PARAMETERS = {"", "SELECT", "WITH", "VALUES", "INSERT", "UPDATE", "DELETE", "MERGE", "EXPLAIN"}
+_LOOSE = frozenset({Decimal, str})  # the classes of constants whose place decides their type
 
 
 class SqlFrontend:
@@ -170,7 +171,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return None
         table = session.catalog.get(first.statement.table)
         is_collection = types is None and isinstance(table, Table) and table.is_flexible
-        if is_collection and Decimal in map(type, chain.from_iterable(rows)):  # see _liftable()
+        if is_collection and not _LOOSE.isdisjoint(map(type, chain.from_iterable(rows))):  # see _liftable()
             return None
         if session.catalog.has_functions:
             from phantomdb.core.query.changes.stable_calls import stable_defaults
@@ -258,7 +259,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return template
 
     def _liftable(self, text: str, constants: Sequence[Constant]) -> Liftable:
-        """A collection stores 1.5 as a float if it is written so, but as a decimal if it is a parameter."""
+        """A collection converts 1.5 and '2024-03-01' for their fields if they are written so, but stores parameters as
+        they are."""
         statements = self._plans.statements(text)
         if len(statements) != 1 or "current_query" in text:
             return Liftable()
@@ -272,9 +274,9 @@ class SqlSession(KnownTexts, BaseSqlSession):
         ]
         fixed = {part.name for part in walk(tuple(predicates)) if isinstance(part, plan.Column)}
         found = liftable(statements[0], fixed)
-        fractions = {number for number in found.constants if isinstance(constants[number], Decimal)}
-        if fractions and _may_change_collection(statements[0], names.catalog):
-            return found._replace(constants=found.constants - fractions)
+        loose = {number for number in found.constants if type(constants[number]) in _LOOSE}
+        if loose and _may_change_collection(statements[0], names.catalog):
+            return found._replace(constants=found.constants - loose)
         return found
 
     def _execute(self, text: str, parameters: Parameters) -> Result:

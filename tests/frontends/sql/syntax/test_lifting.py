@@ -328,19 +328,26 @@ def test_many_rows_with_casts_and_defaults_are_not_parsed(setup: str, end: str, 
 
 
 @pytest.mark.parametrize(
+    ("written", "stored"),
+    [("{}.5", 4.5), ("'2024-03-0{}'", datetime.date(2024, 3, 4)), ("'[{}.5]'::jsonb", [4.5])],
+    ids=["fraction", "date", "json"],
+)
+@pytest.mark.parametrize(
     "text",
     [
-        "INSERT INTO things (_id, size) VALUES ({0}, {0}.5), (-{0}, 1)",
-        "INSERT INTO things (_id, size) VALUES ({0}, {0}.5)",
-        "INSERT INTO things (_id) VALUES (0) ON CONFLICT (_id) DO UPDATE SET size = {0}.5",
-        "WITH changed AS (UPDATE things SET size = {0}.5 WHERE _id = 0) SELECT 1",
+        "INSERT INTO things (_id, v) VALUES ({0}, {1}), (-{0}, {1})",
+        "INSERT INTO things (_id, v) VALUES ({0}, {1})",
+        "INSERT INTO things (_id) VALUES (0) ON CONFLICT (_id) DO UPDATE SET v = {1}",
+        "WITH changed AS (UPDATE things SET v = {1} WHERE _id = 0) SELECT 1",
     ],
 )
-def test_a_fraction_in_a_repeated_statement_stays_a_float_in_a_collection(sql: SqlSession, text: str) -> None:
-    sql.execute("CREATE COLLECTION things; INSERT INTO things (_id) VALUES (0)")
-    for number in range(1, 5):
-        sql.execute(text.format(number))
-        assert type(sql.execute("SELECT max(size) FROM things").scalar()) is float
+def test_a_collection_converts_the_constants_of_a_repeated_statement(text: str, written: str, stored: object) -> None:
+    with sql_database("CREATE COLLECTION things") as sql:
+        sql.execute("INSERT INTO things (_id, v) VALUES (0, ?)", [stored])
+        for number in range(1, 5):
+            sql.execute(text.format(number, written.format(number)))
+        found = sql.execute("SELECT v FROM things WHERE _id IN (0, 4) ORDER BY _id DESC").fetchall()[0][0]
+        assert repr(found) == repr(stored)
 
 
 def test_a_constant_is_never_a_negative_zero(sql: SqlSession) -> None:
