@@ -19,7 +19,8 @@ from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.errors.statements import QueryError, StatementCancelled
 from phantomdb.core.query.fragments.group import GroupQueries
-from phantomdb.core.query.fragments.messages import Answer, Declined, Next, Request, Start, Stop
+from phantomdb.core.query.fragments.messages import Answer, Declined, Next, Request, Sample, Start, Stop
+from phantomdb.core.query.fragments.samples import answer_sample
 from phantomdb.core.support.cancellation import Cancellation
 
 if TYPE_CHECKING:
@@ -33,7 +34,7 @@ PIECES_AHEAD = 3
 MOST_RUNS = 64  # on one node
 ABANDONED_S = 15.0  # after the last request about a run; its statement may be waiting for another group
 logger = logging.getLogger("phantomdb.cluster")
-_decode_request = msgpack.Decoder(Request).decode
+_decode_request = msgpack.Decoder(Request | Sample).decode
 
 
 def fragments_of(root: Callable[[], QueryEngine]) -> Fragments:
@@ -107,12 +108,14 @@ class FragmentRuns:
             group.close()
 
     def answer(self, participant: Participant, snapshot: int, data: bytes) -> bytes:
-        """Returns the answer to a Request, or empty bytes to decline. Raises the QueryError of a fragment. Its
-        tables and indexes must get no more versions at or below the snapshot."""
+        """Returns the answer to a Request or a Sample, or empty bytes to decline. Raises the QueryError of a fragment.
+        Its tables and indexes must get no more versions at or below the snapshot."""
         try:
             request = _decode_request(data)
         except DecodeError as error:
             raise InvalidArgument(f"malformed request about a fragment: {error}") from None
+        if isinstance(request, Sample):
+            return answer_sample(participant.engine, snapshot, request)
         key = participant, request.run
         run = self._start(participant, snapshot, request) if isinstance(request, Start) else self._runs.get(key)
         answer = Answer(is_last=True)

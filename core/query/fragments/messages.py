@@ -3,6 +3,7 @@
     Start  ->  Answer with the first piece of rows, or none yet
     Next   ->  Answer with the next piece, or none yet           until one is the last
     Stop
+    Sample ->  Sampled                                           for the planner; it has no run
 
 docs/internals/formats-sharding.md describes them. Each may come twice, and then does no more than once.
 """
@@ -51,6 +52,19 @@ class Answer(Struct, frozen=True, array_like=True):
     is_arrow: bool = False
     is_last: bool = False
     reads: bytes = b""  # with the last piece, a batch: the ranges that the transaction has to validate
+
+
+class Sample(Struct, frozen=True, array_like=True, tag=3):
+    table: bytes  # its definition, in the catalog's codec
+    columns: list[int]  # their ids, or ROW_KEY or ROW_RECORD
+    writes: bytes  # as in Start
+    counted_rows: int  # at most; the rest is estimated
+    most_rows: int  # in the answer
+
+
+class Sampled(Struct, frozen=True, array_like=True):
+    row_count: float  # of the table in this group
+    rows: bytes  # of a RowCodec
 
 
 Request = Start | Next | Stop

@@ -32,6 +32,7 @@ from phantomdb.core.values import ANY, Kind
 from phantomdb.core.values.field_values import field_reader
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.core.query.planning.foreign_changes import ForeignChanges
 
 COUNTED_ROWS = 20_000  # counted one by one, in some milliseconds; the rest is estimated
@@ -345,38 +346,44 @@ def sample_of(
     """(approximate number of rows, a sample of them with the stored columns `numbers`), as of now or as `core` sees
     them, in some milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows is returned
     whole, in the order of its keys."""
+    engine = tables.store.engine
+    if engine.has_rules:
+        from phantomdb.core.query.fragments.samples import sample_in_groups
+
+        if (found := sample_in_groups(engine, table, numbers, core)) is not None:
+            return found
     try:
-        return _sample_of(tables, table, numbers, core)
+        return sample_by_reading(engine, tables.layouts.of(table), numbers, core, COUNTED_ROWS)
     except CorruptionError:
         if tables.catalogs.as_of(0).get(table.id) == table:
             raise
         return float(COUNTED_ROWS), []  # the rows have another format than this definition, such as one of the past
 
 
-def _sample_of(
-    tables: TableStore, table: Table, numbers: Sequence[int], core: TransactionCore | None
+def sample_by_reading(
+    engine: Engine, layout: TableLayout, numbers: Sequence[int], core: TransactionCore | None, counted_rows: int
 ) -> tuple[float, list[tuple[Any, ...]]]:
-    layout = tables.layouts.of(table)
+    """Returns what sample_of() does, from the rows that this engine reads. It counts up to `counted_rows` of them."""
     start, stop = layout.range()
-    reader = layout.reader(tables.store.engine, numbers)
-    count, _, reached, sample = sample_rows(reader, core, start, stop, COUNTED_ROWS, SAMPLED_ROWS)
-    if count < COUNTED_ROWS:
+    reader = layout.reader(engine, numbers)
+    count, _, reached, sample = sample_rows(reader, core, start, stop, counted_rows, SAMPLED_ROWS)
+    if count < counted_rows:
         return float(count), sample
     between = _Interpolation(
-        KeySpace(tables.store.engine, ROWS_PREFIX) if core is None else TransactionKeySpace(core, ROWS_PREFIX),
+        KeySpace(engine, ROWS_PREFIX) if core is None else TransactionKeySpace(core, ROWS_PREFIX),
         layout,
         reached,
         count,
     )
     size = SAMPLED_ROWS // SAMPLED_PIECES
-    reader = layout.reader(tables.store.engine, [*numbers, ROW_KEY])
+    reader = layout.reader(engine, [*numbers, ROW_KEY])
     rows, more = 0.0, []
     ends = [piece / (SAMPLED_PIECES - 1) for piece in range(SAMPLED_PIECES)]  # of the rows that were not counted
     pieces = [
         (max(between.key_at(begin), reached + b"\0"), between.key_at(end) if end < 1 else stop)
         for begin, end in pairwise(ends)
     ]
-    if (routing := tables.store.engine.routing) is not None and routing.rules.is_sharded(table.id):
+    if (routing := engine.routing) is not None and routing.rules.is_sharded(layout.table.id):
         snapshot, space = routing.present() if core is None else core.snapshot_timestamp, bytes((ROWS_PREFIX,))
         routing.prefetch((), snapshot, [(space + low, space + high, False) for low, high in pieces])
     for (low, high), end in zip(pieces, ends[1:], strict=True):
