@@ -33,7 +33,7 @@ from phantomdb.core.query.copies.changes import ChangedKeys
 from phantomdb.core.query.copies.manager import ColumnCopies
 from phantomdb.core.query.engine import QueryEngine
 from phantomdb.core.query.fast.prepared import PreparedQueries
-from phantomdb.core.query.fragments.messages import Answer, Declined, Start
+from phantomdb.core.query.fragments.messages import WRITES_BYTES, Answer, Declined, Start
 from phantomdb.core.query.fragments.row_sets import RowCodec, RowSet
 from phantomdb.core.query.planning.statistics import StatisticsCache
 from phantomdb.core.query.query_executor import QueryExecutor
@@ -56,7 +56,6 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
 
 DEFINITIONS = 200  # of fragments, that a group keeps decoded
-WRITES_BYTES = 16 << 20  # well above what a request brings
 PIECE_BYTES = 1 << 20
 ENCODED_ROWS = 256  # of the row executor at a time
 MOST_ROWS = 500_000  # of the row executor, which has all rows of a result in memory before it gives the first

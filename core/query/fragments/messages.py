@@ -16,6 +16,8 @@ from msgspec import Struct
 
 from phantomdb.core.values.styles import Styles
 
+WRITES_BYTES = 16 << 20  # of a group's transaction for a request: well above what that brings
+
 
 class Session(Struct, frozen=True, array_like=True):
     """What a portable plan may read of its statement's context."""

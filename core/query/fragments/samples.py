@@ -22,11 +22,10 @@ from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
-from phantomdb.core.query.fragments.group import WRITES_BYTES
-from phantomdb.core.query.fragments.messages import Declined, Sample, Sampled
+from phantomdb.core.query.fragments.messages import WRITES_BYTES, Declined, Sample, Sampled
 from phantomdb.core.query.fragments.portable import table_for_groups
 from phantomdb.core.query.fragments.row_sets import RowCodec
-from phantomdb.core.query.planning.statistics import COUNTED_ROWS, SAMPLED_ROWS, sample_by_reading
+from phantomdb.core.query.planning.sampling import COUNTED_ROWS, SAMPLED_ROWS, sample_by_reading
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges, Share
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, HashSlotsMoved

@@ -15,30 +15,22 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
-from itertools import compress, filterfalse, pairwise, repeat
+from itertools import compress, filterfalse, repeat
 from operator import eq, is_
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.row_reads import sample_rows
-from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.objects import ColumnStatistics, Table
 from phantomdb.core.errors import CorruptionError, GroupUnavailable
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
-from phantomdb.core.tables.layout import TableLayout
+from phantomdb.core.query.planning.sampling import COUNTED_ROWS, sample_by_reading
 from phantomdb.core.tables.rows import TableStore
 from phantomdb.core.values import ANY, Kind
 from phantomdb.core.values.field_values import field_reader
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.core.query.planning.foreign_changes import ForeignChanges
 
-COUNTED_ROWS = 20_000  # counted one by one, in some milliseconds; the rest is estimated
-MOST_FACTOR = 50.0  # limits the estimate, as a multiple of the counted rows, if keys are not numbers
-SAMPLED_ROWS = 1000
-SAMPLED_PIECES = 20
 MOST_COMMON = 20  # values kept, if they are more frequent than the average
 SLICES = 50  # in a histogram
 CHANGED_FRACTION = 0.1  # of the rows; statistics are stale when more than this and CHANGED_ROWS have changed
@@ -46,7 +38,6 @@ CHANGED_ROWS = 500
 RENEWING_CHANGES = 1 << 48  # more than any plan outlasts
 KEPT_COUNTS = 7  # of stale statistics in a row that pass on their count, after updates alone
 LONGEST_CHARACTERS = 200  # of a value in the statistics
-INTERPOLATED_BYTES = 12
 NULL_BYTES = 0.125  # the overhead of any value in a record
 
 # Kinds whose values are compared and kept. For others only the fraction of NULLs is known.
@@ -358,89 +349,3 @@ def sample_of(
         if tables.catalogs.as_of(0).get(table.id) == table:
             raise
         return float(COUNTED_ROWS), []  # the rows have another format than this definition, such as one of the past
-
-
-def sample_by_reading(
-    engine: Engine, layout: TableLayout, numbers: Sequence[int], core: TransactionCore | None, counted_rows: int
-) -> tuple[float, list[tuple[Any, ...]]]:
-    """Returns what sample_of() does, from the rows that this engine reads. It counts up to `counted_rows` of them."""
-    start, stop = layout.range()
-    reader = layout.reader(engine, numbers)
-    count, _, reached, sample = sample_rows(reader, core, start, stop, counted_rows, SAMPLED_ROWS)
-    if count < counted_rows:
-        return float(count), sample
-    between = _Interpolation(
-        KeySpace(engine, ROWS_PREFIX) if core is None else TransactionKeySpace(core, ROWS_PREFIX),
-        layout,
-        reached,
-        count,
-    )
-    size = SAMPLED_ROWS // SAMPLED_PIECES
-    reader = layout.reader(engine, [*numbers, ROW_KEY])
-    rows, more = 0.0, []
-    ends = [piece / (SAMPLED_PIECES - 1) for piece in range(SAMPLED_PIECES)]  # of the rows that were not counted
-    pieces = [
-        (max(between.key_at(begin), reached + b"\0"), between.key_at(end) if end < 1 else stop)
-        for begin, end in pairwise(ends)
-    ]
-    if (routing := engine.routing) is not None and routing.rules.is_sharded(layout.table.id):
-        snapshot, space = routing.present() if core is None else core.snapshot_timestamp, bytes((ROWS_PREFIX,))
-        routing.prefetch((), snapshot, [(space + low, space + high, False) for low, high in pieces])
-    for (low, high), end in zip(pieces, ends[1:], strict=True):
-        chunk = reader.range(core, low, high, size)
-        more += [row[:-1] for row in chunk]
-        # the rest of the piece is assumed to be as dense as its beginning
-        rows += len(chunk) if len(chunk) < size else between.rows(size, chunk[0][-1], chunk[-1][-1], end)
-    if not between.is_number:  # the bytes of near keys do not tell the density elsewhere
-        rows = count * (min(between.length, MOST_FACTOR) - 1)
-    # the counted rows get a share of the sample in proportion to their share of the table
-    return count + rows, sample[:: max(1, round((count + rows) / count))] + more
-
-
-# -------------------------------------------------------------------- interpolation between keys
-
-
-class _Interpolation:
-    """Estimates keys and numbers of rows between the key `reached`, before which there are `count` rows, and the last
-    key. It interpolates the first column of the primary key that differs if that has integers, else the bytes of the
-    keys."""
-
-    def __init__(self, keys: KeySpace | TransactionKeySpace, layout: TableLayout, reached: bytes, count: int) -> None:
-        start, stop = layout.range()
-        self._keys = layout.keys
-        first, last = (
-            next((key for key, _ in keys.scan(start, stop, is_reverse, 1)), start) for is_reverse in (False, True)
-        )
-        values = [self._keys.decode(key) if key != start else () for key in (first, last)]
-        same = next((at for at, (one, other) in enumerate(zip(*values, strict=True)) if one != other), 0)
-        self._same = values[0][:same]
-        self.is_number = all(type(value[same]) is int for value in values if value)
-        most = min(len(first), len(last))
-        self._skipped = next((at for at in range(most) if first[at] != last[at]), most)
-        self._start = first[: self._skipped]
-        self._low, self._high = self._number(reached), self._number(last)
-        seen = max(1, self._low - self._number(first) + 1)
-        self._density = count / seen
-        self.length = 1 + (self._high - self._low) / seen  # of the whole table, in units of the part before `reached`
-
-    def _number(self, key: bytes) -> int:
-        if self.is_number:
-            value: Any = self._keys.decode(key)[len(self._same)]
-            return int(value)
-        part = key[self._skipped : self._skipped + INTERPOLATED_BYTES]
-        return int.from_bytes(part.ljust(INTERPOLATED_BYTES, b"\0"), "big")
-
-    def _number_at(self, fraction: float) -> int:
-        return int(self._low + (self._high - self._low) * fraction)
-
-    def key_at(self, fraction: float) -> bytes:
-        number = self._number_at(fraction)
-        if self.is_number:
-            return self._keys.prefix_of((*self._same, number))
-        return self._start + number.to_bytes(INTERPOLATED_BYTES, "big")
-
-    def rows(self, seen: int, first: bytes, last: bytes, fraction: float) -> float:
-        """The approximate number of rows from the row key `first` to `fraction`. `seen` of them reach up to `last`."""
-        begin, end = self._number(self._keys.prefix + first), self._number(self._keys.prefix + last)
-        density = seen / (end - begin + 1) if end > begin else self._density  # many keys may share one number
-        return max(float(seen), (self._number_at(fraction) - begin) * density)

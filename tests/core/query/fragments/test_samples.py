@@ -11,12 +11,14 @@ from msgspec import msgpack
 
 import phantomdb
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core.catalog import codec
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import GroupUnavailable, InvalidArgument
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
 from phantomdb.core.query.fragments import answering, samples
 from phantomdb.core.query.fragments.messages import Request, Sample
-from phantomdb.core.query.planning.statistics import SAMPLED_ROWS, sample_of
+from phantomdb.core.query.planning.sampling import SAMPLED_ROWS
+from phantomdb.core.query.planning.statistics import sample_of
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.sharding.router import HashSlotsMoved
 from tests.support.query.fragments import Twins, twins_of
@@ -146,7 +148,7 @@ def test_a_group_that_is_down_is_waited_for_once_and_only_if_it_is_needed(
 
 def test_a_group_declines_a_sample_that_it_cannot_understand(twins: Twins) -> None:
     participant, snapshot = twins.groups.participants[0], twins.groups.routing.present()
-    definition = samples.codec.encode(table_of(twins.sharded, "even"))
+    definition = codec.encode(table_of(twins.sharded, "even"))
     for request in (Sample(b"junk", [], b"", 1, 1), Sample(definition, [99], b"", 1, 1)):
         assert samples.answer_sample(participant.engine, snapshot, request) == b""
     with pytest.raises(InvalidArgument):
