@@ -28,6 +28,7 @@ TABLES = """
     CREATE TABLE medium (id int PRIMARY KEY, kind int) PARTITION BY HASH (id);
     CREATE TABLE skewed (org int, id int, PRIMARY KEY (org, id)) PARTITION BY HASH (org);
     CREATE TABLE one_tenant (org int, id int, PRIMARY KEY (org, id)) PARTITION BY HASH (org);
+    CREATE TABLE tenants (org int, id int, PRIMARY KEY (org, id)) PARTITION BY HASH (org);
     CREATE TABLE empty (id int PRIMARY KEY) PARTITION BY HASH (id);
     CREATE TYPE mood AS ENUM ('sad', 'glad');
     CREATE TYPE pair AS (a int, b text);
@@ -36,6 +37,7 @@ TABLES = """
     INSERT INTO even SELECT n, n % 2 FROM generate_series(1, 30000) n;
     INSERT INTO medium SELECT n, n % 2 FROM generate_series(1, 6000) n;
     INSERT INTO skewed SELECT CASE WHEN n % 10 = 0 THEN n ELSE 1 END, n FROM generate_series(1, 15000) n;
+    INSERT INTO tenants SELECT n % 1000, n FROM generate_series(1, 40000) n;
     INSERT INTO one_tenant SELECT 1, n FROM generate_series(1, 1000) n;
     INSERT INTO typed SELECT 'k' || n, n, round(n / 7.0, n % 3), CASE WHEN n > 5 THEN timestamptz 'infinity' END,
         ARRAY['t' || n], jsonb_build_object('n', n), 'glad', ROW(n, 'b')::pair FROM generate_series(1, 50) n;
@@ -88,6 +90,12 @@ def test_a_smaller_table_is_counted_exactly_by_one_request_to_each_group(twins: 
     row_count, rows = sampled(twins.sharded, "medium")
     assert twins.asked == {(group, Read.FRAGMENT): 1 for group in twins.groups.stores}
     assert row_count == 6000 and len(rows) == pytest.approx(SAMPLED_ROWS, abs=4)
+
+
+def test_no_group_stands_for_the_tenants_of_others(twins: Twins) -> None:
+    twins.clear()
+    assert sampled(twins.sharded, "tenants")[0] == pytest.approx(40_000, rel=0.2)
+    assert twins.asked == {(group, Read.FRAGMENT): 1 for group in twins.groups.stores}
 
 
 def test_a_group_with_a_large_tenant_gives_as_much_more_of_the_sample(twins: Twins) -> None:
