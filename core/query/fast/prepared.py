@@ -25,8 +25,9 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import BATCHES, MODIFIES, RECORD, ROUTINE, SCORES, WRITES, facts, traits_of
+from phantomdb.core.plans.facts import BATCHES, MODIFIES, RECORD, ROUTINE, SCANS, SCORES, WRITES, facts, traits_of
 from phantomdb.core.query.planning.optimizer import optimize
+from phantomdb.core.query.planning.optimizer.keys import use_keys
 from phantomdb.core.query.rows import executor
 from phantomdb.core.query.rows.executor import RowPlan
 from phantomdb.core.support.bounded import Bounded
@@ -76,6 +77,8 @@ class PreparedQuery(PreparedRun):
         self._engine, self.catalog, self.source, self.origin = engine, catalog, query, origin or query
         traits = facts(query.plan).traits
         self.query = optimize(_with_indexes(query, catalog) if traits & SCORES else query)
+        if traits & SCANS:
+            self.query = use_keys(self.query, catalog)
         self.may_have_fragments = False
         if engine.store.engine.has_rules:
             from phantomdb.core.query.planning.equalities import with_carried_values

@@ -1,0 +1,124 @@
+"""Removes the work that primary keys make needless. Mappers write it whenever they count or page through a join.
+
+    SELECT count(DISTINCT o.id) FROM orders o LEFT JOIN customer c ON c.id = o.customer_id
+    SELECT count(o.id) FROM orders o
+
+Unlike the other rules, this one needs the catalog. It takes a query whose unread columns are pruned.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import partial
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts
+from phantomdb.core.plans.facts import EFFECTS, MODIFIES, VOLATILE, facts
+from phantomdb.core.plans.rewrite import references, transform, walk
+from phantomdb.core.query.planning.optimizer.pruning import prune_columns
+from phantomdb.core.values import Kind, Type
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+
+_CONCERNED = frozenset({plan.Join, plan.Distinct, plan.AggregateCall})
+
+
+def use_keys(query: plan.Query, catalog: Catalog) -> plan.Query:
+    parts = [part for part in walk(query.plan) if part.__class__ in _CONCERNED]
+    if not parts or facts(query.plan).traits & MODIFIES:
+        return query
+    keys = _Keys(catalog)
+    for join in filter(keys.only_adds_columns, parts):
+        without = transform(query, partial(_without_join, join))
+        if references(without).isdisjoint(facts(join.right).created):
+            return use_keys(prune_columns(without), catalog)  # the join may have been the last reader of another
+    has_distinct = any(isinstance(part, plan.Distinct) or getattr(part, "is_distinct", False) for part in parts)
+    return transform(query, keys.without_distinct) if has_distinct else query
+
+
+def _without_join(join: plan.Join, part: plan.Part) -> plan.Part:
+    return join.left if part is join else part
+
+
+class _Keys:
+    def __init__(self, catalog: Catalog) -> None:
+        self._catalog = catalog
+
+    def only_adds_columns(self, join: plan.Part) -> bool:
+        """Whether it is a join that keeps each left row once, and whose right columns serve only its own conditions, as
+        far as the join itself tells."""
+        if not isinstance(join, plan.Join) or join.kind is not plan.JoinKind.LEFT or join.condition is None:
+            return False
+        right = facts(join.right)
+        return (
+            right.created <= references((join.condition, join.right))
+            and not (right.traits | facts(join.condition).traits) & (EFFECTS | VOLATILE)
+            and self._has_one_match(join)
+        )
+
+    def without_distinct(self, part: plan.Part) -> plan.Part:
+        if isinstance(part, plan.Distinct) and part.on is None and not part.order_by:
+            if self._are_unique(part.input, {column.id for column in part.columns}):
+                return plan.Project(part.input, tuple([plan.Item(column, column) for column in part.columns]))
+        elif isinstance(part, plan.Aggregate):
+            items = [
+                plan.Item(item.column, self._counting_all(part.input, item.expression)) for item in part.aggregates
+            ]
+            if any(new.expression is not old.expression for new, old in zip(items, part.aggregates, strict=True)):
+                return replace(part, aggregates=tuple(items))
+        return part
+
+    def _counting_all(self, source: plan.Node, call: plan.Expression) -> plan.Expression:
+        match call:
+            case plan.AggregateCall(is_distinct=True, arguments=(plan.Column() as column,)):
+                if call.operation is Operation.COUNT and self._are_unique(source, {column.id}):
+                    return replace(call, is_distinct=False)
+        return call
+
+    def _are_unique(self, node: plan.Node, columns: Collection[int]) -> bool:
+        """Whether no two rows of the node are equal in these columns."""
+        match node:
+            case plan.Scan(as_of=None):
+                table = self._catalog.get(node.table)
+                if not isinstance(table, Table) or table.has_hidden_key or table.is_flexible or table.shard_prefix:
+                    return False
+                return {item.source for item in node.columns if item.column.id in columns} >= set(table.primary_key)
+            case plan.Filter() | plan.Sort() | plan.Limit():
+                return self._are_unique(node.input, columns)
+            case plan.Project():
+                passed = [item.expression for item in node.items if item.column.id in columns]
+                return self._are_unique(node.input, {one.id for one in passed if isinstance(one, plan.Column)})
+            case plan.Join(kind=plan.JoinKind.INNER | plan.JoinKind.LEFT):
+                return self._has_one_match(node) and self._are_unique(node.left, columns)
+        return False
+
+    def _has_one_match(self, join: plan.Join) -> bool:
+        """Whether each left row meets at most one right row."""
+        if join.condition is None or join.is_lateral:
+            return False
+        own = facts(join.right).created
+        fixed = {
+            column.id
+            for term in conjuncts(join.condition)
+            if isinstance(term, plan.Call) and term.operation is Operation.EQUAL
+            for one, other in (term.arguments, term.arguments[::-1])
+            if isinstance(column := one.argument if isinstance(one, plan.Cast) else one, plan.Column)
+            and _keeps_apart(column.type, one.type)
+            and _keeps_apart(column.type, other.type)
+            and own.isdisjoint(facts(other).columns)
+            and not facts(other).traits & VOLATILE
+        }
+        return self._are_unique(join.right, fixed)
+
+
+def _keeps_apart(key: Type, compared: Type) -> bool:
+    """Whether different keys stay different as that type. They may not under another collation, or as floats."""
+    if key.is_text and compared.is_text and not (key.is_padded or compared.is_padded):
+        return key.collation == compared.collation and compared.length in (None, key.length)
+    return key == compared or (key.kind is compared.kind is Kind.INT and key.is_primitive and compared.is_primitive)
