@@ -1,15 +1,15 @@
 """GROUP BY and aggregates of the row executor.
 
 The operator itself folds count, sum, avg, min and max of plain values (core/_ext/rows/row_collectors.pyx). All others
-use their Python definition, with one add() for each row, in the order of ORDER BY. A single min or max of a column is
-the first row in its order, if an index has that order.
+use their Python definition, with one add() for each row, in the order of ORDER BY. A min or max of a column is the
+first row in its order, if an index has that order and the query asks for no other kind of aggregate.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from decimal import Decimal
-from functools import partial
+from functools import partial, reduce
 from typing import Any
 
 from phantomdb.core._ext.rows.row_collectors import (
@@ -27,6 +27,8 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import COMMON, ELSEWHERE, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.rewrite import renumbered
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.groups import Collect, by_groups
 from phantomdb.core.query.rows.parts import (
@@ -45,7 +47,9 @@ from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import equated_by, is_plain
 
 GROUPED_FRACTION = 0.3  # the assumed number of groups, as a fraction of the rows
+EDGES_MAX = 4  # of one aggregation; each is planned by itself
 
+_NOT_TO_COPY = COMMON | ELSEWHERE | LOCKS | ROUTINE | SUBQUERY | VOLATILE
 _EXTREMES = (Operation.MINIMUM, Operation.MAXIMUM)
 _TOTALS = (Operation.SUM, Operation.AVERAGE)
 
@@ -59,6 +63,8 @@ def aggregate(preparer: Preparer, node: plan.Aggregate, wanted: Preference | Non
     physical = _physical(preparer, node)
     if (edge := _edge(node)) is not None:
         return min(physical, _physical(preparer, edge), key=lambda physical: physical.cost)
+    if (apart := _edges_apart(node)) is not None:
+        return min(physical, preparer.nested(apart, is_repeated=preparer.is_repeated), key=lambda one: one.cost)
     if wanted is not None and (other := _first_groups(preparer, node, physical, wanted)) is not None:
         other.rows = physical.rows
         return min(physical, other, key=lambda physical: physical.cost_for(wanted))
@@ -183,6 +189,26 @@ def _edge(node: plan.Aggregate) -> plan.Aggregate | None:
     is_descending = call.operation is Operation.MAXIMUM
     order = plan.Sort(push_into(node.input, [is_there]), (plan.SortKey(argument, is_descending, is_descending),))
     return plan.Aggregate(plan.Limit(order, plan.Literal(Type(Kind.INT, 32), 1)), node.keys, node.aggregates)
+
+
+def _edges_apart(node: plan.Aggregate) -> plan.Query | None:
+    """The join of an aggregate for each min or max, if there are a few of these and nothing else. Each reads its own
+    copy of the input."""
+    source = facts(node.input)
+    if not 1 < len(node.aggregates) <= EDGES_MAX or source.columns or source.traits & _NOT_TO_COPY:
+        return None
+    singles = [plan.Aggregate(node.input, node.keys, (item,)) for item in node.aggregates]
+    if not all(map(_edge, singles)):
+        return None
+    columns = tuple([item.column for item in node.aggregates])
+    tree = reduce(partial(plan.Join, plan.JoinKind.CROSS), map(_over_a_copy, singles))
+    return plan.Query(tree, tuple([column.name for column in columns]), columns)
+
+
+def _over_a_copy(node: plan.Aggregate) -> plan.Node:
+    (item,) = node.aggregates
+    copy = renumbered(plan.Query(node, ("",), (item.column,)), plan.extra_column, int)
+    return plan.Project(copy.plan, (plan.Item(item.column, copy.columns[0]),))
 
 
 def _is_ordered(type_: Type) -> bool:

@@ -1,4 +1,4 @@
-"""Primary keys spare a query joins and DISTINCT. tests/postgresql/scripts/needless_joins.sql checks the results."""
+"""Keys spare a query joins, DISTINCT and scans. tests/postgresql/scripts/needless_joins.sql checks more results."""
 
 from __future__ import annotations
 
@@ -33,3 +33,20 @@ def test_an_unread_join_by_a_key_and_a_distinct_key_cost_nothing(query: str) -> 
 def test_a_key_may_have_several_matches_under_another_collation() -> None:
     with sql_database(SETUP) as sql:
         assert sql.execute("SELECT count(*) FROM person p LEFT JOIN tag ON tag.name = p.any_tag").scalar() == 2
+
+
+@pytest.mark.parametrize(
+    ("query", "found", "scan_count"),
+    [
+        ("SELECT min(id), max(id) FROM town", (1, 3000), 2),
+        ("SELECT max(id) - min(id), min(id) FROM town WHERE near = 3", (2996, 3), 2),
+        ("SELECT min(id), max(id) FROM town WHERE id > 9 AND near IS NOT NULL AND near < 0 + id", (10, 3000), 2),
+        ("SELECT min(id), max(near) FROM town", (1, 6), 1),
+        ("SELECT (SELECT max(id) - min(id) FROM town WHERE id > person.id) FROM person", (2998,), 1),
+    ],
+)
+def test_an_index_answers_each_of_several_extremes(query: str, found: tuple[object, ...], scan_count: int) -> None:
+    with sql_database(f"{SETUP}; INSERT INTO town SELECT i, i % 7 FROM generate_series(1, 3000) i") as sql:
+        assert sql.execute(query).fetchall() == [found]
+        shown = "\n".join(line for (line,) in sql.execute(f"EXPLAIN {query}"))
+        assert shown.count("on town") == scan_count
