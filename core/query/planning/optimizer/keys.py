@@ -26,11 +26,11 @@ from phantomdb.core.values import Kind, Type
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
 
-_CONCERNED = frozenset({plan.Join, plan.Distinct, plan.AggregateCall})
+_CONCERNED: frozenset[type] = frozenset({plan.Join, plan.Distinct, plan.AggregateCall})
 
 
 def use_keys(query: plan.Query, catalog: Catalog) -> plan.Query:
-    parts = [part for part in walk(query.plan) if part.__class__ in _CONCERNED]
+    parts = [part for part in walk(query.plan) if type(part) in _CONCERNED]
     if not parts or facts(query.plan).traits & MODIFIES:
         return query
     keys = _Keys(catalog)
