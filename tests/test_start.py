@@ -40,7 +40,8 @@ OPENING = {
 STATEMENT = {
     "": "frontends",
     "core": "activity context frontends functions plans query tables types values version",
-    "core._ext": "rows text values",
+    "core._ext": "plans rows text values",
+    "core._ext.plans": "walks",
     "core._ext.rows": """
         common_rows plan_runs result_fields row_collectors row_expressions row_operators row_reader session_fields
         statement_statistics statement_runs writes""",
@@ -56,7 +57,7 @@ STATEMENT = {
     "core.query.fast": "attempts control parameters plans prepared queries statements",
     "core.query.live": "queries",
     "core.query.planning": "known_fields optimizer",
-    "core.query.planning.optimizer": "effects fields lists nulls pruning pushdown subqueries walks",
+    "core.query.planning.optimizer": "effects fields keys lists nulls pruning pushdown subqueries walks",
     "core.query.rows": "ahead common executor parts",
     "core.query.sessions": """
         call_stack definitions earlier_view identity routines services session settings state transaction_state""",

@@ -6,8 +6,6 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
-from msgspec import Struct
-
 from phantomdb.core.catalog.catalog import relation_named
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
@@ -27,11 +25,11 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
 
 
-class SessionSequences(Struct):
+class SessionSequences:
     """nextval() and related functions for one statement: sequences by name, and this session's last values."""
 
-    _session: SessionState
-    _rows: RowTransaction
+    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
+        self._session, self._rows = session, rows
 
     def _find(self, name: str) -> SequenceObject:
         catalog = self._rows.catalog
@@ -96,11 +94,11 @@ class SessionSequences(Struct):
         return value
 
 
-class SessionLocks(Struct):
+class SessionLocks:
     """pg_advisory_lock() and related functions for one statement. One or two `numbers` identify a lock."""
 
-    _session: SessionState
-    _rows: RowTransaction
+    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
+        self._session, self._rows = session, rows
 
     def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool:
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
