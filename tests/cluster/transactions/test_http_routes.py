@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator
 from contextlib import ExitStack
+from functools import partial
 from typing import Any
 
 import httpcore
@@ -49,13 +50,19 @@ def test_sql_runs_at_the_leader_of_its_rows(cluster: tuple[list[Nearby], httpx.C
 def test_the_link_is_given_back_however_long_that_takes(
     cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    async def with_slow_close(pool: httpcore.AsyncConnectionPool, request: httpcore.Request) -> httpcore.Response:
+        """Only this test's responses: that of the test before may still be open."""
+        response = await handle(pool, request)
+        monkeypatch.setattr(response, "aclose", partial(slowly, response))
+        return response
+
     async def slowly(response: httpcore.Response) -> None:
         await asyncio.sleep(0.05)
-        await close(response)
+        await httpcore.Response.aclose(response)
         closed.append(response.status)
 
-    (nodes, client), close, closed = cluster, httpcore.Response.aclose, list[int]()
-    monkeypatch.setattr(httpcore.Response, "aclose", slowly)
+    (nodes, client), handle, closed = cluster, httpcore.AsyncConnectionPool.handle_async_request, list[int]()
+    monkeypatch.setattr(httpcore.AsyncConnectionPool, "handle_async_request", with_slow_close)
     post(client, WHERE, {"org": next(tenants_at(nodes[1]))})
     assert eventually(lambda: closed) == [200]
 
