@@ -142,11 +142,10 @@ class GuardedStatement(GuardedRun, FastStatement):
         self.inner.add_relations(relations)
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
-        result: Result | None = (
-            None
-            if self.run_values is not None
-            else self.inner.run_in(attempt, self._guarded.parameters(attempt.caller, parameters)[: self.width])
-        )
+        if self.run_values is not None or not attempt.is_like_caller:  # whose user and settings give the values
+            return None
+        values = self._guarded.parameters(attempt.caller, parameters)
+        result: Result | None = self.inner.run_in(attempt, values[: self.width])
         return result
 
 

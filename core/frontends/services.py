@@ -16,6 +16,8 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.frontends import loading
 
 if TYPE_CHECKING:
+    from contextlib import AbstractContextManager
+
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function, Table, Trigger
@@ -28,6 +30,11 @@ if TYPE_CHECKING:
 GROUP = "phantomdb.services"
 
 
+class PreparedCall(Protocol):
+    def __call__(self, arguments: Sequence[Any], columns: Sequence[Type] | None, /) -> Any:
+        """As Interpreter.call(), for one function and one attempt."""
+
+
 class Interpreter(Protocol):
     """Runs the bodies of users' functions in one session. `attempt`: the fast statement that calls, if it is one."""
 
@@ -35,6 +42,12 @@ class Interpreter(Protocol):
         self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None, attempt: Any = None
     ) -> Any:
         """The function's value; with `columns`, the list of its rows."""
+
+    def entered(self, function: Function) -> AbstractContextManager[None]:
+        """A context in which the session has the function's rights and settings."""
+
+    def prepared_call(self, function: Function, attempt: Any) -> PreparedCall:
+        """The calls of a function in an attempt that was made inside entered()."""
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any, attempt: Any = None) -> Any:
         """The row that the trigger's function returns."""

@@ -24,8 +24,8 @@ FOLDED_ROWS = 64  # that a group of an aggregate gathers before they are folded
 
 
 def _routines() -> context.Routines:
-    routines = context.current().routines
-    if routines is None:
+    running = context.running()
+    if running is None or (routines := running.routines) is None:
         raise FeatureNotSupported("a function that a user has defined cannot be called here")
     return routines
 

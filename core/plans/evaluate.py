@@ -213,7 +213,7 @@ class _Compiler:
             from phantomdb.core.plans.repeated_calls import once_for_each
 
             varying = [position for position, argument in enumerate(arguments) if not _is_fixed(argument)]
-            return FunctionValue(once_for_each(overload.python, varying, self.context), arguments, overload.is_strict)
+            return once_for_each(overload.python, arguments, varying, self.context, is_strict=overload.is_strict)
         is_steady = overload.volatility is Volatility.STABLE and overload.depends_on in _STEADY
         return self.once_per_run(compiled, arguments) if is_stable_routine or is_steady else compiled
 
@@ -267,7 +267,7 @@ class _Compiler:
         if self.only_reads and (cast.type.names_object or cast.argument.type.names_object):  # it searches the catalog
             from phantomdb.core.plans.repeated_calls import once_for_each
 
-            return FunctionValue(once_for_each(function, [0], self.context), [argument], True)
+            return once_for_each(function, [argument], [0], self.context, is_strict=True)
         return self.once_per_run(compiled, [argument]) if cast.type.kind in _DATETIME_KINDS else compiled
 
     # ---- expressions that evaluate only the arguments they need

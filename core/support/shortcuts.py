@@ -26,6 +26,7 @@ Reason = Literal[
     "sql_context",
     "sql_collection_fields",
     "sql_change_in_session",
+    "function_gave_up",
     "row_executor_gave_up",
     "fragment_declined",
     "document_first_call",

@@ -65,9 +65,12 @@ from phantomdb.frontends.sql.syntax.lifting import (
 from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
 
 if TYPE_CHECKING:
+    from contextlib import AbstractContextManager
+
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function, Trigger
     from phantomdb.core.context import Configuration
+    from phantomdb.core.frontends.services import PreparedCall
     from phantomdb.core.plans.builder import Builder
     from phantomdb.core.query.fast.attempts import Attempt
     from phantomdb.core.query.live.queries import LiveQuery
@@ -394,6 +397,16 @@ class SqlSession(KnownTexts, BaseSqlSession):
     ) -> object:
         """Returns the value or the rows of a user's function, for the core."""
         return _routines().call(self, function, arguments, columns, attempt)
+
+    def entered(self, function: Function) -> AbstractContextManager[None]:
+        """See services.Interpreter."""
+        entered: AbstractContextManager[None] = _routines().entered(self.session, function, function.owned_by)
+        return entered
+
+    def prepared_call(self, function: Function, attempt: Attempt) -> PreparedCall:
+        """See services.Interpreter."""
+        call: PreparedCall = _routines().prepared_call(self, function, attempt)
+        return call
 
     def fire(
         self,

@@ -18,6 +18,7 @@ cdef class RowsFields:
     cdef TransactionKeySpace own_space, own_catalog_space
     cdef object time(self)
     cdef bint locks_at_once(self, frozenset used, object written) except -1
+    cdef bint checks_each_read(self) except -1
     cpdef int fence_at(self, frozenset relations, tuple keys, bint writes) except -1
 
 cdef class SettingsFields:
@@ -53,4 +54,5 @@ cdef class AttemptFields:
     cdef readonly RowsFields open_rows
     cdef readonly object catalog, core, scope
     cdef public Py_ssize_t trigger_depth
+    cdef public bint is_of_call
     cdef object started

@@ -138,12 +138,13 @@ class AttemptFields:
     core: TransactionCore
     scope: Scope
     trigger_depth: int
+    is_of_call: bool  # it runs a function for a statement of the session, and only reads
     def __init__(
         self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None
     ) -> None: ...
     def use(self, relations: frozenset[int], fences: tuple[bytes, ...], written: int | None = None) -> None:
         """Locks the relations, and makes the commit fail if the definition of one has changed by then. `written`: the
-        one that is changed. LookupError: a lock is not to be had at once."""
+        one that is changed. Raises GiveUp if a lock is not to be had at once, or the attempt may not do that."""
     @property
     def timezone(self) -> str: ...
     @property

@@ -76,6 +76,11 @@ cdef class RowsFields:
             self.written_tables.add(written)
         return True
 
+    cdef bint checks_each_read(self) except -1:
+        """Whether each statement has to lock what it has read, or to look at the lock that it has passed."""
+        return is_holding(self.core) or (
+            self.core.intents != NULL and not is_pessimistic(self.core) and self.transaction.is_passing)
+
     cpdef int fence_at(self, frozenset relations, tuple keys, bint writes) except -1:
         cdef TransactionCore core = self.core
         cdef size_t size, index
@@ -197,13 +202,15 @@ cdef class AttemptFields:
         self.scope, self.trigger_depth = caller.scope, caller.call_stack.trigger_depth
 
     def use(self, frozenset relations not None, tuple fences not None, written=None):
+        if self.is_of_call and (written is not None or self.open_rows.checks_each_read()):
+            raise GiveUp("only the session can")
         if self.caller.must_wait_for(relations) if self.open_rows is None else not self.open_rows.locks_at_once(
                 relations, written):
             raise GiveUp("a table is locked")
         if self.open_rows is None:
             _fence(self.core, fences)
         else:
-            self.open_rows.fence_at(relations, fences, True)
+            self.open_rows.fence_at(relations, fences, not self.is_of_call)
 
     @property
     def timezone(self):

@@ -236,7 +236,12 @@ cdef class QueryRun(StatementRun):
 
     def run_in(self, AttemptFields attempt not None, parameters):
         attempt.use(self.used, self.fences)
-        found = None if (values := self.fits(parameters)) is None else self.prepared.rows(attempt.core, values)
+        if (values := self.fits(parameters)) is None:
+            return None
+        if attempt.is_of_call:
+            found = self.prepared.rows(attempt.core, values, attempt.open_rows, None, attempt.check)
+        else:
+            found = self.prepared.rows(attempt.core, values)
         return None if found is None else self.result(self.names, self.types, found, len(found))
 
 

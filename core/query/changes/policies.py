@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.kept_results import exact_key
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
-from phantomdb.core.plans.repeated_calls import exact_key
 from phantomdb.core.plans.rewrite import transform, walk
 from phantomdb.core.query.planning.function_inputs import named_by_functions
 from phantomdb.core.values import BOOL

@@ -65,6 +65,7 @@ class Attempt(AttemptFields):
     __slots__ = ()
     cancellation = statement_started = volatile_steps = None
     is_replica = False  # under that session_replication_role no fast change runs
+    is_like_caller = True  # it has the user, the role and the settings that its session has now
 
     if not TYPE_CHECKING:  # a type checker would accept any name
 

@@ -77,10 +77,14 @@ class FastSearch(FastQuery):
 class ContextQuery(FastQuery):
     """A query that needs an Attempt as its context."""
 
-    __slots__ = ()
+    __slots__ = ("_traits",)
+
+    def __init__(self, prepared: PreparedQuery, tag: str, fits: ParameterTypes) -> None:
+        super().__init__(prepared, tag, fits)
+        self._traits = facts(prepared.query.plan).traits
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
-        if session.call_stack.depth and facts(self.prepared.query.plan).traits & ROUTINE:
+        if session.call_stack.depth and self._traits & ROUTINE:
             return None  # only the session counts the depth and the volatile steps of calls
         if session.configuration is not None and session.configuration.chance is not None:
             return None  # after setseed() a second run would draw other numbers
@@ -91,4 +95,4 @@ class ContextQuery(FastQuery):
             context.leave(token)
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
-        return None
+        return None if self._traits & (ROUTINE | VOLATILE) else QueryRun.run_in(self, attempt, parameters)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from threading import local
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 from weakref import ref
 
 from phantomdb.core import context
@@ -28,8 +28,10 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import CatalogObject, Trigger
     from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.indexes.keys import Row
+    from phantomdb.core.query.fast.calls import RepeatedCalls
     from phantomdb.core.query.sessions.call_stack import CallStack
     from phantomdb.core.query.sessions.identity import Identity
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.query.sessions.settings import Settings
     from phantomdb.core.query.sessions.transaction_state import TransactionState
     from phantomdb.core.tables.row_triggers import BlockTrigger, Changes
@@ -61,10 +63,11 @@ class SessionRoutines:
     """Runs routines for one session and one transaction. `rows` refers to this object, so the references back are weak:
     in a cycle, a forgotten transaction would keep its snapshot and locks until the garbage collector runs."""
 
-    __slots__ = ("_rows", "_session")
+    __slots__ = ("_repeated", "_rows", "_session")
 
     def __init__(self, session: Callable[[], CallingSession | None], rows: RowTransaction) -> None:
         self._session, self._rows = session, ref(rows)
+        self._repeated: dict[int, RepeatedCalls | None] = {}  # by function; None: called once
 
     def _running(self) -> tuple[CallingSession, RowTransaction]:
         session, rows = self._session(), self._rows()
@@ -142,7 +145,19 @@ class SessionRoutines:
         types: Sequence[Type] = (),
     ) -> object:
         """See context.Routines."""
-        return self.run(function_called(self._running()[1].catalog, function, types), arguments, may_write, columns)
+        repeated = self._repeated.get(function)
+        if repeated is not None and (value := repeated.call(arguments, may_write, columns)) is not repeated:
+            return value
+        session, rows = self._running()
+        called = function_called(rows.catalog, function, types)
+        value = self.run(called, arguments, may_write, columns)
+        if function not in self._repeated:
+            self._repeated[function] = None
+        elif repeated is None:
+            from phantomdb.core.query.fast.calls import repeated_calls  # it needs this module
+
+            self._repeated[function] = repeated_calls(cast("Session", session), rows, called)
+        return value
 
     def run(
         self, called: Function, arguments: Sequence[object], may_write: bool, columns: Sequence[Type] | None

@@ -318,7 +318,7 @@ class EmbeddedExpression(EmbeddedStatement):
                 raise CardinalityViolation("query returned more than one row")
             return held_value(rows[0][0] if rows else None, planned.type), planned.type
         if frame.attempt is not None:
-            if planned.needs_session:
+            if planned.needs_session or (planned.is_volatile and frame.attempt.is_of_call):
                 raise NeedsSession
         elif planned.needs_context:
             if planned.is_volatile:

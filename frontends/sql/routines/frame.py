@@ -114,20 +114,6 @@ class Frame:
         self.row_count = 0  # of the last statement
         self.errors: list[QueryError] = []  # those that are being handled
 
-    @classmethod
-    def of(
-        cls,
-        sql: BaseSqlSession,
-        width: int,
-        values: Sequence[object],
-        types: Sequence[Type | None],
-        result: Type = VOID,
-        attempt: Attempt | None = None,
-    ) -> Frame:
-        """Returns a frame of `width` slots: FOUND, the given ones, and those to be declared."""
-        rest = [None] * (width - 1 - len(values))
-        return cls(sql, [False, *values, *rest], [BOOL, *types, *rest], result, attempt)
-
     def turn(self) -> None:
         """Called before each iteration of a loop. Raises StatementCancelled, StatementTimeout or
         MemoryBudgetExceeded."""

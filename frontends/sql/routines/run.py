@@ -5,8 +5,10 @@ The session is already inside the statement that calls it (core/query/sessions/r
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import partial
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core.catalog.catalog import Catalog, Relation
@@ -47,6 +49,8 @@ from phantomdb.frontends.sql.settings import overridden
 from phantomdb.frontends.sql.syntax.parse import Statement, split
 
 if TYPE_CHECKING:
+    from phantomdb.core.frontends.services import PreparedCall
+    from phantomdb.core.query.result import Row
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 CACHED_PROGRAMS = 1000
@@ -63,6 +67,7 @@ _OF_TRIGGERS = {
     "tg_argv": array(TEXT),
 }
 _NOTHING = Signature((), (), VOID, None)
+_NO_RESULT = Result(), TEXT  # of a body without statements
 
 
 class Program(NamedTuple):
@@ -81,6 +86,8 @@ class _Entry(NamedTuple):
     program: Program
     guarded: tuple[int, ...]  # the slots of the parameters that have domains
     is_result_guarded: bool
+    types: list[Type | None]  # with which a frame begins
+    declared: list[None] | None  # the values of a frame after the arguments; None: these are not held as they come
 
 
 class Programs(Bounded[Hashable, _Entry]):
@@ -107,7 +114,23 @@ class Programs(Bounded[Hashable, _Entry]):
             if parameter.domain is not None or has_domains_inside(catalog, parameter.type)
         ]
         is_result_guarded = signature.result_domain is not None or has_domains_inside(catalog, signature.result)
-        return self.put(key, _Entry(function, catalog.version, signature, program, tuple(guarded), is_result_guarded))
+        parameters = signature.parameters
+        declared = [None] * (program.width - 1 - len(parameters))
+        types: list[Type | None] = [BOOL, *[item.type for item in parameters], *declared]
+        if function.is_generic:
+            types[1 + len(parameters)] = signature.result
+        is_plain = all(item.passed == place and item.type.composite is None for place, item in enumerate(parameters))
+        entry = _Entry(
+            function,
+            catalog.version,
+            signature,
+            program,
+            tuple(guarded),
+            is_result_guarded,
+            types,
+            declared if is_plain else None,
+        )
+        return self.put(key, entry)
 
 
 def compiled(function: Function, signature: Signature) -> Program:
@@ -163,33 +186,38 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
     has_result = signature.result != VOID
     most_rows = 1 if has_result and not function.is_set else None
     statements = [embedded(item.text, namespace, most_rows if item is texts[-1] else None) for item in texts]
-    fitting: tuple[Type | None, bool] = None, False
+    fitting: tuple[Type | None, Callable[[Row], object]] = None, tuple
 
     def run(frame: Frame) -> Jump:
         nonlocal fitting
-        result, row = Result(), TEXT
+        result, row = _NO_RESULT
         for statement in statements:
             result, row = statement.run(frame)
         if not has_result:
             frame.returned = [] if function.is_set or function.is_procedure else [None]  # as in PostgreSQL
             return RETURN
-        if not result.has_rows:
-            raise InvalidFunctionDefinition(f"return type mismatch in function declared to return {signature.result}")
         if (cached := fitting)[0] is not row:
-            types = [None if type_ == TEXT else type_ for type_ in result.types]
-            cached = fitting = row, tuple(result_types(function, signature, types)) == (signature.result,)
-        rows, first = result.fetchall() if function.is_set else result.fetchmany(1), result.types[0]
-        frame.returned = [
-            converted(held_value(values[0], first), first, signature.result)
-            if cached[1]
-            else converted(values, row, signature.result)
-            for values in rows
-        ]
-        if not rows and not function.is_set:
-            frame.returned.append(None)
+            cached = fitting = row, _result_of_row(function, signature, result, row)
+        rows, convert = result.fetchall(), cached[1]
+        frame.returned = list(map(convert, rows)) if function.is_set else [convert(rows[0]) if rows else None]
         return RETURN
 
     return Program(run, 1 + len(signature.parameters) + function.is_generic)
+
+
+def _result_of_row(function: Function, signature: Signature, last: Result, row: Type) -> Callable[[Row], object]:
+    """Returns what makes a function's result of a row of its last statement. Raises InvalidFunctionDefinition."""
+    wanted = signature.result
+    if not last.has_rows:
+        raise InvalidFunctionDefinition(f"return type mismatch in function declared to return {wanted}")
+    if tuple(result_types(function, signature, [None if type_ == TEXT else type_ for type_ in last.types])) != (
+        wanted,
+    ):
+        return lambda values: converted(values, row, wanted)
+    first = last.types[0]
+    if first == wanted and wanted.composite is None:
+        return itemgetter(0)
+    return lambda values: converted(held_value(values[0], first), first, wanted)
 
 
 def _run(function: Function, program: Program, frame: Frame, author: str = "") -> None:
@@ -197,17 +225,25 @@ def _run(function: Function, program: Program, frame: Frame, author: str = "") -
     function, if its owner has not."""
     frame.function, author = function if function.id else None, function.owned_by or author
     try:
-        if not (function.settings or function.is_definer or (author and _is_admins(frame))):
-            program.run(frame)
-        elif author:
-            with _with_rights(function, author, frame.session), overridden(frame.session, function.settings):
+        if function.settings or function.is_definer or (author and _is_admins(frame)):
+            with entered(frame.session, function, author):
                 program.run(frame)
         else:
-            with overridden(frame.session, function.settings), _with_rights(function, author, frame.session):
-                program.run(frame)
+            program.run(frame)
     except QueryError as error:
         unplaced(error)
         raise
+
+
+@contextmanager
+def entered(session: Session, function: Function, author: str) -> Iterator[None]:
+    """Gives the session the rights and settings of a function. A role's function changes settings with these rights."""
+    if author:
+        with _with_rights(function, author, session), overridden(session, function.settings):
+            yield
+    else:
+        with overridden(session, function.settings), _with_rights(function, author, session):
+            yield
 
 
 def _is_admins(frame: Frame) -> bool:
@@ -246,46 +282,59 @@ def call(
         return fold(sql, function, arguments, attempt)
     rows = sql.session.transaction_state.rows if attempt is None else attempt
     assert rows is not None
-    entry = sql.session.engine.shared(Programs).of(function, rows.catalog)
-    result = entry.signature.result
+    return _called(sql, sql.session.engine.shared(Programs).of(function, rows.catalog), attempt, arguments, columns)
+
+
+def prepared_call(sql: BaseSqlSession, function: Function, attempt: Attempt) -> PreparedCall:
+    """Returns call() for an attempt that has the function's rights and settings already."""
+    return partial(_called, sql, sql.session.engine.shared(Programs).of(function, attempt.catalog), attempt)
+
+
+def _called(
+    sql: BaseSqlSession,
+    entry: _Entry,
+    attempt: Attempt | None,
+    arguments: Sequence[object],
+    columns: Sequence[Type] | None,
+) -> Any:
+    function, result = entry.function, entry.signature.result
     if function.is_strict and any(argument is None for argument in arguments):
         values: list[Any] = [] if function.is_set else [None]
     else:
-        values = _results(sql, function, entry, arguments, attempt)
+        values = _results(sql, entry, arguments, attempt)
+    if result.composite is None:
+        return values[0] if columns is None else [(value,) for value in values]
     if columns is None:
         return sql_value(values[0], result)
-    if result.composite is None:
-        return [(value,) for value in values]
     count = len(columns)  # a view keeps the columns that a table had
     if [type_.kind for type_ in result.composite.types[:count]] != [type_.kind for type_ in columns]:
         raise DatatypeMismatch(f"the rows of function {function.name} have other columns now; create the view again")
     return [(None,) * count if value is None else value[:count] for value in values]
 
 
-def _results(
-    sql: BaseSqlSession,
-    function: Function,
-    entry: _Entry,
-    arguments: Sequence[object],
-    attempt: Attempt | None,
-) -> list[object]:
-    signature, program = entry.signature, entry.program
+def _results(sql: BaseSqlSession, entry: _Entry, arguments: Sequence[object], attempt: Attempt | None) -> list[object]:
+    function, _, signature, program, guarded, is_result_guarded, types, declared = entry
     parameters = signature.parameters
-    values = [None if item.passed is None else held_value(arguments[item.passed], item.type) for item in parameters]
-    frame = Frame.of(sql, program.width, values, [item.type for item in parameters], signature.result, attempt)
-    if function.is_generic:
-        frame.types[1 + len(parameters)] = signature.result
-    for slot in entry.guarded:
+    if declared is None:
+        arguments = [
+            None if item.passed is None else held_value(arguments[item.passed], item.type) for item in parameters
+        ]
+        declared = [None] * (program.width - 1 - len(parameters))
+    frame = Frame(sql, [False, *arguments, *declared], types.copy(), signature.result, attempt)
+    for slot in guarded:
         parameter = parameters[slot - 1]
         frame.guard(slot, parameter.domain)
         if parameter.passed is not None:
             frame.require_domains(frame.values[slot], parameter.type, parameter.domain)
-    _run(function, program, frame)
+    if attempt is not None and attempt.is_of_call:  # nobody sees its errors
+        program.run(frame)
+    else:
+        _run(function, program, frame)
     if not function.is_set and not frame.returned:
         if not program.outputs and signature.result != VOID:
             raise NoReturn
         frame.returned.append(outputs_of(frame, program.outputs) if program.outputs else "")
-    if entry.is_result_guarded:
+    if is_result_guarded:
         for value in frame.returned:
             frame.require_domains(value, signature.result, signature.result_domain)
     return frame.returned
@@ -317,7 +366,8 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
 
     def work() -> None:
         program = compiled(function, _NOTHING)
-        _run(function, program, Frame.of(sql, program.width, (), ()))
+        declared = [None] * (program.width - 1)
+        _run(function, program, Frame(sql, [False, *declared], [BOOL, *declared]))
 
     sql.session.run_routine(work)
 

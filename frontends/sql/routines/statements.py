@@ -30,7 +30,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.query.result import Result
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import INT, RECORD, TEXT, Type
+from phantomdb.core.values import BOOL, INT, RECORD, TEXT, Type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines import cursors, exceptions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
@@ -747,7 +747,7 @@ class _Dynamic:
         if (written := self._text.value_as(frame, TEXT)) is None:
             raise NullValueNotAllowed("query string argument of EXECUTE is null")
         values = [value.value(frame) for value in self._using]
-        inner = frame.of(frame.sql, len(values) + 1, [value for value, _ in values], [type_ for _, type_ in values])
+        inner = Frame(frame.sql, [False, *[value for value, _ in values]], [BOOL, *[type_ for _, type_ in values]])
         inner.tables = frame.tables
         return written, inner
 

@@ -1,0 +1,148 @@
+"""A statement makes its later calls of a function without the session, and they do just what the first ones do."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+import phantomdb
+from phantomdb.core.query.sessions.routines import SessionRoutines
+
+TABLES = """
+CREATE ROLE ann; CREATE ROLE bob;
+GRANT CREATE ON SCHEMA public TO bob;
+CREATE TABLE n (i integer PRIMARY KEY);
+CREATE TABLE note (id integer PRIMARY KEY, owner text);
+CREATE TABLE log (i integer);
+INSERT INTO n SELECT generate_series(1, 12);
+INSERT INTO note SELECT i, CASE WHEN i % 2 = 0 THEN 'ann' ELSE 'bob' END FROM n;
+GRANT SELECT ON n, note TO ann, bob;
+ALTER TABLE note ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON note USING (owner = current_user OR owner = current_setting('app.also', true))"""
+BODIES = {"sql": "SELECT {}", "plpgsql": "DECLARE found_ text; BEGIN found_ := {}; RETURN found_; END"}
+OWNER = "(SELECT owner FROM note WHERE id = $1)"
+EACH = "SELECT f(i) FROM n ORDER BY i"
+
+
+@pytest.fixture
+def db() -> Iterator[phantomdb.Database]:
+    with phantomdb.open(":memory:") as database:
+        database.sql(TABLES)
+        yield database
+
+
+def create(session: Any, body: str, options: str = "STABLE", language: str = "plpgsql") -> None:
+    session.sql(f"CREATE FUNCTION f(integer) RETURNS text LANGUAGE {language} {options} AS $${body}$$")
+    session.sql("GRANT EXECUTE ON FUNCTION f TO PUBLIC")
+
+
+def values(session: Any, query: str = EACH) -> list[Any]:
+    return [row[0] for row in session.sql(query).fetchall()]
+
+
+@pytest.mark.parametrize("language", BODIES)
+@pytest.mark.parametrize("options", ["STABLE", "VOLATILE", "STABLE SECURITY DEFINER SET search_path = public"])
+@pytest.mark.parametrize("begin", ["", "BEGIN ISOLATION LEVEL READ COMMITTED", "BEGIN ISOLATION LEVEL SERIALIZABLE"])
+def test_only_the_first_calls_need_the_session(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, language: str, options: str, begin: str
+) -> None:
+    def counted(routines: SessionRoutines, *arguments: Any) -> Any:
+        calls.append(arguments)
+        return run(routines, *arguments)
+
+    calls, run = list[Any](), SessionRoutines.run
+    monkeypatch.setattr(SessionRoutines, "run", counted)
+    create(db, BODIES[language].format(f"{OWNER} || current_setting('app.mark')"), options, language)
+    with db.session() as session:
+        session.sql(f"SET app.mark = '!'; SET statement_timeout = '1h'; {begin}")
+        assert values(session) == ["bob!", "ann!"] * 6
+    assert len(calls) == 2
+
+
+@pytest.mark.parametrize("language", BODIES)
+@pytest.mark.parametrize(
+    ("options", "expression", "expected"),
+    [
+        ("", OWNER, [None, "ann"]),
+        ("SECURITY DEFINER", OWNER, ["bob", None]),
+        ("SET app.also = bob", OWNER, ["bob", "ann"]),
+        ("SECURITY DEFINER", "current_user || (SELECT 1 FROM n WHERE i = $1)", ["bob1"] * 2),
+        ("SET app.also = x", "current_setting('app.also')", ["x"] * 2),
+        ("SET search_path = a, public", "current_setting('search_path')", ["a, public"] * 2),
+        ("SET timezone = 'Asia/Tokyo'", "to_char(to_timestamp($1), 'HH24')", ["09"] * 2),
+    ],
+)
+def test_each_call_has_the_rights_and_settings_of_the_function(
+    db: phantomdb.Database, language: str, options: str, expression: str, expected: list[str | None]
+) -> None:
+    with db.session(role="bob") as bob, db.session(role="ann") as ann:
+        create(bob, BODIES[language].format(expression), f"STABLE {options}", language)
+        assert values(ann) == values(ann) == expected * 6
+        assert values(ann, "SELECT current_user || count(*) FROM note") == ["ann6"]
+
+
+def test_a_setting_that_the_statement_changes_reaches_the_next_call(db: phantomdb.Database) -> None:
+    create(db, "BEGIN RETURN current_setting('app.n', true); END", "VOLATILE")
+    query = "SELECT f(CASE WHEN i IN (1, 7) THEN set_config('app.n', i::text, true)::int ELSE i END) FROM n"
+    assert values(db, query) == ["1"] * 6 + ["7"] * 6
+
+
+def test_a_late_call_writes_once_and_the_next_ones_see_it(db: phantomdb.Database) -> None:
+    body = "BEGIN IF $1 % 4 = 0 THEN INSERT INTO log VALUES ($1); END IF; RETURN (SELECT count(*) FROM log); END"
+    create(db, body, "VOLATILE")
+    for before in (0, 3):
+        assert values(db) == [str(before + i // 4) for i in range(1, 13)]
+
+
+def test_a_stable_function_may_not_write_in_a_late_call(db: phantomdb.Database) -> None:
+    create(db, "BEGIN IF $1 = 9 THEN INSERT INTO log VALUES ($1); END IF; RETURN ''; END")
+    for _ in range(2):
+        with pytest.raises(phantomdb.PhantomError, match="may not change rows"):
+            values(db)
+    assert values(db, "SELECT i FROM log") == []
+
+
+def test_a_late_call_raises_its_notice_and_its_error(db: phantomdb.Database) -> None:
+    create(db, "BEGIN IF $1 = 5 THEN RAISE NOTICE 'five'; END IF; RETURN 1 / (12 - $1); END")
+    with db.session() as session:
+        session.sql("SELECT f(i) FROM n WHERE i < 12").fetchall()
+        assert session.notices == ["five"]
+        with pytest.raises(phantomdb.PhantomError, match="division by zero"):
+            values(session)
+
+
+@pytest.mark.parametrize("draw", ["random()", "(SELECT random())"])
+def test_no_random_result_of_a_late_call_is_kept(db: phantomdb.Database, draw: str) -> None:
+    create(db, f"BEGIN IF $1 < 6 THEN RETURN ''; END IF; RETURN {draw}; END")
+    values(db)
+    assert len(set(values(db, "SELECT f(least(i, 6)) FROM n"))) == 1 + 7
+
+
+def test_a_stable_function_does_not_see_the_writes_of_its_statement(db: phantomdb.Database) -> None:
+    create(db, "BEGIN RETURN (SELECT count(*) FROM log); END")
+    db.sql("CREATE FUNCTION logged(integer) RETURNS integer LANGUAGE sql AS 'INSERT INTO log VALUES ($1) RETURNING i'")
+    assert values(db, "SELECT f(CASE WHEN i > 5 THEN logged(i) ELSE i END) FROM n") == ["0"] * 12
+
+
+def test_a_volatile_function_that_nothing_encloses_sees_each_commit(db: phantomdb.Database) -> None:
+    def commit_one(i: int) -> int:
+        db.sql("INSERT INTO log VALUES (?)", [i])
+        return i
+
+    db.create_function("commit_one", commit_one)
+    create(db, "BEGIN RETURN (SELECT count(*) FROM log); END", "VOLATILE")
+    with db.session() as session:
+        session.sql("BEGIN ISOLATION LEVEL READ COMMITTED")
+        assert values(session, "SELECT f(commit_one(i)::int) FROM generate_series(1, 6) i") == [*"123456"]
+
+
+def test_what_a_late_call_has_read_is_validated(db: phantomdb.Database) -> None:
+    create(db, f"BEGIN RETURN {OWNER}; END")
+    with db.session() as session:
+        session.sql("BEGIN ISOLATION LEVEL SERIALIZABLE")
+        session.sql("INSERT INTO log VALUES (?)", [len(values(session))])
+        db.sql("UPDATE note SET owner = (SELECT count(*) FROM log) WHERE id = 11")
+        with pytest.raises(phantomdb.RetryableConflict):
+            session.sql("COMMIT")
