@@ -239,8 +239,8 @@ class RowTransaction(RowsFields):
         if table not in self.fenced:
             if table not in self.transaction.holder.reads:
                 self.use_tables((table,))
-            if self.trusts_locks:
-                get_validated(self.catalog_space, fence_key(table))
+            if self.trusts_locks or not self.transaction.is_pessimistic or self.transaction.is_holding:
+                self.catalog_space.validate(fence_key(table))
             else:
                 self._keep_same(self.catalog_space, fence_key(table))
             self.fenced.add(table)

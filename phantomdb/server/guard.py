@@ -27,6 +27,7 @@ from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT
+from phantomdb.server.interpreter import switch_interval
 from phantomdb.server.logs import caller_facts
 from phantomdb.server.routes.declared import route_of
 from phantomdb.server.users.exposure import EVERYTHING, EXPOSURE, NOTHING, Exposure
@@ -51,6 +52,8 @@ class Guard:
         if scope["type"] == "lifespan":
             await self._app(scope, receive, send)
             return
+        if switch_interval.is_long:
+            switch_interval.look()
         headers = Headers(scope=scope)
         client = scope.get("client")
         started, status = time.perf_counter(), 0

@@ -32,7 +32,7 @@ OF_THE_ENGINE = {
     "is_passing pass_table_lock",
     KeyValue: "changed_since check_open engine snapshot_at",
     Snapshot: "changed_since check_open engine timestamp",
-    TransactionKeyValue: "cover get_validated own_writes",
+    TransactionKeyValue: "cover get_validated own_writes validate",
     LiveQuery: "names types",
 }
 

@@ -1,4 +1,4 @@
-"""A process that serves hands the GIL on the sooner, the fewer statements run."""
+"""A process that serves hands the GIL on soon while a statement is slow, and the sooner, the fewer statements run."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from phantomdb.server import interpreter
 from phantomdb.server.admission import turns
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.interpreter import SwitchInterval
@@ -31,8 +32,26 @@ def interval_ms() -> float:
     return round(sys.getswitchinterval() * 1000, 2)
 
 
-def test_the_switch_interval_follows_the_statements_that_run(interval: SwitchInterval) -> None:
-    interval.is_managed = True
+def test_the_switch_interval_is_short_only_while_a_statement_is_slow(
+    interval: SwitchInterval, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    interval.is_managed, now_s = True, 100.0
+    monkeypatch.setattr(interpreter, "monotonic", lambda: now_s)
+    (slow,) = started(1)
+    assert (interval_ms(), interval.is_long) == (2, True)
+    now_s += 1
+    interval.look()
+    assert (interval_ms(), interval.is_long) == (0.1, False)
+    (brief,) = started(1)
+    assert interval_ms() == 0.2
+    slow.end()
+    assert interval_ms() == 2
+    brief.end()
+    assert (interval_ms(), interval.is_long) == (1, False)
+
+
+def test_beside_consensus_it_follows_the_number_of_statements(interval: SwitchInterval) -> None:
+    interval.is_managed = interval.has_consensus = True
     first, second, *others = started(100)
     assert interval_ms() == 5
     for turn in others:

@@ -24,7 +24,7 @@ cdef inline Py_ssize_t text_size(value) except -1:
 
 
 @cython.final
-cdef class Results:
+cdef class _Results:
     cdef dict by_key
     cdef Py_ssize_t size
 
@@ -60,7 +60,7 @@ cdef class KeptCall(RowExpression):
 
     cdef object value(self, object row):
         cdef list values = [(<RowExpression> argument).value(row) for argument in self.arguments]
-        cdef Results results
+        cdef _Results results
         if self.is_strict:
             for value in values:
                 if value is None:
@@ -69,7 +69,7 @@ cdef class KeptCall(RowExpression):
         if key is None:
             return self.function(*values)
         if (results := self.kept.get(self)) is None:
-            results = self.kept[self] = Results()
+            results = self.kept[self] = _Results()
         result = results.by_key.get(key, UNKNOWN)
         if result is UNKNOWN:
             before = self.volatile_steps()

@@ -224,7 +224,7 @@ cdef class EngineControl:
             mutex_lock(&engine.work_mutex)
             while (load_u64(&engine.visible_ts) < min(until_ts, load_u64(&engine.last_ts)) and now < deadline
                    and status == 0):
-                condition_wait_ms(&engine.work_condition, &engine.work_mutex, 100)
+                condition_wait_ms(&engine.commit_condition, &engine.work_mutex, 100)
                 now = monotonic_ns()
                 status = engine.check_usable()
             mutex_unlock(&engine.work_mutex)

@@ -108,7 +108,8 @@ cdef class Engine:
     cdef uint64_t gc_floor_ts                    # older snapshots may miss versions
     # guarded by work_mutex
     cdef mutex_t work_mutex
-    cdef condition_t work_condition
+    cdef condition_t work_condition              # background threads wait here for `work`
+    cdef condition_t commit_condition            # and `watchers` for commits, under the same mutex
     cdef uint32_t work
     cdef void _replace_view(self, View *view) noexcept nogil
     cdef void _lend_unused_memory(self) noexcept nogil
@@ -152,11 +153,19 @@ cdef class Engine:
     # Ends a statement at "read committed": validates it as commit() does, and adds its reads and writes to the
     # transaction's intents. On CONFLICT nothing has happened, and the error detail's offset is the number of the
     # transaction with a conflicting intent, or NO_OFFSET if others have changed what the statement read.
-    cdef int validate_and_lock(self, Validation *validation, const char *payload, size_t size) noexcept nogil
+    # Without `may_wait` it gives BUSY, and does nothing, in place of a wait for the commit lock or the disk.
+    cdef int validate_and_lock(self, Validation *validation, const char *payload, size_t size,
+                               bint may_wait) noexcept nogil
     # The two halves of validate_and_lock(), for writes that exceed one payload. Intents may remain after a failure.
     cdef int check_writes(self, Validation *validation, const char *payload, size_t size) noexcept nogil
     cdef int add_intents(self, Intents *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil
-    cdef int _check_locked(self, Validation *validation, const char *payload, size_t size) noexcept nogil
+    cdef int _check_locked(self, Validation *validation, const char *payload, size_t size,
+                           bint may_wait) noexcept nogil
+    # Takes the commit lock for a caller that has the GIL, which it gives up only if it has to wait.
+    cdef void lock_commits(self) noexcept
+    # release() unless that would have to wait; returns whether it has done it.
+    cdef bint release_at_once(self, Intents *intents) noexcept nogil
+    cdef void _unlist(self, Intents *intents) noexcept nogil
     # NOT_LEADER unless this node has led without a break since Quorum.term was `term`. 0 if it is not replicated.
     cdef int check_term(self, uint64_t term) noexcept nogil
     cdef int _add_intents_locked(self, Intents *own, const ReadSet *reads, const char *payload,

@@ -102,6 +102,7 @@ cdef class Engine:
         mutex_init(&self.work_mutex)
         mutex_init(&self.watermarks.mutex)
         condition_init(&self.work_condition)
+        condition_init(&self.commit_condition)
         self.guard = guard_new()
         if self.guard != NULL:
             self.cache = cache_new(cache_bytes, self.guard, block_bytes)
@@ -146,6 +147,7 @@ cdef class Engine:
         mutex_destroy(&self.work_mutex)
         mutex_destroy(&self.watermarks.mutex)
         condition_destroy(&self.work_condition)
+        condition_destroy(&self.commit_condition)
 
     # ---------------------------------------------------------------- helpers
 
@@ -169,13 +171,17 @@ cdef class Engine:
             sub_u32(&self.value_writers[turn - 1], 1)
 
     cdef void wake(self, uint32_t flags) noexcept nogil:
+        """Wakes the watchers; and with work flags, the background threads. Those who wake take the mutex first, so it
+        is free by then."""
         cdef uint64_t one = 1
         mutex_lock(&self.work_mutex)
         if self.work_fd >= 0 and flags & ~self.work:
             write(self.work_fd, &one, sizeof(one))
         self.work |= flags
-        condition_broadcast(&self.work_condition)
         mutex_unlock(&self.work_mutex)
+        condition_broadcast(&self.commit_condition)
+        if flags:
+            condition_broadcast(&self.work_condition)
 
     # ---------------------------------------------------------------- commit
 
@@ -438,12 +444,21 @@ cdef class Engine:
         mutex_unlock(&self.commit_mutex)
         return status
 
-    cdef int validate_and_lock(self, Validation *validation, const char *payload, size_t size) noexcept nogil:
+    cdef void lock_commits(self) noexcept:
+        if not mutex_trylock(&self.commit_mutex):
+            with nogil:
+                mutex_lock(&self.commit_mutex)
+
+    cdef int validate_and_lock(self, Validation *validation, const char *payload, size_t size,
+                               bint may_wait) noexcept nogil:
         cdef Intents *own = validation.own
         cdef int status
         cdef bint is_stale
-        mutex_lock(&self.commit_mutex)
-        status = self._check_locked(validation, payload, size)
+        if may_wait:
+            mutex_lock(&self.commit_mutex)
+        elif not mutex_trylock(&self.commit_mutex):
+            return BUSY
+        status = self._check_locked(validation, payload, size, may_wait)
         is_stale = status == CONFLICT and own.locks_reads and error_detail().offset == <uint64_t> NO_OFFSET
         if status == 0 or is_stale:  # stale reads are locked too, so that the retry cannot be stale
             status = self._add_intents_locked(own, validation.reads, payload, size)
@@ -452,14 +467,15 @@ cdef class Engine:
         mutex_unlock(&self.commit_mutex)
         return status
 
-    cdef int _check_locked(self, Validation *validation, const char *payload, size_t size) noexcept nogil:
+    cdef int _check_locked(self, Validation *validation, const char *payload, size_t size,
+                           bint may_wait) noexcept nogil:
         cdef uint32_t token
         cdef int status = self.check_usable()
         if status == 0:
             status = self.check_term(validation.term)
         if status == 0:
             token = guard_enter(self.guard)
-            status = self._validate(validation, payload, size, True)
+            status = self._validate(validation, payload, size, may_wait)
             guard_exit(self.guard, token)
         return status
 
@@ -481,7 +497,7 @@ cdef class Engine:
     cdef int check_writes(self, Validation *validation, const char *payload, size_t size) noexcept nogil:
         cdef int status
         mutex_lock(&self.commit_mutex)
-        status = self._check_locked(validation, payload, size)
+        status = self._check_locked(validation, payload, size, True)
         mutex_unlock(&self.commit_mutex)
         return status
 
@@ -501,15 +517,27 @@ cdef class Engine:
         mutex_unlock(&self.commit_mutex)
 
     cdef void release(self, Intents *intents) noexcept nogil:
-        cdef Intents **link = &self.intents
         if intents.is_listed:
             mutex_lock(&self.commit_mutex)
-            while link[0] != intents and link[0] != NULL:    # the end of a term empties the list
-                link = &link[0].next
-            if link[0] != NULL:
-                link[0] = intents.next
+            self._unlist(intents)
             mutex_unlock(&self.commit_mutex)
         intents_free(intents)
+
+    cdef bint release_at_once(self, Intents *intents) noexcept nogil:
+        if intents.is_listed:
+            if not mutex_trylock(&self.commit_mutex):
+                return False
+            self._unlist(intents)
+            mutex_unlock(&self.commit_mutex)
+        intents_free(intents)
+        return True
+
+    cdef void _unlist(self, Intents *intents) noexcept nogil:
+        cdef Intents **link = &self.intents
+        while link[0] != intents and link[0] != NULL:        # the end of a term empties the list
+            link = &link[0].next
+        if link[0] != NULL:
+            link[0] = intents.next
 
     def holder(self, bytes key not None, uint64_t other_than=0):
         """The number of an open transaction at "read committed" that holds an internal key; 0: none does."""

@@ -132,7 +132,7 @@ cdef class FeedCursor:
                 mutex_lock(&self.engine.work_mutex)
                 while (load_u64(&self.engine.visible_ts) < appended_ts and not load_u32(&self.engine.failed)
                        and self.engine.check_usable() == 0):
-                    condition_wait_ms(&self.engine.work_condition, &self.engine.work_mutex, SYNC_WAIT_MS)
+                    condition_wait_ms(&self.engine.commit_condition, &self.engine.work_mutex, SYNC_WAIT_MS)
                 mutex_unlock(&self.engine.work_mutex)
         if status < 0:
             raise_status(status)
@@ -361,6 +361,6 @@ cdef class FeedCursor:
             mutex_lock(&self.engine.work_mutex)
             while (load_u64(&self.engine.visible_ts) <= self.position_ts and monotonic_ns() < deadline
                    and self.engine.check_usable() == 0):
-                condition_wait_ms(&self.engine.work_condition, &self.engine.work_mutex,
+                condition_wait_ms(&self.engine.commit_condition, &self.engine.work_mutex,
                                   (deadline - monotonic_ns()) // 1000000 + 1)
             mutex_unlock(&self.engine.work_mutex)

@@ -72,7 +72,7 @@ class Turns:
     def _count(self, turn: Turn, change: int) -> None:
         """Notes that the turn begins or ceases to run. The caller holds the mutex."""
         self._running.add(turn.is_reader, change)
-        switch_interval.note_running(change)
+        switch_interval.note_running(turn, change > 0)
         if turn.user is not None:
             self._running_of[turn.user] += change
             if not self._running_of[turn.user]:

@@ -29,6 +29,7 @@ from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ATTACH_GREETING, ask_whether_alive, peer_user
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.client import Origin
+from phantomdb.server.interpreter import switch_interval
 from phantomdb.server.node import gate
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import WirePeer
@@ -93,6 +94,7 @@ class NodeServer(ServerState):
         self._thread: threading.Thread | None = None
         self._is_closing = False
         # Consensus needs the interpreter all the time, and on a single processor the client could not run meanwhile.
+        switch_interval.has_consensus = database.store.replica is not None
         is_eager = database.store.replica is None and processor_count() > database.store.process_count
         self._eager_poll = EagerPoll(self._poller).poll if is_eager else self._poller.poll
         self._keys_may_differ = self.admission.keys.watch()
@@ -165,6 +167,8 @@ class NodeServer(ServerState):
             events = self._eager_poll(timeout_s)
         else:
             events = self._poller.poll(timeout_s)
+        if switch_interval.is_long:
+            switch_interval.look()
         try:
             if events and self._keys_may_differ():
                 self.admission.keys.look()  # the fast path relies on it

@@ -533,7 +533,7 @@ cdef class Replica:
             add_u32(&engine.watchers, 1)                    # so that commits wake this thread
             mutex_lock(&engine.work_mutex)
             while load_u64(&engine.visible_ts) < index and now < deadline and status == 0:
-                condition_wait_ms(&engine.work_condition, &engine.work_mutex, WAIT_MS)
+                condition_wait_ms(&engine.commit_condition, &engine.work_mutex, WAIT_MS)
                 now = monotonic_ns()
                 status = engine.check_usable()
             mutex_unlock(&engine.work_mutex)

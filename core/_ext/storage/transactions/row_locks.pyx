@@ -13,7 +13,7 @@ from .intents cimport (FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_SHARE, FOR_UPDATE, 
 from ..cursors.cursor cimport compare_keys
 from ..engine cimport Engine, Validation
 from ..hashing cimport key_hash
-from ..platform cimport load_u64, mutex_lock, mutex_unlock
+from ..platform cimport load_u64, mutex_lock, mutex_trylock, mutex_unlock
 from .read_set cimport ReadKey, ReadRange, ReadSet, read_set_begin_range, read_set_find, read_set_range
 from ..status cimport CONFLICT, NO_OFFSET, error_detail, raise_status
 from .transaction cimport TransactionCore, is_holding, is_pessimistic
@@ -72,6 +72,14 @@ cdef uint64_t writer_in(const Intents *other, const Intents *own, list ranges) e
     return 0
 
 
+cdef int lock_and_let_go(Engine engine, Intents *intents, const char *key, size_t size, uint32_t mode) noexcept nogil:
+    """Locks the key, and releases the commit lock, which the caller has taken."""
+    enlist(engine, intents)
+    cdef int status = intents_lock(engine.intents, intents, key, size, mode)
+    mutex_unlock(&engine.commit_mutex)
+    return status
+
+
 def lock_key(TransactionCore core not None, uint64_t number, bytes key not None, int row_mode):
     cdef Intents *intents = intents_of(core, number)
     cdef Engine engine = core.engine
@@ -79,11 +87,12 @@ def lock_key(TransactionCore core not None, uint64_t number, bytes key not None,
     cdef size_t size = len(key)
     cdef uint32_t mode = bit_of(row_mode)
     cdef int status
-    with nogil:
-        mutex_lock(&engine.commit_mutex)
-        enlist(engine, intents)
-        status = intents_lock(engine.intents, intents, data, size, mode)
-        mutex_unlock(&engine.commit_mutex)
+    if mutex_trylock(&engine.commit_mutex):                 # to give up the GIL costs more than the rest
+        status = lock_and_let_go(engine, intents, data, size, mode)
+    else:
+        with nogil:
+            mutex_lock(&engine.commit_mutex)
+            status = lock_and_let_go(engine, intents, data, size, mode)
     if status == CONFLICT:
         error_detail().status = 0
         return error_detail().offset
@@ -93,8 +102,7 @@ def lock_key(TransactionCore core not None, uint64_t number, bytes key not None,
 def lock_ranges(TransactionCore core not None, uint64_t number, list ranges not None):
     cdef Intents *intents = intents_of(core, number)
     cdef Engine engine = core.engine
-    with nogil:
-        mutex_lock(&engine.commit_mutex)
+    engine.lock_commits()
     try:
         enlist(engine, intents)
         set_ranges(intents, ranges)
@@ -232,8 +240,7 @@ def give_back(TransactionCore core not None, uint64_t number, list keys not None
     cdef bytes key
     if marks is not None and not has_own_intents(core):
         raise ValueError("the transaction has no claims of its own")
-    with nogil:
-        mutex_lock(&engine.commit_mutex)
+    engine.lock_commits()
     try:
         core.require_open()                                 # another thread may have ended it, and freed the intents
         for key, row_mode in keys:

@@ -3,7 +3,7 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from .intents cimport Intents
-from ..engine cimport Engine
+from ..engine cimport Engine, Validation
 from ..keys cimport Key
 from .read_set cimport ReadSet
 from ..cursors.scan cimport Scan
@@ -34,6 +34,7 @@ cdef class TransactionCore:
     cdef bint commit_now(self) except -1
     cdef bint commit_by(self, object install) except -1
     cdef bint is_routed(self) noexcept
+    cdef int lock_writes(self, Validation *validation, const char *data, size_t size) noexcept
     cdef int log_quickly(self, uint64_t *end_lsn) noexcept nogil
     cdef int require_open(self) except -1
     cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t hash_prefix) except -1
@@ -53,7 +54,7 @@ cdef inline bint is_holding(TransactionCore core) noexcept:
 cdef class TransactionKeySpace:
     cdef TransactionCore core
     cdef uint8_t prefix
-    cdef object read(self, object key, bint is_validated)
+    cdef object read(self, object key, bint is_validated, bint loads=*)
     cdef int cover_own_writes(self, Key *low, Key *high) except -1
 
 cdef class TransactionScan:

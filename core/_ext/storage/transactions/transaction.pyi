@@ -92,6 +92,8 @@ class TransactionKeySpace:
         """The value of `key`, or None."""
     def get_validated(self, key: Buffer) -> bytes | None:
         """Like get(), but the commit validates the read at every isolation."""
+    def validate(self, key: Buffer) -> None:
+        """Like get_validated(), for a caller that does not need the value, which may be large."""
     def __contains__(self, key: Buffer) -> bool: ...
     def multi_get(self, keys: Iterable[Buffer]) -> list[bytes | None]:
         """The values of `keys` in their order, None for a missing one."""

@@ -174,8 +174,9 @@ cdef class TransactionCore:
         self.engine.close_snapshot(self.snapshot_ts)
         if intents != NULL:
             self.intents = NULL
-            with nogil:
-                self.engine.release(intents)
+            if not self.engine.release_at_once(intents):
+                with nogil:
+                    self.engine.release(intents)
         self.engine.end_values(self.value_turn)
         self.value_turn = 0
         if self.routed is not None:
@@ -273,12 +274,7 @@ cdef class TransactionCore:
         else:
             validation.since, validation.reads, validation.term = self.snapshot_ts, self.reads, self.term
             validation.written_keys, validation.own = True, self.intents
-            with nogil:
-                if write_set_is_spilled(self.writes, self.validated_mark):
-                    status = validate_and_lock_spilled(self.engine, self.writes, self.validated_mark, &validation)
-                else:
-                    status = self.engine.validate_and_lock(&validation, data + self.validated_bytes,
-                                                           size - self.validated_bytes)
+            status = self.lock_writes(&validation, data + self.validated_bytes, size - self.validated_bytes)
             if status == CONFLICT:
                 holder = error_detail().offset
                 error_detail().status = 0
@@ -288,6 +284,21 @@ cdef class TransactionCore:
         self.validated_mark, self.validated_bytes = write_set_mark(self.writes), size
         self.forget_reads()
         return 0
+
+    cdef int lock_writes(self, Validation *validation, const char *data, size_t size) noexcept:
+        """Validates and locks; a small statement with the GIL, as in log_quickly(). Returns 0 or a status."""
+        cdef int status = BUSY
+        if write_set_is_spilled(self.writes, self.validated_mark):
+            with nogil:
+                return validate_and_lock_spilled(self.engine, self.writes, self.validated_mark, validation)
+        if (size <= FAST_BYTES and read_set_key_count(self.reads) + read_set_range_count(self.reads) <= FAST_KEYS
+                and not self.writes.has_range_deletes
+                and (not read_set_range_count(self.reads) or load_u64(&self.engine.last_ts) == self.snapshot_ts)):
+            status = self.engine.validate_and_lock(validation, data, size, False)
+        if status == BUSY:
+            with nogil:
+                status = self.engine.validate_and_lock(validation, data, size, True)
+        return status
 
     def commit(self):
         """Validates and applies the writes; returns the commit timestamp (of the snapshot, when nothing was
@@ -485,7 +496,11 @@ cdef class TransactionKeySpace:
         """Like get(), but the commit validates the read at every isolation."""
         return self.read(key, True)
 
-    cdef object read(self, object key, bint is_validated):
+    def validate(self, key):
+        """Like get_validated(), for a caller that does not need the value, which may be large."""
+        self.read(key, True, False)
+
+    cdef object read(self, object key, bint is_validated, bint loads=True):
         cdef Key internal_key
         cdef VersionRef version
         cdef uint64_t hash_value
@@ -498,13 +513,14 @@ cdef class TransactionKeySpace:
             if status < 0:
                 raise_status(status)
             if status == 1:
-                return None if version.kind == KIND_DELETE else load_value(self.core.engine, version.kind,
-                                                                           version.value, version.value_size)
+                if version.kind == KIND_DELETE or not loads:
+                    return None
+                return load_value(self.core.engine, version.kind, version.value, version.value_size)
             self.core.has_read = True
             if is_validated:
                 self.core.remember_key(&internal_key, hash_value, prefix_of_hash(
                     key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES)))
-            return read_key(self.core.engine, self.prefix, key, self.core.snapshot_ts)
+            return read_key(self.core.engine, self.prefix, key, self.core.snapshot_ts) if loads else None
         finally:
             key_free(&internal_key)
 

@@ -367,7 +367,10 @@ cdef class AttachedEngine(Engine):
         sub_u32(&self.finishing, 1)
         return status
 
-    cdef int validate_and_lock(self, Validation *validation, const char *payload, size_t size) noexcept nogil:
+    cdef int validate_and_lock(self, Validation *validation, const char *payload, size_t size,
+                               bint may_wait) noexcept nogil:
+        if not may_wait:                                    # for the owner's answer
+            return BUSY
         cdef Request request = request_of(VALIDATE_AND_LOCK, validation.own, validation)
         cdef Answer answer
         return self.ask(&request, validation.own, validation.reads, payload, size, &answer)
@@ -381,6 +384,9 @@ cdef class AttachedEngine(Engine):
         cdef Request request = request_of(ADD_INTENTS, own, NULL)
         cdef Answer answer
         return self.ask(&request, own, reads, payload, size, &answer)
+
+    cdef bint release_at_once(self, Intents *intents) noexcept nogil:
+        return False                                        # the owner has to be told
 
     cdef void release(self, Intents *intents) noexcept nogil:
         cdef Request request = request_of(RELEASE, intents, NULL)

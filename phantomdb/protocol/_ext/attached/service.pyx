@@ -291,7 +291,7 @@ cdef class Attachment:
         if request.kind == COMMIT:
             return self.commit(channel, &validation if request.flags & VALIDATES else NULL, has_large)
         if request.kind == VALIDATE_AND_LOCK:
-            return self.engine.validate_and_lock(&validation, channel.data, request.data_size)
+            return self.engine.validate_and_lock(&validation, channel.data, request.data_size, True)
         if request.kind == CHECK_WRITES:
             return self.engine.check_writes(&validation, channel.data, request.data_size)
         if request.kind == ADD_INTENTS:
