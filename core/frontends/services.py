@@ -16,8 +16,6 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.frontends import loading
 
 if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
-
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function, Table, Trigger
@@ -30,9 +28,11 @@ if TYPE_CHECKING:
 GROUP = "phantomdb.services"
 
 
-class PreparedCall(Protocol):
-    def __call__(self, arguments: Sequence[Any], columns: Sequence[Type] | None, /) -> Any:
-        """As Interpreter.call(), for one function and one attempt."""
+class AttemptedCalls(Protocol):
+    """The further calls of one function in one statement, without the session."""
+
+    def call(self, arguments: Sequence[object], may_write: bool, columns: Sequence[Type] | None) -> object:
+        """As Interpreter.call(); but it returns this object if the session has to make the call."""
 
 
 class Interpreter(Protocol):
@@ -43,11 +43,8 @@ class Interpreter(Protocol):
     ) -> Any:
         """The function's value; with `columns`, the list of its rows."""
 
-    def entered(self, function: Function) -> AbstractContextManager[None]:
-        """A context in which the session has the function's rights and settings."""
-
-    def prepared_call(self, function: Function, attempt: Any) -> PreparedCall:
-        """The calls of a function in an attempt that was made inside entered()."""
+    def attempted_calls(self, function: Function) -> AttemptedCalls | None:
+        """None: all calls of the function need the session."""
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any, attempt: Any = None) -> Any:
         """The row that the trigger's function returns."""

@@ -65,12 +65,10 @@ from phantomdb.frontends.sql.syntax.lifting import (
 from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
 
 if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
-
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function, Trigger
     from phantomdb.core.context import Configuration
-    from phantomdb.core.frontends.services import PreparedCall
+    from phantomdb.core.frontends.services import AttemptedCalls
     from phantomdb.core.plans.builder import Builder
     from phantomdb.core.query.fast.attempts import Attempt
     from phantomdb.core.query.live.queries import LiveQuery
@@ -398,15 +396,11 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Returns the value or the rows of a user's function, for the core."""
         return _routines().call(self, function, arguments, columns, attempt)
 
-    def entered(self, function: Function) -> AbstractContextManager[None]:
-        """See services.Interpreter."""
-        entered: AbstractContextManager[None] = _routines().entered(self.session, function, function.owned_by)
-        return entered
+    def attempted_calls(self, function: Function) -> AttemptedCalls | None:
+        """Returns what makes a statement's further calls of a function, for the core."""
+        from phantomdb.frontends.sql.routines.attempted_calls import attempted_calls
 
-    def prepared_call(self, function: Function, attempt: Attempt) -> PreparedCall:
-        """See services.Interpreter."""
-        call: PreparedCall = _routines().prepared_call(self, function, attempt)
-        return call
+        return attempted_calls(self, function)
 
     def fire(
         self,

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from threading import local
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import ref
 
 from phantomdb.core import context
@@ -26,12 +26,10 @@ if TYPE_CHECKING:
 
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import CatalogObject, Trigger
-    from phantomdb.core.frontends.services import Interpreter
+    from phantomdb.core.frontends.services import AttemptedCalls, Interpreter
     from phantomdb.core.indexes.keys import Row
-    from phantomdb.core.query.fast.calls import RepeatedCalls
     from phantomdb.core.query.sessions.call_stack import CallStack
     from phantomdb.core.query.sessions.identity import Identity
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.query.sessions.settings import Settings
     from phantomdb.core.query.sessions.transaction_state import TransactionState
     from phantomdb.core.tables.row_triggers import BlockTrigger, Changes
@@ -67,7 +65,7 @@ class SessionRoutines:
 
     def __init__(self, session: Callable[[], CallingSession | None], rows: RowTransaction) -> None:
         self._session, self._rows = session, ref(rows)
-        self._repeated: dict[int, RepeatedCalls | None] = {}  # by function; None: called once
+        self._repeated: dict[int, AttemptedCalls | None] = {}  # by function; None: called once
 
     def _running(self) -> tuple[CallingSession, RowTransaction]:
         session, rows = self._session(), self._rows()
@@ -144,7 +142,7 @@ class SessionRoutines:
         columns: Sequence[Type] | None = None,
         types: Sequence[Type] = (),
     ) -> object:
-        """See context.Routines."""
+        """See context.Routines. From the third call of a function on, it first tries without the session."""
         repeated = self._repeated.get(function)
         if repeated is not None and (value := repeated.call(arguments, may_write, columns)) is not repeated:
             return value
@@ -154,9 +152,8 @@ class SessionRoutines:
         if function not in self._repeated:
             self._repeated[function] = None
         elif repeated is None:
-            from phantomdb.core.query.fast.calls import repeated_calls  # it needs this module
-
-            self._repeated[function] = repeated_calls(cast("Session", session), rows, called)
+            attempted = partial(session.interpreter().attempted_calls, called)
+            self._repeated[function] = session.nested(rows, attempted, is_enclosed=True)
         return value
 
     def run(

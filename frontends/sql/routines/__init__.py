@@ -6,5 +6,6 @@ inlining.py                     calls that a plan does better without
 cursors.py                      the cursors of PL/pgSQL
 aggregates/                     CREATE AGGREGATE, and the folding of rows
 run.py                          runs a routine: parse.py reads its body, statements.py makes closures of it
+attempted_calls.py              the many calls of a function in one statement, without the session
 embedded.py                     the SQL in a body, planned once; frame.py: its variables
 """

@@ -21,7 +21,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.values import BOOL, RECORD, TEXT, VOID, Composite, Type, array, composed
+from phantomdb.core.values import RECORD, TEXT, VOID, Composite, Type, array, composed
 from phantomdb.core.values.casts import caster, fields_of, output_text, record_of
 from phantomdb.core.values.coercion import Context as CastContext
 from phantomdb.core.values.coercion import can_cast

@@ -49,7 +49,6 @@ from phantomdb.frontends.sql.settings import overridden
 from phantomdb.frontends.sql.syntax.parse import Statement, split
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.services import PreparedCall
     from phantomdb.core.query.result import Row
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
@@ -285,7 +284,9 @@ def call(
     return _called(sql, sql.session.engine.shared(Programs).of(function, rows.catalog), attempt, arguments, columns)
 
 
-def prepared_call(sql: BaseSqlSession, function: Function, attempt: Attempt) -> PreparedCall:
+def prepared_call(
+    sql: BaseSqlSession, function: Function, attempt: Attempt
+) -> Callable[[Sequence[object], Sequence[Type] | None], object]:
     """Returns call() for an attempt that has the function's rights and settings already."""
     return partial(_called, sql, sql.session.engine.shared(Programs).of(function, attempt.catalog), attempt)
 

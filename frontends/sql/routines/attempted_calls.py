@@ -1,7 +1,7 @@
 """The calls that one statement makes of one function, such as is_member(org) for each row, without the session.
 
 A call in the session takes the function's rights and settings, runs the body, and takes them back. That costs several
-times as much as a short body. So after the first calls an Attempt (attempts.py) takes them once, and the bodies of
+times as much as a short body. So after the first calls an Attempt (fast/attempts.py) takes them once, and the bodies of
 further calls run in it. It only reads. When a body needs more, that call starts again in the session.
 """
 
@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, cast
 from phantomdb.core import context
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
+from phantomdb.frontends.sql.routines.run import entered, prepared_call
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Function
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
+    from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 MOST_PASSED = 1023  # calls that go to the session after an attempt has given up
 
@@ -62,13 +64,13 @@ class CallAttempt(Attempt):
         return self.caller.configuration.show(name)
 
 
-class RepeatedCalls:
+class AttemptedCalls:
     """Makes the calls of one function for one statement."""
 
-    __slots__ = ("_attempt", "_call", "_function", "_outside", "_passed", "_rows", "_session", "_to_pass")
+    __slots__ = ("_attempt", "_call", "_function", "_outside", "_passed", "_rows", "_session", "_sql", "_to_pass")
 
-    def __init__(self, session: Session, rows: RowTransaction, function: Function) -> None:
-        self._session, self._rows, self._function = session, rows, function
+    def __init__(self, sql: BaseSqlSession, function: Function, rows: RowTransaction) -> None:
+        self._sql, self._session, self._rows, self._function = sql, sql.session, rows, function
         self._outside: tuple[object, ...] = None, None, None  # what the attempt was made from
         self._passed = self._to_pass = 0
 
@@ -108,25 +110,27 @@ class RepeatedCalls:
 
     def _begin(self) -> None:
         session, rows, function = self._session, self._rows, self._function
-        interpreter, policy_values = session.interpreter(), session.identity.policy_values
+        policy_values = session.identity.policy_values
         if self._outside[0] is not None:  # a statement that changes settings is likely to do so for each row
             self._outside = None, None, None
             raise NeedsSession
 
         def inside() -> CallAttempt:
-            with interpreter.entered(function):
+            with entered(session, function, function.owned_by):
                 if session.settings.only_executor is not None:
                     raise NeedsSession
                 return CallAttempt(session, rows, is_like_caller=session.identity.policy_values is policy_values)
 
         attempt = session.nested(rows, inside, is_enclosed=True)
         self._attempt = cast("context.StatementContext", attempt)
-        self._call = interpreter.prepared_call(function, attempt)
+        self._call = prepared_call(self._sql, function, attempt)
         self._outside = session.scope, session.identity.policy_values, rows.catalog
 
 
-def repeated_calls(session: Session, rows: RowTransaction, function: Function) -> RepeatedCalls | None:
+def attempted_calls(sql: BaseSqlSession, function: Function) -> AttemptedCalls | None:
     """Returns None if all calls of the function need the session."""
+    session, rows = sql.session, sql.session.transaction_state.rows
+    assert rows is not None
     if function.is_generic or function.aggregate is not None or session.call_stack.read_relations is not None:
         return None
-    return RepeatedCalls(session, rows, function) if session.engine.shortcuts.are_on else None
+    return AttemptedCalls(sql, function, rows) if session.engine.shortcuts.are_on else None
