@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 import sys
 from collections.abc import Iterator
 
@@ -69,3 +70,18 @@ def test_a_mounted_application_leaves_the_switch_interval_alone() -> None:
     before = sys.getswitchinterval()
     started(1)
     assert sys.getswitchinterval() == before
+
+
+def test_a_process_that_serves_maps_no_memory_for_each_deep_call() -> None:
+    script = """
+import resource
+from phantomdb.server.interpreter import tune_for_serving
+def deep(depth):
+    return depth and deep(depth - 1)
+tune_for_serving()
+before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
+for _ in range(1000):
+    deep(500)
+print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)"""
+    page_faults = int(subprocess.run([sys.executable, "-c", script], capture_output=True, check=True).stdout)
+    assert page_faults < 1000
