@@ -75,16 +75,18 @@ def compile_expression(
     *,
     has_runs: bool = False,
     only_reads: bool = False,
+    has_effects: bool = False,
 ) -> RowExpression:
     """A function that computes `expression` for a row. `columns`: the position of each column in the row, by id.
     `has_runs`: `context.end_run()` follows each statement, so now() and what follows from it can be kept till then.
     `only_reads`: nothing in such a run changes a row or a setting, so the results of STABLE functions can be kept too.
+    `has_effects`: it may change a setting, so even a STABLE function without arguments is called for each row.
 
     Errors: StatementTooComplex beyond MAX_NESTING levels; FeatureNotSupported for a subquery without a hook. The
     function raises what the expression's functions raise, and CardinalityViolation for a scalar subquery of many rows.
     """
     try:
-        return _Compiler(columns, context, has_runs, only_reads).compile(expression, 0)
+        return _Compiler(columns, context, has_runs, only_reads, has_effects).compile(expression, 0)
     except RecursionError:  # the caller was deeply nested already
         raise StatementTooComplex from None
 
@@ -134,9 +136,15 @@ def _are_alike(left: Type, right: Type) -> bool:
 
 class _Compiler:
     def __init__(
-        self, columns: Mapping[int, int], context: EvaluationContext, has_runs: bool, only_reads: bool
+        self,
+        columns: Mapping[int, int],
+        context: EvaluationContext,
+        has_runs: bool,
+        only_reads: bool,
+        has_effects: bool,
     ) -> None:
         self.columns, self.context, self.has_runs, self.only_reads = columns, context, has_runs, only_reads
+        self.has_effects = has_effects
 
     def compile(self, expression: Expression, depth: int) -> RowExpression:
         if depth > MAX_NESTING:
@@ -215,7 +223,8 @@ class _Compiler:
             varying = [position for position, argument in enumerate(arguments) if not _is_fixed(argument)]
             return once_for_each(overload.python, arguments, varying, self.context, is_strict=overload.is_strict)
         is_steady = overload.volatility is Volatility.STABLE and overload.depends_on in _STEADY
-        return self.once_per_run(compiled, arguments) if is_stable_routine or is_steady else compiled
+        is_steady = is_steady or (is_stable_routine and not self.has_effects)
+        return self.once_per_run(compiled, arguments) if is_steady else compiled
 
     def computed_once(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
         """`expression`, which is immutable, computed now if its arguments are constant, or once per run if they depend

@@ -1,5 +1,5 @@
 # Checks whether the keys of new rows are free; if they come in order, one lookup serves many.
-from libc.stdint cimport int64_t, uint32_t
+from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from ..storage.transactions.transaction cimport TransactionCore
@@ -16,6 +16,7 @@ cdef class FreeKeys:                 # of the rows that one call adds to a table
     cdef int64_t last_number
     cdef bint is_run                 # `last` is the end of the range of the read set at run_index
     cdef size_t run_index
+    cdef uint64_t reads_epoch        # of run_index
     # As is_taken(). `number`: the key's only value, where that is a whole number; else `has_number` is False.
     cdef bint is_taken(self, TransactionCore core, const char *key, size_t key_size, int64_t number, bint has_number,
                        WrittenKeys *written) except -1

@@ -98,9 +98,9 @@ cdef class FreeKeys:
         self.last.size = 0                                  # reused for the range's end, just after the key
         checked(buffer_append(&self.last, key, key_size))
         checked(buffer_byte(&self.last, 0))
-        if self.is_run:
+        if self.is_run and self.reads_epoch == core.reads_epoch:
             status = read_set_extend_range(core.reads, self.run_index, self.last.data, self.last.size)
         else:
             status = read_set_begin_range(core.reads, key, key_size, self.last.data, self.last.size, &self.run_index)
-        self.is_run = True
+        self.is_run, self.reads_epoch = True, core.reads_epoch
         return checked(status)

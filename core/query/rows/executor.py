@@ -102,7 +102,7 @@ class RowPlan(PlanRun):
 
     def _program(self) -> tuple[RowProgram, EvaluationContext]:
         preparer = self._preparer
-        assembly = Assembly(preparer.subplan, only_reads=not facts(preparer.query.plan).traits & (EFFECTS | MODIFIES))
+        assembly = Assembly(preparer.subplan, facts(preparer.query.plan).traits)
         root = assembly.operator(self._root)
         if assembly.kept_rows:
             root = WithRows(root, assembly.kept_rows)

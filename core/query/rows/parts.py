@@ -26,7 +26,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import facts
+from phantomdb.core.plans.facts import EFFECTS, MODIFIES, facts
 from phantomdb.core.values.ordering import equated_by
 
 if TYPE_CHECKING:
@@ -234,11 +234,12 @@ class Preparer(Protocol):
 
 
 class Assembly:
-    """Creates the operators of one program. `slots`: the slot in the frame of each column, by id. `only_reads`: see
-    compile_expression()."""
+    """Creates the operators of one program. `slots`: the slot in the frame of each column, by id. `traits`: those
+    of the whole plan."""
 
-    def __init__(self, subplan: Callable[[plan.Subquery], tuple[PhysicalNode, bool]], *, only_reads: bool) -> None:
-        self._subplan, self._only_reads = subplan, only_reads
+    def __init__(self, subplan: Callable[[plan.Subquery], tuple[PhysicalNode, bool]], traits: int) -> None:
+        self._subplan = subplan
+        self._only_reads, self._has_effects = not traits & (EFFECTS | MODIFIES), bool(traits & EFFECTS)
         self.context = EvaluationContext(subquery=self._subquery)
         self.slots: dict[int, int] = {}
         self.made: dict[PhysicalNode, Operator] = {}
@@ -277,7 +278,14 @@ class Assembly:
     def expression(self, expression: plan.Expression) -> RowExpression:
         """The compiled expression. Raises NotForRows if it reads a missing column, or cannot be computed for a row."""
         try:
-            return compile_expression(expression, self.slots, self.context, has_runs=True, only_reads=self._only_reads)
+            return compile_expression(
+                expression,
+                self.slots,
+                self.context,
+                has_runs=True,
+                only_reads=self._only_reads,
+                has_effects=self._has_effects,
+            )
         except (KeyError, FeatureNotSupported):
             raise NotForRows from None
 

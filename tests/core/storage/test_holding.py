@@ -221,3 +221,20 @@ def test_run_keeps_its_isolation_level_after_a_conflict(db: Any) -> None:
         return txn.sql("SHOW transaction_isolation").fetchone()[0]
 
     assert db.run(work) == "serializable"
+
+
+@pytest.mark.own_store("it calls the transaction's core")
+@pytest.mark.parametrize("reverse", [False, True])
+def test_a_scan_goes_on_after_the_reads_of_its_transaction_were_locked(reverse: bool) -> None:
+    with phantomdb.open(":memory:") as db:
+        for key in (b"a", b"b", b"c"):
+            db.kv.put(key, b"")
+        with db.transaction() as txn:
+            txn.core.make_pessimistic(7)
+            rows = txn.kv.scan(reverse=reverse)
+            next(rows)
+            assert txn.core.validate_and_lock() == 0
+            db.kv.put(b"ab" if reverse else b"bc", b"")  # ahead of the scan, which does not see it
+            assert len(list(rows)) == 2
+            assert txn.core.validate_and_lock() == -1
+            txn.rollback()

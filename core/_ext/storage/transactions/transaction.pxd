@@ -18,6 +18,7 @@ cdef class TransactionCore:
     cdef readonly Engine engine
     cdef WriteSet *writes
     cdef ReadSet *reads              # what the commit validates
+    cdef uint64_t reads_epoch        # grows when `reads` is emptied, as by a trigger's statement; indexes of ranges end
     cdef bint tracks_reads           # "serializable": every read is recorded; otherwise only those that ask for it
     cdef uint64_t snapshot_ts
     cdef uint64_t term               # Quorum.term at its start: it is lost when that term ends. 0: there was none
@@ -62,9 +63,12 @@ cdef class TransactionScan:
     cdef Scan scan
     cdef bytes hidden                # keeps the copied range deletes
     cdef size_t range_index
+    cdef uint64_t reads_epoch        # of range_index
     cdef bint is_reverse
     cdef bint is_tracked
     cdef uint8_t prefix
+    cdef bytes near_bound           # where it begins
     cdef bytes far_bound            # where the scan ends if it is read to its end
+    cdef int begin_range(self) except -1
     cdef int widen(self, object key) except -1
     cdef Scan read_all(self)

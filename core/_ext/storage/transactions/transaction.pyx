@@ -233,6 +233,7 @@ cdef class TransactionCore:
         self.intents.locks_reads, self.intents.only_locks = self.tracks_reads, False
 
     cdef int forget_reads(self) except -1:
+        self.reads_epoch += 1
         if not read_set_clear(self.reads):
             read_set_free(self.reads)
             self.reads = read_set_new(MAX_READ_BYTES, MAX_READ_KEYS)
@@ -625,17 +626,10 @@ cdef class TransactionKeySpace:
                 scan.set_own_writes(core.writes)
             result.core, result.scan, result.prefix, result.is_reverse = core, scan, self.prefix, reverse
             if core.tracks_reads:
-                # start with an empty range where the scan begins; it grows with each row returned
                 result.is_tracked = True
-                if reverse:
-                    status = read_set_begin_range(core.reads, high.data, high.size, high.data, high.size,
-                                                  &result.range_index)
-                else:
-                    status = read_set_begin_range(core.reads, low.data, low.size, low.data, low.size,
-                                                  &result.range_index)
-                if status < 0:
-                    raise_status(status)
+                result.near_bound = high.data[:high.size] if reverse else low.data[:low.size]
                 result.far_bound = low.data[:low.size] if reverse else high.data[:high.size]
+                result.begin_range()
         finally:
             if own != NULL:
                 own.free(own)
@@ -728,11 +722,23 @@ cdef class TransactionScan:
         self.widen(row[0])
         return row
 
+    cdef int begin_range(self) except -1:
+        """Records an empty range where the scan begins. It grows with each row returned."""
+        cdef const char *bound = self.near_bound
+        cdef size_t size = len(self.near_bound)
+        cdef int status = read_set_begin_range(self.core.reads, bound, size, bound, size, &self.range_index)
+        if status < 0:
+            return raise_status(status)
+        self.reads_epoch = self.core.reads_epoch
+        return 0
+
     cdef int widen(self, object key) except -1:
         """The range read so far now includes `key`, or reaches to the far end of the scan (None)."""
         cdef ReadSet *reads = self.core.reads
         cdef bytes edge
         cdef int status
+        if self.reads_epoch != self.core.reads_epoch:
+            self.begin_range()
         if key is None:
             if self.is_reverse:
                 status = read_set_lower_range(reads, self.range_index, self.far_bound, len(self.far_bound))

@@ -130,3 +130,11 @@ def test_results_take_bounded_memory(
     assert len(calls) == 3
     assert db.sql(query, [1000]).fetchall() == [(3,)]
     assert len(calls) == 123
+
+
+def test_a_function_without_arguments_sees_each_setting_that_its_query_makes(db: phantomdb.Database) -> None:
+    db.sql(
+        "CREATE FUNCTION seen() RETURNS text LANGUAGE plpgsql STABLE AS $$BEGIN RETURN current_setting('a.b'); END$$"
+    )
+    rows = db.sql("SELECT set_config('a.b', i::text, true), seen() FROM generate_series(1, 4) i").fetchall()
+    assert rows == [(text, text) for text in "1234"]

@@ -139,3 +139,18 @@ def test_missing_ways_to_switch_triggers_off_are_refused(text: str) -> None:
             db.sql(text)
         db.sql("ALTER TABLE t DISABLE TRIGGER x")
         assert db.sql("INSERT INTO one VALUES (1)").row_count == 1
+
+
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
+@pytest.mark.parametrize("writing", ["true", "new.id = 25"])
+@pytest.mark.parametrize("ending", ["", "ON CONFLICT DO NOTHING"])
+def test_a_trigger_may_write_between_new_rows_that_come_in_order(level: str, writing: str, ending: str) -> None:
+    """The free keys of such rows are one range of the read set, which the trigger's statement validates and empties."""
+    with phantomdb.open(":memory:") as db, db.session() as session:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE log (id int)")
+        db.sql(FUNCTION.format(f"IF {writing} THEN INSERT INTO log VALUES (new.id); END IF; RETURN new;"))
+        db.sql(TRIGGER.format("BEFORE INSERT"))
+        session.sql(f"BEGIN ISOLATION LEVEL {level}")
+        assert session.sql(f"INSERT INTO t SELECT generate_series(1, 40) {ending}").row_count == 40
+        session.sql("COMMIT")
+        assert db.sql("SELECT count(*) FROM log").fetchall() == [(40 if writing == "true" else 1,)]
