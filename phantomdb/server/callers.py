@@ -18,6 +18,7 @@ import ipaddress
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
+from functools import lru_cache
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
@@ -46,6 +47,7 @@ _NO_KEY = "this server requires a key: Authorization: Bearer KEY"
 _NO_TOKEN = "this server requires a token or a key: Authorization: Bearer TOKEN"
 
 
+@lru_cache(maxsize=64)  # each request asks twice, and to read an address takes long
 def is_loopback(host: str) -> bool:
     """Whether a name or an address, as in a URL, means this machine and can mean no other."""
     name = host.strip("[]").partition("%")[0]

@@ -64,7 +64,7 @@ class RouteProvider(Protocol):
 
 PREFLIGHT_S = 600  # how long a browser caches a CORS preflight
 CLIENT_LEFT = 499  # nginx's status for this
-PARTS: tuple[RouteProvider, ...] = (console, graphql)  # in the order in which their routes are tried
+PARTS: tuple[RouteProvider, ...] = (graphql, console)  # their few routes are tried first, one by one
 OPERATIONS = (
     *health.OPERATIONS,
     *sql.OPERATIONS,
@@ -123,8 +123,8 @@ def application(
 
     app = Starlette(
         routes=[
-            *routes(with_description(OPERATIONS)),
             *(route for part in PARTS for route in part.routes(service)),
+            *routes(with_description(OPERATIONS)),
             *_routes_of_frontends(service),
         ],
         middleware=[
