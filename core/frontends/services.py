@@ -29,7 +29,8 @@ GROUP = "phantomdb.services"
 
 
 class AttemptedCalls(Protocol):
-    """The further calls of one function in one statement, without the session."""
+    """The further calls of one function in one statement, without the session. An Interpreter may offer them by a
+    method `attempted_calls(function)`, which returns None if all calls of that function need the session."""
 
     def call(self, arguments: Sequence[object], may_write: bool, columns: Sequence[Type] | None) -> object:
         """As Interpreter.call(); but it returns this object if the session has to make the call."""
@@ -42,9 +43,6 @@ class Interpreter(Protocol):
         self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None, attempt: Any = None
     ) -> Any:
         """The function's value; with `columns`, the list of its rows."""
-
-    def attempted_calls(self, function: Function) -> AttemptedCalls | None:
-        """None: all calls of the function need the session."""
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any, attempt: Any = None) -> Any:
         """The row that the trigger's function returns."""

@@ -151,9 +151,8 @@ class SessionRoutines:
         value = self.run(called, arguments, may_write, columns)
         if function not in self._repeated:
             self._repeated[function] = None
-        elif repeated is None:
-            attempted = partial(session.interpreter().attempted_calls, called)
-            self._repeated[function] = session.nested(rows, attempted, is_enclosed=True)
+        elif repeated is None and (attempted := getattr(session.interpreter(), "attempted_calls", None)) is not None:
+            self._repeated[function] = session.nested(rows, partial(attempted, called), is_enclosed=True)
         return value
 
     def run(

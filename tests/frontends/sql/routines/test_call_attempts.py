@@ -9,6 +9,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.query.sessions.routines import SessionRoutines
+from phantomdb.frontends.sql.frontend import SqlSession
 
 TABLES = """
 CREATE ROLE ann; CREATE ROLE bob;
@@ -146,3 +147,11 @@ def test_what_a_late_call_has_read_is_validated(db: phantomdb.Database) -> None:
         db.sql("UPDATE note SET owner = (SELECT count(*) FROM log) WHERE id = 11")
         with pytest.raises(phantomdb.RetryableConflict):
             session.sql("COMMIT")
+
+
+def test_the_interpreter_of_a_plug_in_need_not_offer_attempts(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr(SqlSession, "attempted_calls")
+    create(db, f"BEGIN RETURN {OWNER}; END")
+    assert values(db) == ["bob", "ann"] * 6
