@@ -12,14 +12,11 @@ from collections.abc import Sequence
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.indexes.access import SKIP_COST, Access, Bound, KeyOrder, Request
 from phantomdb.core.indexes.keys import finds_equal, format_at
-from phantomdb.core.indexes.selectivity import fraction_of, fraction_of_rest, is_dominated
+from phantomdb.core.indexes.selectivity import FEW_ROWS, fraction_of, fraction_of_rest, is_guessed
 from phantomdb.core.indexes.terms import Choice, KeyTerm
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import facts
 from phantomdb.core.types.keys import key_format
 from phantomdb.core.values import ANY, Kind, Type
-
-FEW_ROWS = 20.0  # in a range whose size only a run knows, for an optimistic request
 
 
 def key_type(part: IndexColumn, table: Table, is_multi_key: bool) -> Type:
@@ -61,7 +58,6 @@ def range_access(
             access.equal.append(same.value)
             used.append(same)
             fraction *= fraction_of(same, statistics.column)
-            access.is_guessed |= is_dominated(same, statistics.column)
             continue
         for term in about:
             bound = Bound(term.value, len(term.operator) == 2)
@@ -100,7 +96,7 @@ def range_access(
     access.read_rows = (
         count if access.is_unique else max(count, rows * fraction) if access.equal else max(1.0, rows * fraction)
     )
-    access.is_guessed |= any(_is_unknown(bound.expression) for bound in (access.low, access.high) if bound is not None)
+    access.is_guessed = any(is_guessed(term, statistics.column) for term in used)
     if access.is_guessed and request.is_optimistic:
         access.read_rows = min(access.read_rows, FEW_ROWS * count)
     served = [id(term.condition) for term in used]  # inexact terms are tested again, but mostly hold
@@ -145,11 +141,6 @@ def skip_access(
 
 def _is_one_value(term: KeyTerm) -> bool:
     return term.operator == "=" and not (term.is_element or isinstance(term.value, Choice))
-
-
-def _is_unknown(value: plan.Expression) -> bool:
-    """Whether the value is the same for a whole run, but not known before: a parameter, or now()."""
-    return not isinstance(value, plan.Literal) and not facts(value).columns
 
 
 def _answered(terms: list[KeyTerm], type_: Type, recorded: str) -> list[KeyTerm]:

@@ -18,6 +18,7 @@ from phantomdb.core.catalog.objects import ColumnStatistics
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.terms import Choice, KeyTerm
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.values.ordering import Key, sort_key
 
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.
@@ -27,6 +28,7 @@ DISTINCT_VALUES = 50.0  # assumed for an expression, or a column without statist
 BOUND_FRACTION = 0.2  # for each bound with an unknown value
 CONDITION_FRACTION = 0.3  # for each condition of any other form
 DOMINANT_FRACTION = 0.8
+FEW_ROWS = 20.0  # that an optimistic plan assumes to meet a guessed term
 ARRAY_ITEMS = 8  # assumed for an array with an unknown value
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 
@@ -58,9 +60,15 @@ def fraction_of(term: KeyTerm, columns: StatisticsOfColumn) -> float:
     return _equal(term.value, statistics)
 
 
-def is_dominated(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
-    """Whether the term equates an unknown value with a column in which most rows have one value. It then finds most
-    rows or few, and hardly the average."""
+def is_guessed(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
+    """Whether only a run knows if few or many rows meet the term. That holds for a bound like a parameter or now(), and
+    for equality with an unknown value in a column where most rows have one value."""
+    if term.operator in _ORDERS:
+        return not isinstance(term.value, plan.Literal | Choice) and not facts(term.value).columns
+    return term.operator == "=" and _is_dominated(term, columns)
+
+
+def _is_dominated(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
     if not isinstance(term.side, plan.Column) or term.is_element or isinstance(term.value, plan.Literal | Choice):
         return False
     statistics = columns(term.side.id, term.path)

@@ -13,6 +13,7 @@ from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
 from phantomdb.core._ext.rows.row_reads import KeyedRead
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
+from phantomdb.core.indexes.selectivity import FEW_ROWS, is_guessed
 from phantomdb.core.indexes.terms import KeyTerm, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
@@ -49,14 +50,19 @@ def lookup(
     for term in terms(conditions, {item.column.id: item.source for item in node.columns}):
         if isinstance(term.side, plan.Column) and _is_plain(term):
             by_column.setdefault(term.side.id, []).append(term)
-    if not by_column:
+    if not by_column or not engine.copies.is_allowed:
         return None
-    matches, column = min(
-        (choose(table, node, [term.condition for term in some], statistics).estimated_rows, number)
-        for number, some in by_column.items()
-    )
+
+    def matches_of(some: list[KeyTerm]) -> float:
+        rows = choose(table, node, [term.condition for term in some], statistics).estimated_rows
+        if not any(is_guessed(term, statistics.column) for term in some):
+            return rows
+        preparer.has_guessed = True
+        return min(rows, FEW_ROWS) if preparer.is_optimistic else rows
+
+    matches, column = min((matches_of(some), number) for number, some in by_column.items())
     cost, chosen = START_COST + statistics.row_count * COMPARED_COST + matches * MATCH_COST, by_column[column]
-    if cost >= whole.cost_for(wanted) or not engine.copies.is_allowed:
+    if cost >= whole.cost_for(wanted):
         return None
     least = 0.0 if _has_keys(table, node) else whole.cost_of(1.0 if wanted is not None and wanted.row_count else None)
     preparer.cost_without_lookup = min(preparer.cost_without_lookup, least)
@@ -91,7 +97,7 @@ def lookup(
         "Access": f"rows by the values of {table.column_by_id(column).name} in memory",
         "Filter": conditions,
     }
-    return PhysicalNode(whole.name, make, whole.columns, whole.rows, cost, details=lambda: details)
+    return PhysicalNode(whole.name, make, whole.columns, min(whole.rows, matches), cost, details=lambda: details)
 
 
 def _has_keys(table: Table, node: plan.Scan) -> bool:

@@ -138,3 +138,16 @@ def test_a_join_that_indexes_serve_needs_no_copy(db: phantomdb.Database) -> None
     text = "SELECT value FROM setting JOIN trial ON id = trial WHERE study = 3 AND name = 'y'"
     before = made(db)
     assert ask(db, text, session_of(db, None)) == [] and made(db) == before
+
+
+@pytest.mark.parametrize(("condition", "few", "many"), [("n > $1", 29_998, 0), ("state = $1", 29_999, -1)])
+def test_a_parameter_that_finds_few_rows_gets_a_lookup(
+    db: phantomdb.Database, condition: str, few: int, many: int
+) -> None:
+    db.sql("""CREATE TABLE k AS SELECT n, CASE WHEN n % 10 = 9 AND n > 29000 THEN n ELSE -1 END AS state
+        FROM generate_series(0, 29999) n""")
+    by_copy(db, "SELECT count(n), count(state) FROM k")
+    sql, text = session_of(db, None), f"SELECT count(*), max(n) FROM k WHERE {condition}"
+    assert "rows by the values of" in str(sql.execute(f"EXPLAIN ANALYZE {text}", [few]).fetchall())
+    for value in (few, many, few, few):
+        assert sql.execute(text, [value]).fetchall() == session_of(db, "row").execute(text, [value]).fetchall()
