@@ -29,8 +29,8 @@ MAJOR_VERSION, CANCEL_REQUEST = 3, 80877102
 MECHANISM = "SCRAM-SHA-256"
 _OK, _PASSWORD, _SASL, _SASL_CONTINUE, _SASL_FINAL = 0, 3, 10, 11, 12
 _PASSWORD_MESSAGE = ord("p")
-# Tools connect to "postgres" when they need just any database.
-_MAINTENANCE, _MAIN = "postgres", "main"
+# Tools connect to "postgres" or "template1" when they need just any database.
+_MAINTENANCE, _TEMPLATE, _MAIN = "postgres", "template1", "main"
 
 _cancellable: dict[bytes, tuple[bytes, Callable[[], None]]] = {}  # by process id: the secret, the function
 on_unknown_key: list[Callable[[bytes], object]] = []  # for a server whose other processes may have the connection
@@ -123,7 +123,7 @@ class Login:
         options = {name: value for name, value in self._options.items() if not name.startswith("_pq_.")}
         user = options.pop("user")
         database = options.pop("database", "") or user
-        session = self._host.log_in(key, database, *[_MAIN] * (database == _MAINTENANCE))
+        session = self._host.log_in(key, database, *[_MAIN] * (database in (_MAINTENANCE, _TEMPLATE)))
         if key is not None and not isinstance(key, str):
             self._request(_SASL_FINAL, key.signature)
         self._request(_OK)
@@ -134,6 +134,8 @@ class Login:
             session.notices.append(
                 warning(f'role "{user}" has no password and the server has no keys, so this session is the admin\'s')
             )
+        if database == _TEMPLATE and session.catalog.database(_TEMPLATE) is None:
+            session.notices.append(warning(f'"{_TEMPLATE}" means "{_MAIN}" here, and new databases are no copies of it'))
         backend = Backend(self._host, self._output, session, settings_in(options.pop("options", "")) | options)
         self._number, secret = INT32.pack(session.backend.number), secrets.token_bytes(4)
         _cancellable[self._number] = secret, self._host.interrupt

@@ -178,6 +178,18 @@ def test_a_client_gets_the_database_that_it_names(port: int, connect: Connect) -
         connect().execute("TABLE item")
 
 
+def test_template1_is_main_with_a_warning_until_a_database_has_that_name(port: int, connect: Connect) -> None:
+    def is_warned() -> bool:
+        with closing(Wire(port)) as wire:
+            return "N" in letters(wire.start(database="template1"))
+
+    client = connect(dbname="template1")
+    assert client.execute("SELECT current_database()").fetchall() == [("main",)] and is_warned()
+    client.execute("CREATE DATABASE template1")
+    assert connect(dbname="template1").execute("SELECT current_database()").fetchall() == [("template1",)]
+    assert not is_warned()
+
+
 def test_reset_all_returns_to_the_startup_options(port: int, connect: Connect) -> None:
     client = connect(
         options=r"-c search_path=a,\ b --statement-timeout=5min -cTimeZone=Asia/Tokyo", application_name="x"
