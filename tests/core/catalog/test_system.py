@@ -253,6 +253,15 @@ def test_pg_constraint_describes_each_constraint(sql: Sql) -> None:
     assert check["conkey"] == [2]
 
 
+def test_the_statistics_of_a_table_estimate_its_rows() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE item (id integer)")
+        estimate = "SELECT n_live_tup FROM pg_stat_all_tables WHERE relname = 'item'"
+        assert db.sql(estimate).scalar() == 0
+        db.sql("INSERT INTO item SELECT generate_series(1, 30)")
+        assert db.sql(estimate).scalar() == 30
+
+
 def test_pg_views_show_definitions(sql: Sql) -> None:
     assert rows(sql, "pg_indexes", indexname="Odd Name")[0]["indexdef"] == (
         'CREATE UNIQUE INDEX "Odd Name" ON public.item USING btree (lower(name) DESC, ((price + (1)::numeric)), '

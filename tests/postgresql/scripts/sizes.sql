@@ -8,3 +8,4 @@ select pg_relation_size('nix');
 select relname, pg_total_relation_size(oid) > 0 from pg_class where relname = 't';
 select schemaname || '.' || relname as "table", pg_size_pretty(pg_total_relation_size(relid)) <> '' from pg_catalog.pg_stat_user_tables order by pg_total_relation_size(relid) desc;
 select pg_is_in_recovery(), getdatabaseencoding();
+select n_live_tup is not null from pg_stat_all_tables where relname = 't';

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
 from phantomdb.core.catalog.objects import Sequence, Table
 from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.catalog.system.ownership import current_rights
 from phantomdb.core.catalog.system.table import Row, VirtualContext, empty, own, table
+from phantomdb.core.context import current
 
 
 def _counters(names: str) -> str:
@@ -16,6 +19,19 @@ def _counters(names: str) -> str:
 def _tables(context: VirtualContext) -> Iterator[Row]:
     for schema, item in context.selected.all(Table):
         yield {"relid": oid(item.id), "schemaname": schema.name, "relname": item.name}
+
+
+def _tables_with_sizes(context: VirtualContext) -> Iterator[Row]:
+    for row, (_, item) in zip(_tables(context), context.selected.all(Table), strict=True):
+        yield {**row, "n_live_tup": partial(_estimated_rows, context, item)}
+
+
+def _estimated_rows(context: VirtualContext, item: Table) -> int | None:
+    """Returns None if the number would tell the role of rows that it may not see."""
+    measure = current().measure
+    if measure is None or current_rights(context.catalog).hides_statistics_of(item):
+        return None
+    return round(measure(item)[0])
 
 
 def _sequences(context: VirtualContext) -> Iterator[Row]:
@@ -44,7 +60,7 @@ _UPKEEP = f"""{_counters("n_live_tup n_dead_tup n_mod_since_analyze n_ins_since_
 _BLOCKS = ", ".join(_counters(f"{part}_blks_read {part}_blks_hit") for part in ("heap", "idx", "toast", "tidx"))
 
 for _name, _make, _columns in (
-    ("stat_{}_tables", _tables, f"{_RELATION}, {_WORK}, {_UPKEEP}"),
+    ("stat_{}_tables", _tables_with_sizes, f"{_RELATION}, {_WORK}, {_UPKEEP}"),
     ("stat_xact_{}_tables", _tables, f"{_RELATION}, {_WORK}"),
     ("statio_{}_tables", _tables, f"{_RELATION}, {_BLOCKS}"),
     ("stat_{}_indexes", _indexes, f"{_INDEX}, {_counters('idx_scan idx_tup_read idx_tup_fetch')}"),
