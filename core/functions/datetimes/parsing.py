@@ -317,6 +317,8 @@ def _day(fields: _Fields, text: str) -> date:
         else:
             told = date(year, 1, 1) + timedelta(days=day_of_year - 1)
             month, day = (told.month if month <= 1 else month), (told.day if day <= 1 else day)
+    if not year and fields.values.keys().isdisjoint(("year", "century")):
+        year = 1  # for PostgreSQL's 1 BC, since those who give no year ask for the month or the time of day
     try:
         return date(year, month, day)
     except (ValueError, OverflowError):

@@ -32,3 +32,6 @@ RELEASE a;
 SHOW transaction_read_only;
 COMMIT;
 SHOW transaction_deferrable;
+select to_timestamp('00:00:00', 'HH24:MI:SS')::time, to_timestamp('10:30 PM', 'HH12:MI AM')::time;
+select extract(month from to_date('March', 'Month')), to_char(to_date('11', 'MM'), 'Mon'), to_char(to_date('24.12.', 'DD.MM.'), 'MM-DD');
+select to_date('13', 'MM');
