@@ -1,6 +1,18 @@
-"""PostgreSQL's hash, for hashtext() and for partitions: Bob Jenkins' lookup3."""
+"""PostgreSQL's hash, for hashtext(), hashint8() and the like, and for partitions: Bob Jenkins' lookup3."""
 
 from __future__ import annotations
+
+import math
+import struct
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from mmh3 import mmh3_x64_128_uintdigest
+
+from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.functions.registry import scalar
+from phantomdb.core.values import BIGINT, BYTES, DOUBLE, INT, REAL, SMALLINT, TEXT
 
 _MASK = 0xFFFFFFFF
 _START = 0x9E3779B9 + 3923095
@@ -11,11 +23,6 @@ _END = ((2, 1, 14), (0, 2, 11), (1, 0, 25), (2, 1, 16), (0, 2, 4), (1, 0, 14), (
 
 def _rotated(word: int, bits: int) -> int:
     return (word << bits | word >> 32 - bits) & _MASK
-
-
-def hash_of_text(text: str) -> int:
-    low = seeded_hash(text.encode(), 0) & _MASK
-    return low - (1 << 32) if low >> 31 else low
 
 
 def _mix(words: list[int]) -> None:
@@ -44,3 +51,54 @@ def seeded_hash(data: bytes, seed: int) -> int:
     for one, other, bits in _END:
         words[one] = (words[one] ^ words[other]) - _rotated(words[other], bits) & _MASK
     return words[1] << 32 | words[2]
+
+
+def _of_text(text: str, seed: int) -> int:
+    return seeded_hash(text.encode(), seed)
+
+
+def _of_integer(number: int, seed: int) -> int:
+    """Equal integers of any size have the same hash."""
+    high = (number if number >= 0 else ~number) >> 32
+    return seeded_hash(((number ^ high) & _MASK).to_bytes(4, "little"), seed)
+
+
+def _of_float(number: float, seed: int) -> int:
+    """Both zeros have the same hash, and so have all NaNs."""
+    return seeded_hash(struct.pack("<d", math.nan if math.isnan(number) else number), seed) if number else seed
+
+
+def _signed(of: Callable[[Any, int], int], bits: int, value: object, seed: int = 0) -> int:
+    half = 1 << bits - 1
+    return (of(value, seed % (1 << 64)) + half) % (2 * half) - half
+
+
+for _name, _type, _of in (
+    ("hashtext", TEXT, _of_text),
+    ("hashint2", SMALLINT, _of_integer),
+    ("hashint4", INT, _of_integer),
+    ("hashint8", BIGINT, _of_integer),
+    ("hashfloat4", REAL, _of_float),
+    ("hashfloat8", DOUBLE, _of_float),
+):
+    scalar(_name, (_type,), INT, partial(_signed, _of, 32), None, "a hash of the value, as a number for advisory locks")
+    scalar(f"{_name}extended", (_type, BIGINT), BIGINT, partial(_signed, _of, 64), None, "a hash of 64 bits, by a seed")
+
+
+def _lot(row_key: bytes, seed: float | None) -> float:
+    """Stands in for random() in TABLESAMPLE ... REPEATABLE."""
+    if seed is None:
+        raise InvalidParameterValue("TABLESAMPLE REPEATABLE parameter cannot be null")
+    return (mmh3_x64_128_uintdigest(struct.pack("<d", seed + 0.0) + row_key) >> 75) / (1 << 53)
+
+
+scalar(
+    "lot of a row",
+    (BYTES, DOUBLE),
+    DOUBLE,
+    _lot,
+    None,
+    "a number from 0 to 1 that follows from a row's key and a seed",
+    is_strict=False,
+    is_internal=True,
+)

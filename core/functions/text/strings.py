@@ -20,7 +20,6 @@ from phantomdb.core.functions import duckdb_casts
 from phantomdb.core.functions.duckdb_sql import ASCII, PYTHON, fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
-from phantomdb.core.functions.text.hashes import hash_of_text
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type, casts
 from phantomdb.core.values.lengths import joined, limited
 
@@ -441,7 +440,6 @@ scalar(
     "the code of the first character",
 )
 scalar("chr", (INT,), TEXT, _chr, fast("{0} > 0 AND {0} < 55296", "chr({0})"), "the character of a code")
-scalar("hashtext", (TEXT,), INT, hash_of_text, None, "a hash of the text, as a number for advisory locks")
 scalar(
     "md5",
     (TEXT,),

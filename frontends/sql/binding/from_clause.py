@@ -380,12 +380,24 @@ class FromBinder:
         """Binds TABLESAMPLE. Each row has the same chance, whatever the method."""
         if (method := names_of(body["method"])[-1]) not in ("system", "bernoulli") or len(body["args"]) != 1:
             raise FeatureNotSupported(f"TABLESAMPLE {method} with these arguments", position=body.get("location"))
-        if "repeatable" in body:
-            raise FeatureNotSupported("TABLESAMPLE with REPEATABLE is not supported", position=body.get("location"))
         item, builder = self._leaf(body["relation"], before), self.builder
-        percent = builder.cast(ExpressionBinder(self.queries, Scope(), c.FROM).bind(body["args"][0]), DOUBLE)
-        chance = builder.call("*", [builder.call("random", []), plan.Literal(DOUBLE, 100.0)])
-        return FromItem(plan.Filter(item.plan, builder.compare("<", chance, percent)), item.scope)
+        binder, rows = ExpressionBinder(self.queries, Scope(), c.FROM), item.plan
+        percent = builder.cast(binder.bind(body["args"][0]), DOUBLE)
+        if "repeatable" not in body:
+            lot = builder.call("random", [])
+        elif isinstance(rows, plan.Scan):
+            key = next((one.column for one in rows.columns if one.stored == plan.ROW_KEY), None)
+            if key is None:
+                key = builder.column(BYTES, "ctid")
+                rows = replace(rows, columns=(*rows.columns, plan.ScanColumn(key, plan.ROW_KEY)))
+            lot = builder.call("lot of a row", [key, builder.cast(binder.bind(body["repeatable"]), DOUBLE)])
+        else:
+            raise FeatureNotSupported(
+                "TABLESAMPLE with REPEATABLE is only for tables, not for partitions or views",
+                position=body.get("location"),
+            )
+        chance = builder.call("*", [lot, plan.Literal(DOUBLE, 100.0)])
+        return FromItem(plan.Filter(rows, builder.compare("<", chance, percent)), item.scope)
 
     def _function(self, body: pg.RangeFunction, before: Scope) -> FromItem:
         binder = ExpressionBinder(self.queries, Scope(before.relations, self.outer, before.columns), c.FROM)

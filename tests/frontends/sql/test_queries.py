@@ -76,7 +76,8 @@ def test_a_null_constant_skips_the_other_operands(sql: SqlSession, expression: s
         ("SELECT $1", "42P02", None),
         ("SELECT ARRAY[]", "42P18", None),
         ("SELECT * FROM other.information_schema.tables", "0A000", None),
-        ("SELECT * FROM item TABLESAMPLE BERNOULLI (10) REPEATABLE (1)", "0A000", None),
+        ("SELECT * FROM pg_class TABLESAMPLE BERNOULLI (10) REPEATABLE (1)", "0A000", None),
+        ("SELECT * FROM item TABLESAMPLE BERNOULLI (10) REPEATABLE (NULL)", "22023", None),
         ("SELECT " + "abs(" * 5000 + "1" + ")" * 5000, "54001", None),
     ],
 )

@@ -43,3 +43,7 @@ select (jsonb_each(doc)).*, generate_series(1,2) n from records where id = 2 ord
 select hashtext(x) from unnest(array['a','hello world','','abcdefghijkl','abcdefghijklm','ä€ and something much longer than 24 bytes','abcd','abcde','12345678901']) x;
 select jsonb '"\u0000"';
 select hashtext('x') = hashtext('x'), pg_try_advisory_lock(hashtext('job'));
+select hashtextextended(x, s) from unnest(array['','a','ä€ and something much longer than 24 bytes']) x, unnest(array[0,1,-1,9223372036854775807]) s order by 1;
+select hashint2(x::int2), hashint4(x), hashint8(x), hashint2extended(x::int2, 3), hashint4extended(x, -3), hashint8extended(x, 0) from unnest(array[0,1,-1,32767,null]) x;
+select hashint8(x), hashint8extended(x, 7) from unnest(array[4294967296,-4294967297,9223372036854775807,-9223372036854775807]) x;
+select hashfloat8(x), hashfloat4(x::real), hashfloat8extended(x, -5), hashfloat4extended(x::real, 5) from unnest('{0,-0,0.1,-2.5,NaN,Infinity}'::float8[]) x;
