@@ -135,7 +135,9 @@ class Login:
                 warning(f'role "{user}" has no password and the server has no keys, so this session is the admin\'s')
             )
         if database == _TEMPLATE and session.catalog.database(_TEMPLATE) is None:
-            session.notices.append(warning(f'"{_TEMPLATE}" means "{_MAIN}" here, and new databases are no copies of it'))
+            session.notices.append(
+                warning(f'"{_TEMPLATE}" means "{_MAIN}" here, and new databases are no copies of it')
+            )
         backend = Backend(self._host, self._output, session, settings_in(options.pop("options", "")) | options)
         self._number, secret = INT32.pack(session.backend.number), secrets.token_bytes(4)
         _cancellable[self._number] = secret, self._host.interrupt
