@@ -65,3 +65,9 @@ SET synchronous_commit = local;
 SELECT name, current_setting(name) FROM pg_settings
   WHERE name IN ('enable_seqscan', 'random_page_cost', 'plan_cache_mode', 'maintenance_work_mem', 'synchronous_commit') ORDER BY 1;
 RESET ALL;
+SET statement_timeout = '2min';
+SET work_mem = '1.5 GB';
+SET effective_cache_size = '1GB';
+SET log_temp_files = 7;
+SELECT name, setting, unit FROM pg_settings WHERE name IN ('statement_timeout', 'work_mem', 'effective_cache_size',
+    'log_temp_files', 'deadlock_timeout', 'autovacuum_naptime', 'idle_session_timeout', 'enable_sort') ORDER BY 1;

@@ -11,6 +11,7 @@ from phantomdb.core.catalog.objects import Sequence, Table, View
 from phantomdb.core.catalog.system import definitions
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.pg.relations import has_triggers
+from phantomdb.core.catalog.system.pg.units import UNITS, in_unit
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.context import caller as context_caller
 from phantomdb.core.context import current
@@ -175,8 +176,10 @@ table(
 )
 def _settings(_context: VirtualContext) -> Iterator[Row]:
     configuration = current().configuration
-    for name, value, meaning in sorted(() if configuration is None else configuration.all()):
-        yield {"name": name, "setting": value, "short_desc": meaning, "boot_val": value, "reset_val": value}
+    for name, shown, meaning in sorted(() if configuration is None else configuration.all()):
+        unit = UNITS.get(name)
+        values = dict.fromkeys(("setting", "boot_val", "reset_val"), shown if unit is None else in_unit(shown, unit))
+        yield {"name": name, "unit": unit, "short_desc": meaning, **values}
 
 
 @table("pg_catalog.pg_timezone_names", "name text, abbrev text, utc_offset interval, is_dst bool")
