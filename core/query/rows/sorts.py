@@ -15,7 +15,7 @@ from phantomdb.core._ext.rows.row_collectors import DistinctRows, SortRows
 from phantomdb.core._ext.rows.row_operators import LimitRows, Operator
 from phantomdb.core.errors.statements import InvalidLimit, InvalidOffset
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import SUBQUERY, facts
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
 from phantomdb.core.query.planning.optimizer.effects import after_sort
 from phantomdb.core.query.rows.common import once_for_a_run
 from phantomdb.core.query.rows.groups import Collect, by_groups
@@ -39,6 +39,8 @@ SPARE_ROWS = 8  # that a ranking for SKIP LOCKED takes beyond its LIMIT at first
 
 def sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> PhysicalNode:
     """Plans a sort, of which `row_count` rows are needed; None: all."""
+    if row_count is not None and facts(node.input).traits & ROUTINE and (late := after_sort(node, ROUTINE)) is not node:
+        return preparer.node(late, Preference((), row_count))  # a call costs more than any row that is carried along
     order = _order(node.keys)
     is_by_columns = len(order) == len(node.keys)
     below = preparer.node(node.input, Preference(order, row_count) if is_by_columns else None)
