@@ -219,6 +219,10 @@ def _exact(values: Sequence[plan.Expression], types: Sequence[Type]) -> int:
     )
 
 
+def _texts_named(names: Sequence[str], candidate: _Candidate) -> int:
+    return sum(type_.is_text and type_.name == name for name, type_ in zip(names, candidate.types, strict=True))
+
+
 def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_Candidate]:
     def most(score: Callable[[_Candidate], int]) -> list[_Candidate]:
         top = max(map(score, candidates), default=0)
@@ -239,6 +243,11 @@ def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_
         if texts or len({category(item.types[index]) for item in candidates}) == 1:
             candidates = texts or candidates
             candidates = [item for item in candidates if is_preferred(item.types[index])] or candidates
+    # text, varchar and name are equal types but for their names: the argument's own wins, and then text
+    own = ["" if is_untyped(value) else value.type.name for value in values]
+    for names in (own, ["text"] * len(values)):
+        if len(candidates) > 1 and all(item.types == candidates[0].types for item in candidates):
+            candidates = most(partial(_texts_named, names))
     known = {value.type for value in values if not is_untyped(value)}
     if len(candidates) > 1 and unknown and len(known) == 1:  # the others are taken to have that type, too
         fitting = [
