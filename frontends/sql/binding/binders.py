@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.builder import Builder, is_untyped
 from phantomdb.core.values import BOOL, Type
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
@@ -29,6 +29,9 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 CommonTable = tuple[int, tuple[str, ...], tuple[Type, ...]]  # number, names and types of the columns
+# The operators of text_pattern_ops compare texts whatever their collation. They are bound as the ordinary comparisons,
+# which an index serves.
+BY_BYTES = {"~<~": "<", "~<=~": "<=", "~>=~": ">=", "~>~": ">"}
 
 
 class Running(NamedTuple):
@@ -159,6 +162,12 @@ class BaseExpressionBinder(ABC):
     def bind_all(self, nodes: Sequence[pg.Node]) -> list[plan.Expression]:
         return [self.bind(node) for node in nodes]
 
+    def by_bytes(self, operator: str, operand: plan.Expression, position: int | None) -> plan.Expression:
+        """Returns an operand of one of BY_BYTES under COLLATE "C". Raises UndefinedFunction if it is no text."""
+        if not (is_untyped(operand) or operand.type.is_text or operand.type.name == "citext"):
+            raise UndefinedFunction(f"operator does not exist: {operator} for {operand.type}", position=position)
+        return self.builder.collate(operand, self.queries.names.collation([{"String": {"sval": "C"}}]), position)
+
     def sort_key(self, node: pg.Node, expression: plan.Expression | None = None) -> plan.SortKey:
         """Binds an item of ORDER BY; `expression`: its value, if that is bound already."""
         body = node["SortBy"]
@@ -167,6 +176,8 @@ class BaseExpressionBinder(ABC):
         is_descending = body["sortby_dir"] == "SORTBY_DESC"
         if body["sortby_dir"] == "SORTBY_USING":
             operator = names_of(body["useOp"])[-1]
+            if operator in ("~<~", "~>~"):
+                operator, expression = BY_BYTES[operator], self.by_bytes(operator, expression, body.get("location"))
             if operator not in ("<", ">"):
                 raise FeatureNotSupported(f"ORDER BY ... USING {operator}", position=body.get("location"))
             is_descending = operator == ">"

@@ -51,6 +51,14 @@ _KNOWN_TO_POSTGRESQL = frozenset(
     aclitem box char circle cstring float line lseg path
     pg_lsn point polygon xid xml sparsevec""".split()
 )
+# By name: the base type, and its modifiers. Tools copy PostgreSQL's views, which cast to these.
+STANDARD_DOMAINS = {
+    "information_schema.sql_identifier": ("name", []),
+    "information_schema.character_data": ("varchar", []),
+    "information_schema.yes_or_no": ("varchar", [3]),
+    "information_schema.cardinal_number": ("int4", []),
+    "information_schema.time_stamp": ("timestamptz", [2]),
+}
 
 
 def name_of_type(type_name: pg.TypeName) -> str:
@@ -105,6 +113,8 @@ def _element(type_name: pg.TypeName, names: Names | None) -> Type:
     name, position = name_of_type(type_name), type_name.get("location")
     if name[:1] == "_" and _names_array(type_name):
         return v.array(type_named(name[1:]) or v.TEXT)
+    if name in STANDARD_DOMAINS:
+        raise FeatureNotSupported(f"domain {name} is supported only in the cast of a single value", position=position)
     modifiers = modifiers_of(type_name)
     if name == "nvarchar" and modifiers:
         name = "varchar"

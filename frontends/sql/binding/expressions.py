@@ -26,8 +26,14 @@ from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, T
 from phantomdb.core.values.coercion import category, common_type, without_parameters
 from phantomdb.core.values.numbers import read_numeric
 from phantomdb.frontends.sql.binding import catalog_types
-from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of, within_domains_of
+from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
+from phantomdb.frontends.sql.binding.datatypes import (
+    STANDARD_DOMAINS,
+    domain_of,
+    name_of_type,
+    type_of,
+    within_domains_of,
+)
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
 from phantomdb.frontends.sql.binding.scope import Relation
@@ -160,6 +166,9 @@ class ExpressionBinder(BaseExpressionBinder):
                 return self.rows.comparison(operator, body["lexpr"], right)
             left = self.bind(body["lexpr"])
         other = self.bind(right)
+        if operator in BY_BYTES:
+            sides = [self.by_bytes(operator, side, position) for side in (left, other)]
+            return self.builder.call(BY_BYTES[operator], sides, position)
         if operator in COMPARISONS and (left.type.composite or other.type.composite):
             return self.rows.compared_whole(operator, left, other, position)
         operands = json_calls.joined(self.builder, [left, other]) if operator == "||" else [left, other]
@@ -170,6 +179,8 @@ class ExpressionBinder(BaseExpressionBinder):
         operator = names_of(body["name"])[-1]
         word = "any" if body["kind"] == "AEXPR_OP_ANY" else "all"
         value, items = self.bind(body["lexpr"]), self.bind(body["rexpr"])
+        if operator in BY_BYTES:
+            operator, value = BY_BYTES[operator], self.by_bytes(operator, value, body.get("location"))
         name = f"{_LIKES.get(operator, operator)} {word}"
         is_pattern_of_type = "~" in operator and not value.type.is_primitive and category(value.type) != "text"
         if is_pattern_of_type or self.builder.kind_of(name, 2) is None:
@@ -321,6 +332,8 @@ class ExpressionBinder(BaseExpressionBinder):
     def _cast(self, body: pg.TypeCast) -> plan.Expression:
         type_name, argument = body["typeName"], body["arg"]
         position = location_of(argument) if "A_Const" in argument else location_of(body)
+        if name_of_type(type_name) in STANDARD_DOMAINS and "arrayBounds" not in type_name:
+            return self._as_standard_domain(body)
         target = type_of(type_name, self.queries.names, tests_elements=True)
         if (
             "A_ArrayExpr" in argument
@@ -342,6 +355,24 @@ class ExpressionBinder(BaseExpressionBinder):
         if (domain := domain_of(type_name, self.queries.names)) is not None:
             return self._as_domain(value, domain)
         return value
+
+    def _as_standard_domain(self, body: pg.TypeCast) -> plan.Expression:
+        """Binds a cast to a domain of information_schema."""
+        name, builder = name_of_type(body["typeName"]), self.builder
+        base, modifiers = STANDARD_DOMAINS[name]
+        typmods: list[pg.Node] = [{"A_Const": {"ival": {"ival": number}}} for number in modifiers]
+        value = self._cast(
+            body | {"typeName": body["typeName"] | {"names": [{"String": {"sval": base}}], "typmods": typmods}}
+        )
+        match name.partition(".")[2]:
+            case "yes_or_no":
+                check, holds = "yes_or_no_check", builder.call("in", [value, *map(builder.literal, ("YES", "NO"))])
+            case "cardinal_number":
+                check, holds = "cardinal_number_domain_check", builder.compare(">=", value, builder.literal(0))
+            case _:
+                return value
+        message = f'value for domain {name} violates check constraint "{check}"'
+        return builder.call("under condition", [value, holds, builder.literal(message)])
 
     def _has_only_untyped_parameters(self, array_node: pg.Node) -> bool:
         """Returns whether all items are parameters without a type, as in ARRAY[$1, $2]::vector[], where the cast gives

@@ -87,7 +87,8 @@ def over_collected_rows(binder: BaseExpressionBinder, body: pg.FuncCall) -> pg.N
 def _before(pairs: list[tuple[pg.SortBy, pg.Node]]) -> pg.Node:
     """Returns whether a row stands before the values."""
     (key, value), *rest = pairs
-    is_descending = key["sortby_dir"] == "SORTBY_DESC" or names_of(key.get("useOp", []))[-1:] == [">"]
+    using = "".join(names_of(key.get("useOp", []))[-1:])
+    is_descending = key["sortby_dir"] == "SORTBY_DESC" or using in (">", "~>~")
     nulls_first = (
         is_descending
         if key["sortby_nulls"] == "SORTBY_NULLS_DEFAULT"
@@ -95,7 +96,7 @@ def _before(pairs: list[tuple[pg.SortBy, pg.Node]]) -> pg.Node:
     )
     first, last = (key["node"], value) if nulls_first else (value, key["node"])
     is_before = _any(
-        _operator(">" if is_descending else "<", key["node"], value),
+        _operator(using or (">" if is_descending else "<"), key["node"], value),
         _all(_null_test("IS_NULL", first), _null_test("IS_NOT_NULL", last)),
     )
     if not rest:

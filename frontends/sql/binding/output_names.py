@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql.binding.datatypes import name_of_type
 from phantomdb.frontends.sql.syntax.parse import kind_of, names_of, text_of
 
 if TYPE_CHECKING:
@@ -38,7 +37,7 @@ def _name(node: pg.Node) -> tuple[str, bool]:
         return _name(node["CollateClause"]["arg"])
     if "TypeCast" in node:
         name, is_strong = _name(node["TypeCast"]["arg"])
-        return (name, True) if is_strong else (name_of_type(node["TypeCast"]["typeName"]), False)
+        return (name, True) if is_strong else (names_of(node["TypeCast"]["typeName"]["names"])[-1], False)
     if "CaseExpr" in node:
         default = node["CaseExpr"].get("defresult")
         name, is_strong = ("", False) if default is None else _name(default)

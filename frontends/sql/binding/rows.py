@@ -20,7 +20,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, TEXT, Type, composed, record
 from phantomdb.core.values.coercion import category
-from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
@@ -50,6 +50,9 @@ class RowBinder:
                 f"subquery has too {'many' if len(bound.columns) > len(values) else 'few'} columns",
                 position=location_of(query),
             )
+        if operator in BY_BYTES:
+            values = [self.binder.by_bytes(operator, value, location_of(left)) for value in values]
+            operator = BY_BYTES[operator]
         node, outputs, lefts = bound.plan, [], []
         items = []
         for value, column in zip(values, bound.columns, strict=True):

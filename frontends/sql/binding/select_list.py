@@ -13,7 +13,7 @@ from phantomdb.core.plans.rewrite import substitute
 from phantomdb.core.values import Type, array
 from phantomdb.core.values.coercion import unlimited
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.datatypes import type_of
+from phantomdb.frontends.sql.binding.datatypes import STANDARD_DOMAINS, name_of_type, type_of
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.rows import RowBinder
 from phantomdb.frontends.sql.binding.scope import NamedColumns
@@ -68,6 +68,8 @@ def output_type(target: pg.Node, value: plan.Expression, binder: BaseExpressionB
     no trace in the value, so that an index or a group of `name` also serves `name::text`."""
     cast = target["ResTarget"]["val"].get("TypeCast")
     if cast is None or (wider := unlimited(value.type)) == value.type:
+        return None
+    if name_of_type(cast["typeName"]) in STANDARD_DOMAINS:
         return None
     written = type_of(cast["typeName"], binder.queries.names, tests_elements=True).innermost
     return _named_like(wider, written.name) if unlimited(written) == written else None

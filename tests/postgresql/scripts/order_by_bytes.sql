@@ -1,0 +1,27 @@
+-- in both executors
+create extension citext;
+create table r (id int primary key, n varchar(20), u text collate "und-x-icu", c char(4), i citext);
+create index on r (n text_pattern_ops);
+create index on r (u);
+insert into r select id, w, w, w, w from unnest(array['a', 'B', 'c', 'É', 'a b', '', null]) with ordinality x (w, id);
+select id, n ~<~ 'a', n ~<=~ 'a', n ~>=~ 'a', n ~>~ 'a', u ~<~ 'a', 'a' ~>=~ u, u < 'a', u ~>~ n from r order by id;
+select id, c ~<=~ 'a', c ~>=~ 'a  ', i ~<~ 'b', i ~>=~ 'C', n operator(pg_catalog.~<~) null from r order by id;
+select n from r where n ~>~ 'a' order by 1 using ~<~ limit 1;
+select u from r where u ~<=~ 'b' order by 1 using ~>~ limit 2;
+select u from r order by u using ~<~ nulls first;
+select u from r order by u using ~>~;
+select string_agg(u, ',' order by u using ~>~) from r;
+select id, rank() over (order by u using ~<~) from r order by id;
+select rank('b') within group (order by u using ~<~), rank('b') within group (order by u using ~>~) from r;
+select id, u ~<~ any (array['a', 'C']), n ~>~ all ('{a,C}') from r order by id;
+select id, u ~<~ any (select u from r where id = 1), u ~>=~ all (select u from r where id < 3) from r order by id;
+prepare following as select n from r where n ~>~ $1 order by 1 using ~<~ limit 1;
+execute following ('a');
+create view early as select u from r where u ~<~ 'a';
+select * from early order by u using ~<~;
+create table checked (u text collate "und-x-icu" check (u ~<~ 'a'));
+insert into checked values ('Z');
+insert into checked values ('b');
+select id ~<~ 2 from r;
+select id from r order by id using ~<~;
+select n ~<~ 2 from r;
