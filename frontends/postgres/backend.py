@@ -21,7 +21,6 @@ from phantomdb.core.errors.statements import (
     DuplicateCursor,
     DuplicateStatement,
     FeatureNotSupported,
-    IntegrityViolation,
     NotInThatState,
     QueryError,
     SessionTerminated,
@@ -53,6 +52,7 @@ from phantomdb.frontends.postgres.messages import (
 )
 from phantomdb.frontends.postgres.portals import Moved, Portal, Prepared, TextFormats, adopted, require_types
 from phantomdb.frontends.postgres.reports import Reports
+from phantomdb.frontends.sql.routines.origins import subject_of
 from phantomdb.frontends.sql.statements import Statement, Statements
 
 if TYPE_CHECKING:
@@ -196,9 +196,9 @@ class Backend:
         self._drop_copy()
         self._script.clear()
         self._reports.notices()
-        schema = self._sql.schema_of(error.table) if isinstance(error, IntegrityViolation) and error.table else None
+        schema, datatype = subject_of(error, self._sql.session)
         self._sql.fail()
-        self._output.error(error, schema=schema)
+        self._output.error(error, schema=schema, datatype=datatype)
 
     def ready(self) -> None:
         """Sends ReadyForQuery."""

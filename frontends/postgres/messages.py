@@ -6,12 +6,17 @@ import struct
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.sqlstates import sqlstate_of
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.errors.statements import QueryError, StatementCancelled, StatementTimeout
 from phantomdb.core.query.notices import Notice
 from phantomdb.core.support.encodings import decoded
 
 INT16, INT32, UINT16, UINT32 = (struct.Struct(layout) for layout in (">h", ">i", ">H", ">I"))
 _STATES = {"unauthorized": "28P01"}
+# These share a SQLSTATE, so clients tell them apart by PostgreSQL's words.
+_TEXTS = {
+    StatementCancelled.advice: "canceling statement due to user request",
+    StatementTimeout.advice: "canceling statement due to statement timeout",
+}
 
 
 class ProtocolViolation(QueryError):
@@ -61,7 +66,9 @@ class Fields:
             raise ProtocolViolation
 
 
-def error_response(error: Exception, severity: str, encoding: str, schema: str | None = None) -> bytes:
+def error_response(
+    error: Exception, severity: str, encoding: str, schema: str | None = None, datatype: str | None = None
+) -> bytes:
     """Returns an ErrorResponse. Its field for PostgreSQL's routine has our own code of the error."""
     if isinstance(error, PhantomError):
         state, text, code = _STATES.get(error.code) or sqlstate_of(error), str(error), error.code
@@ -84,8 +91,9 @@ def error_response(error: Exception, severity: str, encoding: str, schema: str |
             "S": severity,
             "V": severity,
             "C": state,
-            "M": text,
+            "M": _TEXTS.get(text, text) if isinstance(error, StatementCancelled) else text,
             "s": schema,
+            "d": datatype,
             **more,
             "R": getattr(error, "routine", code),
         },

@@ -27,8 +27,10 @@ class Output:
         """Appends a message that consists of texts."""
         self.data += message(letter, head + "\0".join([*texts, ""]).encode(self.encoding))
 
-    def error(self, error: Exception, severity: str = "ERROR", schema: str | None = None) -> None:
-        self.data += error_response(error, severity, self.encoding, schema)
+    def error(
+        self, error: Exception, severity: str = "ERROR", schema: str | None = None, datatype: str | None = None
+    ) -> None:
+        self.data += error_response(error, severity, self.encoding, schema, datatype)
 
     def take(self) -> bytes:
         data = bytes(self.data)

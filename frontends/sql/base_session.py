@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from msgspec.structs import replace
 
@@ -64,6 +64,13 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
+class RunningRoutine(Protocol):
+    """What a session knows of a Frame (routines/frame.py)."""
+
+    function: Function | None
+    place: str
+
+
 class BaseSqlSession(ABC):
     """The state of SQL over one core session."""
 
@@ -74,6 +81,7 @@ class BaseSqlSession(ABC):
         self.notices: list[str] = session.notices  # of the last execute()
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
         self.sent = ""  # the text whose constants have just been lifted
+        self.frames: list[RunningRoutine] = []  # of the routines that are running, the innermost last
         self._scope: object = None  # of the session when _fast was chosen
         self._fast: FastStatements = Bounded(0)
         self._orders = self._plans.orders

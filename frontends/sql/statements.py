@@ -301,19 +301,6 @@ class Statements:
         query = self._sql.query_with(names)
         return None if query is None else descriptions.origins(query)
 
-    def schema_of(self, table: str) -> str | None:
-        """Returns the schema of the table that an error names; None if several have such a table."""
-        catalog = self.session.catalog
-        database = catalog.database(self.session.name)
-        found = (
-            []
-            if database is None
-            else [
-                schema.name for schema in catalog.schemas(database.id) if catalog.find([schema.id], table) is not None
-            ]
-        )
-        return found[0] if len(found) == 1 else None
-
     def _require_usable(self, statement: Statement) -> None:
         if self.session.transaction_state.is_failed and _control(statement) not in ("end", "rollback to"):
             self.session.transaction_state.refuse()

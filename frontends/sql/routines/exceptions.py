@@ -22,19 +22,23 @@ from phantomdb.core.values.casts import output_text
 from phantomdb.frontends.sql.routines.conditions import matches, sqlstate_of
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
 from phantomdb.frontends.sql.routines.frame import Frame, sql_value
+from phantomdb.frontends.sql.routines.origins import calls_at, calls_of, context_text, subject_of
 
 T = TypeVar("T")
 _INFO, _ERROR = 17, 21  # levels, as PostgreSQL's elog.h numbers them
 _SEVERITIES = {15: "LOG", 17: "INFO", 18: "NOTICE", 19: "WARNING"}
 OPTIONS = ("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema")
-_STACKED: Mapping[str, Callable[[QueryError], str | None]] = {
-    "MESSAGE_TEXT": str,
-    "RETURNED_SQLSTATE": lambda error: error.sqlstate,
-    "CONSTRAINT_NAME": lambda error: error.constraint,
-    "TABLE_NAME": lambda error: error.table,
-    "COLUMN_NAME": lambda error: error.column,
-    "PG_EXCEPTION_DETAIL": lambda error: error.detail,
-    "PG_EXCEPTION_HINT": lambda error: getattr(error, "hint", None),
+_STACKED: Mapping[str, Callable[[QueryError, Frame], str | None]] = {
+    "MESSAGE_TEXT": lambda error, _: str(error),
+    "RETURNED_SQLSTATE": lambda error, _: error.sqlstate,
+    "CONSTRAINT_NAME": lambda error, _: error.constraint,
+    "TABLE_NAME": lambda error, _: error.table,
+    "COLUMN_NAME": lambda error, _: error.column,
+    "PG_EXCEPTION_DETAIL": lambda error, _: error.detail,
+    "PG_EXCEPTION_HINT": lambda error, _: getattr(error, "hint", None),
+    "PG_EXCEPTION_CONTEXT": lambda error, frame: context_text(calls_at(error, frame)),
+    "PG_DATATYPE_NAME": lambda error, frame: subject_of(error, frame.session).datatype,
+    "SCHEMA_NAME": lambda error, frame: subject_of(error, frame.session).schema,
 }
 
 
@@ -85,6 +89,7 @@ def raising(
             column=given.get("column"),
         )
         error.sqlstate, error.hint = sqlstate_of(code), given.get("hint")  # type: ignore[misc]
+        vars(error).update({name: given[name] for name in ("schema", "datatype") if name in given})
         error.args = (given.get("message", code),)  # whole, however long: programs pass documents in it
         raise error
 
@@ -114,15 +119,24 @@ def diagnostic(kind: str) -> Callable[[Frame], tuple[object, Type]]:
     """Compiles an item of GET DIAGNOSTICS. Raises FeatureNotSupported."""
     if kind == "ROW_COUNT":
         return lambda frame: (frame.row_count, BIGINT)
+    if kind == "PG_CONTEXT":
+        return _context
     if kind not in _STACKED:
         raise FeatureNotSupported(f"{kind} of GET DIAGNOSTICS is not supported")
 
     def of_error(frame: Frame) -> tuple[object, Type]:
         if not frame.errors:
             raise NoActiveHandler("GET STACKED DIAGNOSTICS cannot be used outside an exception handler")
-        return _STACKED[kind](frame.errors[-1]) or "", TEXT
+        return _STACKED[kind](frame.errors[-1], frame) or "", TEXT
 
     return of_error
+
+
+def _context(frame: Frame) -> tuple[object, Type]:
+    if frame.attempt is not None:  # it does not know its callers
+        raise NeedsSession
+    frame.session.call_stack.volatile_steps += 1  # a call from elsewhere must not reuse the result
+    return context_text(calls_of(frame)), TEXT
 
 
 def guarded(
@@ -136,12 +150,13 @@ def guarded(
     name = f"block {id(body)}"
 
     def run(frame: Frame) -> T:
-        session = frame.session
+        session, place = frame.session, frame.place
         session.savepoint(name)
         try:
             return body(frame)
         except QueryError as caught:
             error = caught
+            calls_at(error, frame)
             handler = next(
                 (
                     handler
@@ -158,6 +173,7 @@ def guarded(
         frame.values[sqlstate], frame.values[sqlerrm] = error.sqlstate, str(error)
         frame.types[sqlstate] = frame.types[sqlerrm] = TEXT
         frame.errors.append(error)
+        frame.place = place
         try:
             return handler(frame)
         finally:

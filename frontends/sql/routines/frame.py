@@ -73,13 +73,15 @@ class Namespace(NamedTuple):
 
 class Frame:
     """One call. `types`: of the variables; None for a record without a row. `result`: the type to return; `returned`:
-    the values of RETURN and RETURN NEXT. An `attempt` stands for the session and its rows."""
+    the values of RETURN and RETURN NEXT. An `attempt` stands for the session and its rows. `place`: the running
+    statement of PL/pgSQL, as "line 3 at RAISE"."""
 
     __slots__ = (
         "attempt",
         "domains",
         "errors",
         "function",
+        "place",
         "result",
         "returned",
         "row_count",
@@ -108,6 +110,7 @@ class Frame:
             stand_in: Any = attempt
             self.sql = self.session = self.rows = stand_in
         self.function: Function | None = None  # None: DO
+        self.place = ""
         self.domains: dict[int, int | None] = {}  # by slot
         self.returned: list[Any] = []
         self.tables: Mapping[str, tuple[bool, Composite]] = _NO_TABLES  # of REFERENCING, as Variables.table() has them

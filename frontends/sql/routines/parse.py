@@ -53,12 +53,14 @@ class Declaration(NamedTuple):
 
 class Body(NamedTuple):
     """`statements`: its outermost block. `datums`: the variables, as the tree numbers them. `declarations`: by the line
-    of their block. `conflict`: what a name means that is both a variable and a column."""
+    of their block. `conflict`: what a name means that is both a variable and a column. `lines`: for each line that
+    the tree names, the line as it was written."""
 
     statements: list[pl.Node]
     datums: list[pl.Node]
     declarations: dict[int, list[Declaration]]
     conflict: str
+    lines: list[int]
 
 
 def parse_body(text: str, label: str, variables: Mapping[str, bool], cursors: Collection[str] = ()) -> Body:
@@ -93,7 +95,7 @@ def parse_body(text: str, label: str, variables: Mapping[str, bool], cursors: Co
         raise SyntaxFailure("the body of a function in PL/pgSQL is one block: BEGIN ... END")
     if editor.stand_ins:
         _put_back(statements, editor.stand_ins)
-    return Body(statements, function["datums"], editor.declarations, editor.conflict)
+    return Body(statements, function["datums"], editor.declarations, editor.conflict, editor.lines)
 
 
 def _put_back(node: object, stand_ins: Mapping[str, str]) -> None:
@@ -145,7 +147,8 @@ class _Editor:
         self.stand_ins: dict[str, str] = {}
         self.conflict = "error"
         self._out: list[bytes] = []
-        self._copied, self._line = 0, 2
+        self._copied, self._written_line = 0, 1
+        self.lines = [0, 0, 1]  # see Body; the text begins in line 2
 
     def edited(self) -> str:
         words, index = self.words, 0
@@ -161,7 +164,8 @@ class _Editor:
                 index = self._stand_in(index, stop, f'"{MARK}{len(self.stand_ins)}"')
             else:
                 index = self._statement(index) if is_statement else index + 1
-        return b"".join([*self._out, self.data[self._copied : self.tokens[end - 1][2] if end else 0]]).decode()
+        self._copy(self.tokens[end - 1][2] if end else 0)
+        return b"".join(self._out).decode()
 
     def _option(self, name: str, value: str) -> None:
         if name == "variable_conflict" and value in _CONFLICTS:
@@ -215,7 +219,7 @@ class _Editor:
             index = stop + 1
         simple = "".join([_declared(item.name, self._simple_type(item)) for item in declarations])
         self._replace(first, index + 1, f"DECLARE {simple}\nBEGIN\n")
-        self.declarations[self._line - 1] = declarations
+        self.declarations[len(self.lines) - 2] = declarations
         return index + 1
 
     def _simple_type(self, item: Declaration) -> str:
@@ -290,9 +294,18 @@ class _Editor:
         return self.data[self.tokens[first][1] : self.tokens[stop - 1][2]].decode() if first < stop else ""
 
     def _replace(self, first: int, stop: int, text: str) -> None:
-        part = self.data[self._copied : self.tokens[first][1]] + f" {text} ".encode()
-        self._out.append(part)
-        self._copied, self._line = self.tokens[stop - 1][2], self._line + part.count(b"\n")
+        self._copy(self.tokens[first][1])
+        self._out.append(f" {text} ".encode())
+        self._written_line += self.data.count(b"\n", self._copied, self.tokens[stop - 1][2])
+        self.lines += [self._written_line] * text.count("\n")
+        self._copied = self.tokens[stop - 1][2]
+
+    def _copy(self, stop: int) -> None:
+        """Keeps the text up to this byte."""
+        self._out.append(part := self.data[self._copied : stop])
+        first, self._written_line = self._written_line, self._written_line + part.count(b"\n")
+        self.lines += range(first + 1, self._written_line + 1)
+        self._copied = stop
 
 
 def _is_scalar(type_: str) -> bool:

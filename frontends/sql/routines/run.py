@@ -43,6 +43,7 @@ from phantomdb.frontends.sql.routines.declarations import Declared
 from phantomdb.frontends.sql.routines.embedded import embedded, unplaced
 from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Variable, converted, held_value, sql_value
 from phantomdb.frontends.sql.routines.inlining import result_types
+from phantomdb.frontends.sql.routines.origins import calls_at
 from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, Returns, Run, outputs_of
 from phantomdb.frontends.sql.settings import overridden
@@ -166,7 +167,7 @@ def _of_plpgsql(function: Function, signature: Signature, text: str) -> Program:
     cursors = [name for name, variable in variables.items() if variable.slot in slots]
     body = parse_body(text, function.name, {name: name in rows for name in variables}, cursors)
     compiler = Compiler(body, 1 + len(given), Returns(function.is_set, outputs, nothing))
-    run = compiler.statements(body.statements, Namespace(function.name, variables, None, body.conflict))
+    run = compiler.outermost(Namespace(function.name, variables, None, body.conflict))
     return Program(run, compiler.width, outputs, compiler.types)
 
 
@@ -223,6 +224,8 @@ def _run(function: Function, program: Program, frame: Frame, author: str = "") -
     """Runs a program with the rights and settings of its function. `author`: the role that has chosen to run the
     function, if its owner has not."""
     frame.function, author = function if function.id else None, function.owned_by or author
+    frames = frame.sql.frames if frame.attempt is None else []  # nobody sees the errors of an attempt
+    frames.append(frame)
     try:
         if function.settings or function.is_definer or (author and _is_admins(frame)):
             with entered(frame.session, function, author):
@@ -231,7 +234,11 @@ def _run(function: Function, program: Program, frame: Frame, author: str = "") -
             program.run(frame)
     except QueryError as error:
         unplaced(error)
+        if frame.attempt is None:
+            calls_at(error, frame)
         raise
+    finally:
+        frames.pop()
 
 
 @contextmanager

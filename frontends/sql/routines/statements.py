@@ -10,7 +10,7 @@ transaction, so COMMIT and ROLLBACK are refused.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -99,22 +99,27 @@ class Compiler:
         self.types: list[Callable[[Names], Declared]] = []
         self._cursors: dict[int, cursors.BoundCursor] = {}  # by the slots of their variables
 
+    def outermost(self, names: Namespace) -> Run:
+        """Compiles the whole body. Raises as statements()."""
+        return self._block(self.body.statements[0]["PLpgSQL_stmt_block"], names)
+
     def statements(self, nodes: Sequence[pl.Node], names: Namespace) -> Run:
         """Compiles them. Raises SyntaxFailure, FeatureNotSupported or DatatypeMismatch for one that cannot run."""
-        steps: list[Run] = []
+        steps: list[tuple[str, Run]] = []
         for kind, node in map(part, nodes):
             word = kind.removeprefix("PLpgSQL_stmt_")
             if word not in _STATEMENTS:
                 raise FeatureNotSupported(f"{word.upper()} in a block of PL/pgSQL is not supported")
-            steps.append(_STATEMENTS[word](self, node, names))
-        if len(steps) == 1:
-            return steps[0]
+            place = f"line {self.body.lines[node['lineno']]} at {_shown_kind(word, node)}"
+            steps.append((place, _STATEMENTS[word](self, node, names)))
 
         def run(frame: Frame) -> Jump | None:
-            for step in steps:
+            outer, jump = frame.place, None
+            for frame.place, step in steps:
                 if (jump := step(frame)) is not None:
-                    return jump
-            return None
+                    break
+            frame.place = outer  # not after an error, which is to tell its place
+            return jump
 
         return run
 
@@ -188,8 +193,10 @@ class Compiler:
         if not declarations and not label:
             return body
         leaving = Jump("exit", label) if label else None
+        place = f"line {self.body.lines[node['lineno']]} during statement block local variable initialization"
 
         def run(frame: Frame) -> Jump | None:
+            frame.place = place
             for declare in declarations:
                 declare(frame)
             jump = body(frame)
@@ -661,6 +668,31 @@ _STATEMENTS: dict[str, Callable[[Compiler, Any, Namespace], Run]] = {
     "fetch": Compiler._fetch,
     "forc": Compiler._forc,
 }
+_SHOWN_KINDS = {
+    "block": "statement block",
+    "assign": "assignment",
+    "execsql": "SQL statement",
+    "dynexecute": "EXECUTE",
+    "fori": "FOR with integer loop variable",
+    "fors": "FOR over SELECT rows",
+    "dynfors": "FOR over EXECUTE statement",
+    "forc": "FOR over cursor",
+    "foreach_a": "FOREACH over array",
+}
+
+
+def _shown_kind(word: str, node: Container[str]) -> str:
+    """Returns what PostgreSQL calls a statement in the context of an error."""
+    match word:
+        case "getdiag":
+            return "GET STACKED DIAGNOSTICS" if "is_stacked" in node else "GET DIAGNOSTICS"
+        case "exit" if "is_exit" not in node:
+            return "CONTINUE"
+        case "fetch" if "is_move" in node:
+            return "MOVE"
+        case "call" if "is_call" not in node:
+            return "DO"
+    return _SHOWN_KINDS.get(word) or word.upper().replace("_", " ")
 
 
 def _text(node: pl.Node) -> str:

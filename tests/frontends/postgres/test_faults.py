@@ -135,3 +135,25 @@ def test_a_listener_that_overflows_gets_feed_lost(
     db.sql("SELECT pg_notify('a', n::text) FROM generate_series(1, 100) n")
     answers = wire.ask(query("COMMIT"))
     assert letters(answers) == "CE" and answers[1].fields["R"] == "feed_lost"
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(60)", "user request"),
+        ("SET statement_timeout = 1; SELECT pg_sleep(60)", "statement timeout"),
+    ],
+)
+def test_an_ended_statement_tells_the_reason_in_postgresqls_words(wire: Wire, text: str, reason: str) -> None:
+    answers = wire.ask(query(text))
+    assert (answers[-2].fields["C"], answers[-2].fields["M"]) == ("57014", f"canceling statement due to {reason}")
+
+
+def test_an_error_names_the_schema_and_the_data_type(wire: Wire) -> None:
+    wire.ask(query("CREATE DOMAIN positive AS int CHECK (VALUE > 0)"))
+    for text, subject in (
+        ("SELECT 0::positive", ("public", "positive")),
+        ("DO $$ BEGIN RAISE 'no' USING SCHEMA = 's', DATATYPE = 'd'; END $$", ("s", "d")),
+    ):
+        fields = wire.ask(query(text))[-2].fields
+        assert (fields.get("s"), fields.get("d")) == subject
