@@ -106,6 +106,7 @@ class Compiler:
     def statements(self, nodes: Sequence[pl.Node], names: Namespace) -> Run:
         """Compiles them. Raises SyntaxFailure, FeatureNotSupported or DatatypeMismatch for one that cannot run."""
         steps: list[tuple[str, Run]] = []
+        node: Any  # of one of many kinds
         for kind, node in map(part, nodes):
             word = kind.removeprefix("PLpgSQL_stmt_")
             if word not in _STATEMENTS:
