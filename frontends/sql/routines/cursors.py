@@ -52,8 +52,10 @@ class Query:
     def run(self, frame: Frame) -> Opened:
         """Raises InvalidCursorDefinition if the statement gives no rows."""
         statement = self._plain.statement
-        is_query = statement.kind in ("SelectStmt", "ExplainStmt", "VariableShowStmt") and not statement.is_select_into
-        if not is_query and "returningList" not in (change_in(statement.node) or ()):
+        prepared = statement.kind == "ExecuteStmt" and frame.sql.prepared.get(statement.node["ExecuteStmt"]["name"])
+        meant = prepared.statement if prepared else statement
+        is_query = meant.kind in ("SelectStmt", "ExplainStmt", "VariableShowStmt") and not meant.is_select_into
+        if not is_query and "returningList" not in (change_in(meant.node) or ()):
             raise InvalidCursorDefinition(f"cannot open {statement.word} query as cursor")
         if self._keyed is not None and self._unkeyed_in != frame.rows.catalog.version:
             try:

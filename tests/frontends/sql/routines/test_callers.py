@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported, QueryError
+from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported, InvalidCursorDefinition, QueryError
 from phantomdb.core.tables import work
 from tests.support.paths import TESTS
 
@@ -120,6 +120,22 @@ def test_a_query_of_the_past_calls_functions(db: phantomdb.Database) -> None:
         ("12",),
         ("123",),
     ]
+
+
+def test_a_cursor_reads_the_rows_of_a_prepared_statement(db: phantomdb.Database) -> None:
+    db.sql("""CREATE TABLE number (n int); CREATE FUNCTION first_of(query text) RETURNS int LANGUAGE plpgsql AS $$
+        DECLARE c refcursor; n int; BEGIN OPEN c FOR EXECUTE query; FETCH c INTO n; CLOSE c; RETURN n; END $$""")
+    with db.transaction() as txn:
+        txn.sql("PREPARE numbers (int) AS SELECT generate_series($1, 5)")
+        txn.sql("PREPARE adding AS INSERT INTO number VALUES (7) RETURNING n")
+        txn.sql("PREPARE emptying AS DELETE FROM number")
+        texts = ["EXECUTE numbers (3)", "EXECUTE numbers (6)", "EXECUTE adding"]
+        assert [txn.sql("SELECT first_of(?)", [text]).scalar() for text in texts] == [3, None, 7]
+        for name in ("emptying", "missing"):
+            txn.sql("SAVEPOINT before")
+            with pytest.raises(InvalidCursorDefinition):
+                txn.sql("SELECT first_of(?)", [f"EXECUTE {name}"])
+            txn.sql("ROLLBACK TO before")
 
 
 def test_a_body_may_have_our_own_syntax(db: phantomdb.Database) -> None:
