@@ -113,9 +113,9 @@ class Description:
 def describe(query: Query, pattern: str) -> list[Description]:
     """\\d NAME. Raises UndefinedTable."""
     relations = query(
-        """SELECT c.oid, n.nspname, c.relname, c.relkind FROM pg_catalog.pg_class c
+        f"""SELECT c.oid, n.nspname, c.relname, c.relkind FROM pg_catalog.pg_class c
             JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-        WHERE n.nspname LIKE ? AND c.relname LIKE ? ORDER BY n.nspname = 'public' DESC, 2, 3""",
+        WHERE n.nspname LIKE ? AND c.relname LIKE ? AND {_OWN} ORDER BY n.nspname = 'public' DESC, 2, 3""",
         _split(pattern),
     ).rows
     if not relations:

@@ -125,7 +125,7 @@ def test_no_schema_has_the_id_of_pg_catalog() -> None:
     with sql_database("".join(f"CREATE SCHEMA s{number};" for number in range(15))) as session:
         assert session.execute("SELECT oid FROM pg_namespace GROUP BY oid HAVING count(*) > 1").fetchall() == []
         text = """SELECT attname, (SELECT collname FROM pg_collation c JOIN pg_namespace n ON n.oid = c.collnamespace
-                  WHERE c.oid = a.attcollation) FROM pg_attribute a"""
+                  WHERE c.oid = a.attcollation) FROM pg_attribute a WHERE attrelid = 't'::regclass"""
         session.execute("CREATE TABLE t (a text)")
         assert session.execute(text).fetchall() == [("a", "default")]
 
@@ -203,7 +203,7 @@ def test_information_schema_lists_schemas_sequences_and_views(sql: Sql) -> None:
 
 
 def test_pg_class_and_pg_attribute_describe_tables(sql: Sql) -> None:
-    kinds = {row["relname"]: row["relkind"] for row in rows(sql, "pg_class")}
+    kinds = {row["relname"]: row["relkind"] for row in rows(sql, "pg_class") if row["relnamespace"] >= 16384}
     assert {name for name, kind in kinds.items() if kind == "r"} == {"customer", "item", "note"}
     assert {name for name, kind in kinds.items() if kind == "i"} == {
         "customer_pkey",

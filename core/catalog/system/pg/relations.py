@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import lru_cache, partial
+from functools import cache, lru_cache, partial
 from itertools import repeat
 
 from phantomdb.core.catalog.catalog import Catalog
@@ -25,7 +25,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.partitions import tree
-from phantomdb.core.catalog.system import definitions, oids
+from phantomdb.core.catalog.system import all_tables, definitions, oids
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.members import IndexEntry, has_default
 from phantomdb.core.catalog.system.oids import TYPE, oid
@@ -33,7 +33,7 @@ from phantomdb.core.catalog.system.origins import node_tree
 from phantomdb.core.catalog.system.ownership import acl_of, owned
 from phantomdb.core.catalog.system.pg.operators import class_oid, part_type
 from phantomdb.core.catalog.system.pg.types import alignment_of, collation_of, collation_of_type, storage_of
-from phantomdb.core.catalog.system.table import Row, VirtualContext, own, referring, table
+from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, own, referring, table
 from phantomdb.core.catalog.system.types import ANY_OID, TypeRow, type_modifier, type_row
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, TEXT, Composite, Type
@@ -50,6 +50,27 @@ _OF_SEQUENCES = (("last_value", BIGINT), ("log_cnt", BIGINT), ("is_called", BOOL
 INTEGER_OIDS = {16: 21, 32: 23, 64: 20}  # by bits
 
 
+@cache
+def _system_classes() -> CommonRows:
+    """The system tables themselves, in which tools look up what the server has, and the oids for pg_depend."""
+    return CommonRows(
+        {
+            "oid": item.oid,
+            "relname": name.partition(".")[2],
+            "relnamespace": oids.SYSTEM_SCHEMAS[name.partition(".")[0]],
+            "relkind": "r" if item.is_catalog else "v",
+            "relam": oids.HEAP if item.is_catalog else 0,
+            "relnatts": len(item.columns),
+        }
+        for name, item in all_tables().items()
+    )
+
+
+@cache
+def _system_attributes() -> CommonRows:
+    return CommonRows(row for item in all_tables().values() for row in _fields(item.oid, iter(item.columns)))
+
+
 @table(
     "pg_catalog.pg_class",
     """oid oid, relname name, relnamespace oid, reltype oid=0, reloftype oid=0, relowner
@@ -59,6 +80,7 @@ INTEGER_OIDS = {16: 21, 32: 23, 64: 20}  # by bits
     bool=f, relforcerowsecurity bool=f, relispopulated bool=t, relreplident char=n, relispartition bool=f, relrewrite
     oid=0, relfrozenxid bigint=0, relminmxid bigint=0, relacl text[], reloptions text[], relpartbound text""",
     keys=own("oid relname reltype"),
+    common=lambda _directory: _system_classes(),
     is_kept=True,
 )
 def _classes(context: VirtualContext) -> Iterator[Row]:
@@ -157,6 +179,7 @@ def _columns(context: VirtualContext, item: Table) -> list[Column | None]:
     attidentity char=, attgenerated char=, attisdropped bool=f, attislocal bool=t, attinhcount int=0, attcollation
     oid=0, attacl text[], attoptions text[], attfdwoptions text[], attmissingval text""",
     keys=own("attrelid"),
+    common=lambda _directory: _system_attributes(),
     is_kept=True,
 )
 def _attributes(context: VirtualContext) -> Iterator[Row]:

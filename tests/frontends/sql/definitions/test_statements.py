@@ -765,7 +765,8 @@ def test_ddl_fills_copies_truncates_and_checks_the_stored_rows() -> None:
         )
         assert values("select n, s from item order by id") == [(7, 1), (7, 2), (7, 3)]
         assert values("select * from copy order by id") == [(1, 7, 1), (2, 7, 2)]
-        assert values("select relname from pg_class where relkind in ('r', 'v') order by relname") == [
+        own = "relnamespace = 'public'::regnamespace"
+        assert values(f"select relname from pg_class where relkind in ('r', 'v') and {own} order by relname") == [
             ("copy",),
             ("item",),
             ("v",),

@@ -1,0 +1,12 @@
+select oid::int, relname, relkind, relnamespace::regnamespace::text from pg_class where relname in ('pg_class', 'pg_proc', 'pg_depend') order by 1;
+select relname, relkind, relnamespace::regnamespace::text from pg_class where relname in ('pg_tables', 'columns') order by 1;
+select count(*) > 50 from pg_class where relnamespace = 'pg_catalog'::regnamespace and relkind = 'r';
+select attname, attnum from pg_attribute where attrelid = 'pg_namespace'::regclass and attnum > 0 order by attnum;
+select format_type(atttypid, atttypmod) from pg_attribute where attrelid = 'pg_index'::regclass and attname = 'indisvalid';
+select a.attname from pg_class c join pg_attribute a on a.attrelid = c.oid where c.relname = 'columns' and a.attnum = 4;
+create table columns (id int primary key);
+select relname, relkind from pg_class where relname in ('columns', 'pg_type', 'pg_views') order by 1, 2;
+select distinct c.relname from pg_depend d join pg_class c on c.oid = d.classid where d.refobjid = 'columns'::regclass and c.relname = 'pg_constraint';
+select count(*) from pg_class where has_table_privilege(oid, 'select') and relname in ('pg_class', 'tables');
+select count(pg_relation_is_updatable(oid, true)), count(obj_description(oid, 'pg_class')), count(pg_get_userbyid(relowner)) from pg_class where relname in ('pg_class', 'tables');
+select has_column_privilege(attrelid, attnum, 'select'), has_any_column_privilege(attrelid, 'select'), col_description(attrelid, attnum) from pg_attribute where attrelid = 'pg_class'::regclass and attnum = 2;
