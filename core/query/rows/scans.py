@@ -17,6 +17,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
@@ -31,7 +32,8 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.access import START_COST, Access, KeyColumn
 from phantomdb.core.indexes.layout import IndexLayout
-from phantomdb.core.indexes.terms import Choice, document_values
+from phantomdb.core.indexes.selectivity import fraction_of_rest
+from phantomdb.core.indexes.terms import Choice, document_values, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import branches, conjuncts
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
@@ -357,7 +359,8 @@ class _Scan:
     def _read(self, more: str = "") -> PhysicalNode:
         access = self.access
         direction = self._direction(access)
-        cost = access.cost + access.read_rows * ROW_COST * len(access.rest)
+        rejected = self._rejected_rows()
+        cost = access.cost + (rejected + (access.read_rows - rejected) * len(access.rest)) * ROW_COST
         index = None if access.index is None else self.layout.index(access.index.id)
         if index is not None and _entry_positions(self.layout, index, self._sources()) is not None:
             cost -= access.read_rows * 1.5
@@ -383,15 +386,7 @@ class _Scan:
             skips=skips,
             start_cost=START_COST + access.search_cost + (0.0 if self.trips is None else self.trips.start_cost(access)),
         )
-        if (
-            index is None
-            and self.trips is None
-            and self.layout.expiry is None
-            and access.rest
-            and all(map(is_leakproof, access.rest))
-            and not self.table.is_flexible
-        ):
-            physical.rejected = access.read_rows - rows
+        physical.rejected = rejected
         if self.trips is not None:
             physical.asks_all_groups |= not self.trips.is_in_one(access)
             physical.needs_other_groups |= self.trips.needs_other_groups(access)
@@ -401,6 +396,24 @@ class _Scan:
             if condition not in access.rest
         )
         return physical
+
+    def _rejected_rows(self) -> float:
+        """How many rows of a range of the primary key are dropped by the plain comparisons that its conditions begin
+        with. They cost little, whatever conditions follow."""
+        access = self.access
+        if (
+            access.index is not None
+            or self.trips is not None
+            or self.layout.expiry is not None
+            or self.table.is_flexible
+        ):
+            return 0.0
+        if not (plain := list(takewhile(is_leakproof, access.rest))):
+            return 0.0
+        if len(plain) == len(access.rest):
+            return access.read_rows - access.estimated_rows
+        sources = {item.column.id: item.source for item in self.node.columns}
+        return access.read_rows * (1 - fraction_of_rest(plain, terms(plain, sources), self.statistics.column))
 
     def _may_rehearse(self) -> bool:
         return self.trips is not None and not any(
