@@ -183,3 +183,17 @@ def test_a_join_by_a_column_with_one_common_value_is_tried_in_the_row_executor(d
     query = "SELECT count(note) FROM job JOIN queue ON name = queue WHERE queue.id = ?"
     assert access(db, query, [2]) is not None and access(db, query, [1]) is None
     assert [ids(db, query, [number]) for number in (2, 1, 2)] == [[0], [20000], [0]]
+
+
+@pytest.mark.parametrize(
+    ("first", "later", "is_for_rows"),
+    [
+        ("note = ?", "queue = 'mail' AND priority > 0 AND due > 0 AND NOT is_visible", True),
+        ("note = ?", "coalesce(queue, '') <> '' AND due + 1 > 0", True),
+        ("lower(note) = ?", "queue = 'mail'", False),
+    ],
+)
+def test_rows_that_the_first_comparison_rejects_do_not_pay_for_the_later_conditions(db, first, later, is_for_rows):
+    query = f"SELECT id FROM job WHERE id <= 9000 AND {first} AND {later}"
+    assert (access(db, query, ["job 7"], "EXPLAIN") == "index job_pkey of job: high bound") is is_for_rows
+    assert ids(db, query, ["job 7"]) == [7]
