@@ -54,7 +54,7 @@ STATEMENT = {
     "core.functions.json": "twins",
     "core.plans": "builder collations conditions evaluate facts locks plan rewrite set_calls",
     "core.query": "engine execution fast functions live planning query_executor repetition result rows sessions",
-    "core.query.fast": "attempts control parameters plans prepared queries statements",
+    "core.query.fast": "attempts control dependencies parameters plans prepared queries statements",
     "core.query.live": "queries",
     "core.query.planning": "known_fields optimizer",
     "core.query.planning.optimizer": "effects fields keys lists nulls pruning pushdown subqueries walks",

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from phantomdb.core import context
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.history import TEXT_MAX
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     GroupingError,
@@ -25,6 +26,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.facts import LOCKS, MODIFIES, facts
+from phantomdb.core.query.fast.dependencies import Dependencies
 from phantomdb.core.query.fast.plans import prepare as prepare_fast
 from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.sessions.session import StalePlan
@@ -234,9 +236,10 @@ class BaseSqlSession(ABC):
         mismatches: Mapping[tuple[str, ...], int] | None,
     ) -> BoundStatement:
         catalog, (types, names) = self.session.catalog, passed
-        key: tuple[object, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
+        usage: tuple[object, ...] = (statement.text, types, names, self.session.name, self.session.scope)
         if is_typed := isinstance(parameters, TypedValues):
-            key = (*key, TypedValues, *[type_.full_name for type_ in types])
+            usage = (*usage, TypedValues, *[type_.full_name for type_ in types])
+        key = (*usage, catalog.version)
         same: dict[int, int] = {}
         if (cached := self._plans.bound.get(key)) is None and key in self._plans.bound:
             same = equal_parameters(statement.parameters, parameters)
@@ -246,7 +249,12 @@ class BaseSqlSession(ABC):
             cached = self._plans.bound.get(key := (*key, tuple([then.version for then in past.values()])))
         if cached is not None and not mismatches and (not cached.fields or self.has_known_fields(cached)):
             return cached
-        queries = self.binder(statement, parameter_types(statement.parameters, types, names), mismatches, catalog)
+        declared = parameter_types(statement.parameters, types, names)
+        if not (same or past or mismatches) and (latest := self._plans.latest.get(usage)) and latest.serves(catalog):
+            entry = self._for_catalog(statement, latest, catalog, is_typed)
+            self._plans.bound.put(key, entry := _repeatable(statement, entry, catalog, None if is_typed else declared))
+            return entry
+        queries = self.binder(statement, declared, mismatches, catalog)
         queries.builder.same_parameters, queries.past = same, self.names_then(past, queries.names.fields)
         if len(parameters) >= len(set(statement.parameters)):
             queries.running = Running(self.session, parameter_values(statement.parameters, parameters))
@@ -267,11 +275,36 @@ class BaseSqlSession(ABC):
         if entry.fast is not None:
             entry.fast.text = statement.text[:TEXT_MAX]
         if self.session.engine.shortcuts.are_on and not (entry.frames or entry.fields or same or past):
-            declared = None if is_typed else queries.builder.parameter_types
-            entry = replace(entry, in_session=SessionStatement(statement, entry, catalog, declared))
+            entry = replace(entry, dependencies=self._dependencies(queries, entry))
+            entry = _repeatable(statement, entry, catalog, None if is_typed else declared)
+            if entry.dependencies is not None:
+                self._plans.latest.put(usage, entry)
         if not entry.frames:
             self._plans.bound.put(key, entry)
         return entry
+
+    def _dependencies(self, queries: QueryBinder, bound: BoundStatement) -> Dependencies | None:
+        """Returns None for a plan that only its own catalog may use. Sessions with temporary objects each have another
+        catalog, and would take a shared plan from each other."""
+        names, session = queries.names, self.session
+        if not isinstance(bound.statement, plan.Query) or queries.calls_routines or session.engine.has_older_nodes:
+            return None
+        if TEMPORARY_SCHEMA in session.search_path:
+            return None
+        return Dependencies(bound.statement, names.catalog, bound.used, names.looked_up)
+
+    def _for_catalog(
+        self, statement: parse.Statement, bound: BoundStatement, catalog: Catalog, is_typed: bool
+    ) -> BoundStatement:
+        """Returns the same query with the fast statement for another catalog, which its plan serves."""
+        tree = bound.statement
+        assert isinstance(tree, plan.Query)
+        self._plans.queries.put(id(tree.names), tree)
+        fast = prepare_fast(tree, self.session.executor.prepared, catalog, bound.tag, bound.used, is_typed=is_typed)
+        if fast is not None:
+            fast.text = statement.text[:TEXT_MAX]
+        obstacle = fast_paths.obstacle_in(tree) if fast is None else None
+        return replace(bound, fast=fast, obstacle=obstacle, version=catalog.version, in_session=None)
 
     def has_known_fields(self, bound: BoundStatement) -> bool:
         """Returns whether the collections of a plan still have the fields that it was bound with."""
@@ -391,3 +424,9 @@ def _with_rows(result: Result) -> Result:
     if not result.has_rows:
         raise FeatureNotSupported("a statement that gives no rows cannot be used here; add RETURNING")
     return result
+
+
+def _repeatable(
+    statement: parse.Statement, bound: BoundStatement, catalog: Catalog, types: Sequence[Type] | None
+) -> BoundStatement:
+    return replace(bound, in_session=SessionStatement(statement, bound, catalog, types))

@@ -18,6 +18,8 @@ from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
 from phantomdb.frontends.sql.syntax.lifting import Template
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.fast.dependencies import Dependencies
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.core.values import Type
@@ -44,6 +46,11 @@ class BoundStatement(Struct, frozen=True):
     fields: Mapping[int, int]  # versions of the known fields of collections that it was bound with
     frames: Sequence[object] = ()  # the files and data frames that it reads; such a statement is not cached
     in_session: FastStatement | None = None  # repeats it where `fast` does not (session_statements.py)
+    dependencies: Dependencies | None = None  # of a query whose plan may serve other catalogs, too
+
+    def serves(self, catalog: Catalog) -> bool:
+        """Whether the text would be bound to the same `statement` with that catalog."""
+        return self.version == catalog.version or (self.dependencies is not None and self.dependencies.hold_in(catalog))
 
 
 class PlanCache:
@@ -59,8 +66,10 @@ class PlanCache:
         # By the identity of their `names`, which their results have, too, whichever way they have run.
         self.queries: Bounded[int, plan.Query] = Bounded(2 * CACHED_TEXTS)
         self.templates: Bounded[str, Template] = Bounded(self._room)  # by shape
-        # Those that a protocol's Parse has found, by the text, the declared types, the catalog and the scope.
-        self.parameter_types: Bounded[Hashable, tuple[Type, ...]] = Bounded(self._room)
+        # The last one with `dependencies` for each key of `bound`, whatever the catalog.
+        self.latest: Bounded[Hashable, BoundStatement] = Bounded(self._room)
+        # Those that a protocol's Parse has found, by the text, the declared types and the scope; with their plan.
+        self.parameter_types: Bounded[Hashable, tuple[tuple[Type, ...], BoundStatement]] = Bounded(self._room)
         self.orders: Bounded[str, ParameterOrder] = Bounded(self._room)  # by text
 
     def order(self, text: str, keys: tuple[int | str, ...]) -> ParameterOrder:

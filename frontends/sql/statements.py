@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.values.styles import Styles
     from phantomdb.frontends.sql.frontend import SqlSession
+    from phantomdb.frontends.sql.plan_cache import BoundStatement
 
 __all__ = [
     "Columns",
@@ -262,20 +263,22 @@ class Statements:
                 return statement, self.prepare(row.statement, row.types)[1] * row.row_count
         statement, declared = without_voids(statement, declared)
         catalog, session = self.session.catalog, self.session
-        key = statement.text, tuple(declared), catalog.version, session.name, session.scope
-        if (types := self._plans.parameter_types.get(key)) is None:
-            types = descriptions.parameters_of(self._sql, statement, declared)
-            if self._has_lasting_types(statement, types):
-                self._plans.parameter_types.put(key, types)
+        own_version = None if catalog.version == catalog.stored_version else catalog.version  # with temporary objects
+        key = statement.text, tuple(declared), own_version, session.name, session.scope
+        if (cached := self._plans.parameter_types.get(key)) is not None and cached[1].serves(catalog):
+            return statement, cached[0]
+        types = descriptions.parameters_of(self._sql, statement, declared)
+        if (bound := self._with_lasting_types(statement, types)) is not None:
+            self._plans.parameter_types.put(key, (types, bound))
         return statement, types
 
-    def _has_lasting_types(self, statement: Statement, types: tuple[Type, ...]) -> bool:
-        """Returns whether only the catalog has told the types of its parameters, and neither a collection nor a
+    def _with_lasting_types(self, statement: Statement, types: tuple[Type, ...]) -> BoundStatement | None:
+        """Returns its plan if only the catalog has told the types of its parameters, and neither a collection nor a
         file."""
         if not types or not (statement.kind == "SelectStmt" or statement.kind in CHANGES):
-            return False
+            return None
         bound = descriptions.describe(self._sql, statement, types).bound
-        return bound is not None and not (bound.fields or bound.frames)
+        return None if bound is None or bound.fields or bound.frames else bound
 
     def describe(self, statement: Statement, parameters: tuple[Type, ...]) -> Description:
         """Returns the statement as it would run now. A repeated call costs little."""

@@ -54,7 +54,7 @@ def _prepared(statement: plan.Statement, prepared: PreparedQueries, catalog: Cat
         if isinstance(statement, plan.Query) and not only_reads(statement):
             return None
         if isinstance(statement, plan.Query) and not facts(statement.plan).traits & SCANS:
-            return queries.prepare(prepared.of(statement, catalog), tag)
+            return queries.prepare(prepared.of(statement, catalog), catalog, tag)
         return _of_tables(statement, prepared, catalog, tag)
     except (QueryError, RecursionError):
         return None
@@ -75,4 +75,4 @@ def _of_tables(
     try:
         return reads.query(query.query)
     except NotFast:
-        return queries.prepare(query, tag, is_search=reads.is_search(query.query))
+        return queries.prepare(query, catalog, tag, is_search=reads.is_search(query.query))

@@ -26,6 +26,7 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import BATCHES, MODIFIES, RECORD, ROUTINE, SCANS, SCORES, WRITES, facts, traits_of
+from phantomdb.core.query.fast.dependencies import Dependencies
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.keys import use_keys
 from phantomdb.core.query.rows import executor
@@ -60,7 +61,7 @@ def _with_indexes(statement: S, catalog: Catalog) -> S:
 
 
 class PreparedQuery(PreparedRun):
-    """A query prepared for one catalog. Any thread may run it.
+    """A query prepared with one catalog. Any thread may run it.
 
     `origin` is the query that this one stands for at this node, after its fragments or in place of them; such a one has
     no fragments itself. `is_exact`: see exact_plan(), which otherwise finds that out."""
@@ -75,6 +76,7 @@ class PreparedQuery(PreparedRun):
         is_exact: bool = False,
     ) -> None:
         self._engine, self.catalog, self.source, self.origin = engine, catalog, query, origin or query
+        self._dependencies = Dependencies(query, catalog)
         traits = facts(query.plan).traits
         self.query = optimize(_with_indexes(query, catalog) if traits & SCORES else query)
         if traits & SCANS:
@@ -99,6 +101,13 @@ class PreparedQuery(PreparedRun):
         self._values: Values = ()  # for which this is a variant
         self._variants: dict[Values, PreparedQuery] = {}  # a variant may have variants, and keeps them here, too
         self._steps: dict[int, float] = {}  # by which the limit of a table may be extended
+
+    def is_for(self, catalog: Catalog) -> bool:
+        """Whether it may run with that catalog. Fragments tell the groups the version of their own."""
+        if catalog is self.catalog or catalog.version == self.catalog.version:
+            return True
+        engine = self._engine
+        return engine.shortcuts.are_on and not engine.store.engine.has_rules and self._dependencies.hold_in(catalog)
 
     @property
     def is_for_vector(self) -> bool:
@@ -252,7 +261,8 @@ class PreparedQuery(PreparedRun):
 
 
 class PreparedQueries:
-    """The cache of one database, which all sessions share. Another catalog or plan object makes a new entry."""
+    """The cache of one database, which all sessions share. Another plan object makes a new entry, and so does
+    another catalog unless the query's dependencies hold in it."""
 
     def __init__(self, engine: QueryEngine) -> None:
         self.engine = engine
@@ -262,7 +272,7 @@ class PreparedQueries:
     def of(self, query: plan.Query, catalog: Catalog) -> PreparedQuery:
         """The prepared query, from the cache if the same `query` object came before."""
         cached: PreparedQuery | None = self._cached(query, "query")
-        if cached is not None and (cached.catalog is catalog or cached.catalog.version == catalog.version):
+        if cached is not None and cached.is_for(catalog):
             return cached
         prepared = PreparedQuery(self.engine, query, catalog)
         self._store(query, "query", prepared)

@@ -22,12 +22,13 @@ from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.statements import FastStatement, Parameters
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.fast.prepared import PreparedQuery
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.state import SessionState
 
 
-def prepare(prepared: PreparedQuery, tag: str, *, is_search: bool = False) -> FastStatement | None:
+def prepare(prepared: PreparedQuery, catalog: Catalog, tag: str, *, is_search: bool = False) -> FastStatement | None:
     """The query as a fast statement, or None if it cannot be one. `is_search`: it only reads what an index finds."""
     root = prepared.query.plan
     traits = facts(root).traits
@@ -35,7 +36,7 @@ def prepare(prepared: PreparedQuery, tag: str, *, is_search: bool = False) -> Fa
         return None
     if traits & (ROUTINE | VOLATILE) and any(isinstance(part, plan.Scan | plan.With) for part in walk(root)):
         return None  # it would not give up, however many rows it reads
-    return (ContextQuery if traits & CONTEXT else FastSearch if is_search else FastQuery)(prepared, tag, fits)
+    return (ContextQuery if traits & CONTEXT else FastSearch if is_search else FastQuery)(prepared, catalog, tag, fits)
 
 
 class FastQuery(QueryRun, FastStatement):
@@ -44,8 +45,8 @@ class FastQuery(QueryRun, FastStatement):
 
     __slots__ = ()
 
-    def __init__(self, prepared: PreparedQuery, tag: str, fits: ParameterTypes) -> None:
-        FastStatement.__init__(self, prepared.catalog, tag, True)
+    def __init__(self, prepared: PreparedQuery, catalog: Catalog, tag: str, fits: ParameterTypes) -> None:
+        FastStatement.__init__(self, catalog, tag, True)
         self.prepared, self.fits = prepared, fits
         query = prepared.query
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
@@ -79,8 +80,8 @@ class ContextQuery(FastQuery):
 
     __slots__ = ("_traits",)
 
-    def __init__(self, prepared: PreparedQuery, tag: str, fits: ParameterTypes) -> None:
-        super().__init__(prepared, tag, fits)
+    def __init__(self, prepared: PreparedQuery, catalog: Catalog, tag: str, fits: ParameterTypes) -> None:
+        super().__init__(prepared, catalog, tag, fits)
         self._traits = facts(prepared.query.plan).traits
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:

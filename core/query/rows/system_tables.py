@@ -123,11 +123,12 @@ def system_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequen
         assembly.needs_rows, evaluation, token = True, assembly.context, object()
 
         def read(method: Callable[..., list[Values]], *more: Any) -> list[Values]:
-            if evaluation.rows is not None:
-                evaluation.rows.transaction._has_shown_catalog = True
+            catalog = preparer.catalog
+            if evaluation.rows is not None:  # the plan may be older than the catalog
+                evaluation.rows.transaction._has_shown_catalog, catalog = True, evaluation.rows.catalog
             fields = partial(preparer.engine.fields.columns, rows=evaluation.rows)
             now = context.current()
-            rows = method(system.VirtualContext(preparer.catalog, now.database, now.user, fields), positions, *more)
+            rows = method(system.VirtualContext(catalog, now.database, now.user, fields), positions, *more)
             return _with_names(rows, named) if named else rows
 
         def everything(_frame: Sequence[Any]) -> Any:

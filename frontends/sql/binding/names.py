@@ -51,7 +51,8 @@ SYSTEM_SCHEMAS = ("pg_catalog", "information_schema")
 
 class Names:
     """Looks names up in one catalog, for one session. `fields`: of its collections. `used`: ids of what a statement
-    depends on. `extensions`: the name of the schema of each extension that it may use."""
+    depends on. `looked_up`: the names of relations and types that it has asked for, found or not. `extensions`: the
+    name of the schema of each extension that it may use."""
 
     def __init__(
         self, catalog: Catalog, database: str, search_path: Sequence[str], fields: CollectionFields | None = None
@@ -64,6 +65,7 @@ class Names:
         self.database = entry
         self.extensions = schemas_of_extensions(catalog, entry.id)
         self.used: set[int] = set()
+        self.looked_up: set[str] = set()
         self.rights: Rights | None = None  # of a role that rules may concern
         self.keeps_views = False  # views become plan.ViewScan
         self.runs_as: AnyRole | None = None  # the role for which the plan is about to run; None: it is stored
@@ -153,6 +155,7 @@ class Names:
     ) -> T | None:
         """Returns the object that a name means. A body is bound under its caller's search path, so there the object of
         another role must not hide one that the author has meant."""
+        self.looked_up.add(name)
         path = self.path(schema, position)
         found = find(path, name)
         if found is not None and self.rights is not None and self.runs_as is None and self.routine is None:

@@ -1,0 +1,51 @@
+"""Tells whether the plan of a query outlives a change of the catalog.
+
+A migration asks the same few questions between thousands of definitions, and planning costs more than most of them. So
+a plan is kept while only tables and sequences change that it has nothing to do with. Any other definition ends it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import TYPE_CHECKING
+
+from phantomdb.core.catalog.objects import Sequence, Table
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import MODIFIES, facts
+from phantomdb.core.plans.rewrite import walk
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+
+
+class Dependencies:
+    """What a query that was planned with `catalog` needs of it, beside the tables that it reads. `used`: the ids of
+    the objects that it names. `names`: those that were looked up for it, which a new table could hide. Any thread may
+    ask."""
+
+    __slots__ = ("_catalog", "_names", "_objects", "_query", "_used")
+
+    def __init__(
+        self, query: plan.Query, catalog: Catalog, used: Collection[int] = (), names: Collection[str] = ()
+    ) -> None:
+        self._query, self._catalog, self._used, self._names = query, catalog, used, names
+        self._objects: frozenset[int] | None = None  # found when first needed, since most catalogs outlive their plans
+
+    def hold_in(self, catalog: Catalog) -> bool:
+        """Whether planning the query with that catalog would find the same definitions."""
+        before = self._catalog
+        if catalog is before or catalog.version == before.version:
+            return True
+        if facts(self._query.plan).traits & MODIFIES:  # the foreign keys of any table may concern a change
+            return False
+        if self._objects is None:
+            read = [part.table for part in walk(self._query.plan) if isinstance(part, plan.Scan | plan.RowsByKey)]
+            self._objects = frozenset([*before.with_tables_below(self._used), *read])
+        for number in catalog.objects.differences(before.objects):
+            if number in self._objects or not all(map(self._is_unrelated, (before.get(number), catalog.get(number)))):
+                return False
+        self._catalog = catalog  # so the next comparison has only the later definitions to look at
+        return True
+
+    def _is_unrelated(self, item: object) -> bool:
+        return item is None or (isinstance(item, Table | Sequence) and item.name not in self._names)

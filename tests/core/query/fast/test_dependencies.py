@@ -1,0 +1,133 @@
+"""A query's plan outlives the definitions of other tables, and no others."""
+
+from __future__ import annotations
+
+import itertools
+import random
+from collections.abc import Iterator, Sequence
+
+import pytest
+
+import phantomdb
+from phantomdb.core.errors import PhantomError
+from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.statements import Statements
+
+pytestmark = pytest.mark.one_worker("looks at the plans of one process")
+
+START = """CREATE SCHEMA early; CREATE ROLE clerk; GRANT USAGE ON SCHEMA early TO clerk;
+    CREATE TABLE item (id serial PRIMARY KEY, n int); INSERT INTO item (n) VALUES (1), (2), (2);
+    CREATE TABLE other (id int PRIMARY KEY, n int); INSERT INTO other VALUES (1, 2);
+    CREATE TABLE shape (a int); CREATE VIEW boxed AS SELECT NULL::shape AS s;
+    CREATE VIEW seen AS SELECT id, n FROM other; GRANT SELECT ON item, other, seen TO clerk;
+    CREATE FUNCTION counted() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM other'"""
+QUERIES = [
+    "SELECT * FROM item ORDER BY 1",
+    "SELECT * FROM item WHERE id = 2",
+    "SELECT id FROM item WHERE n = 2 ORDER BY 1 FOR UPDATE",
+    "SELECT item.id FROM item LEFT JOIN other ON other.id = item.n ORDER BY 1",
+    "SELECT id FROM item WHERE n IN (SELECT n FROM other) ORDER BY 1",
+    "SELECT * FROM seen WHERE n = 2",
+    "SELECT counted()",
+    "SELECT * FROM spare",
+    "SELECT (NULL::shape).*",
+    "SELECT (s).* FROM boxed",
+    "SELECT last_value FROM item_id_seq",
+    "SELECT 'spare'::regclass::oid, to_regclass('other')::oid",
+    "SELECT to_regtype('spare')::oid, pg_get_serial_sequence('item', 'id')",
+    "SELECT '{spare}'::regclass[]::oid[]",
+    "SELECT '{spare}'::regtype[]::text",
+    "SELECT count(*) FROM information_schema.columns WHERE table_name = 'spare'",
+    "SELECT relname, pg_table_is_visible(oid) FROM pg_class WHERE relnamespace > 99 AND relkind = 'r' ORDER BY 1, 2",
+    "SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = 'other'::regclass ORDER BY 1",
+    "WITH gone AS (DELETE FROM other WHERE id = 7 RETURNING id) SELECT count(*) FROM gone",
+]
+DEFINITIONS = [
+    "CREATE TABLE spare (a int)",
+    "DROP TABLE spare",
+    "ALTER TABLE spare ADD b int",
+    "ALTER TABLE spare RENAME TO kept",
+    "ALTER TABLE kept RENAME TO spare",
+    "CREATE TABLE early.item AS SELECT 9 AS id, 2 AS n",
+    "CREATE TABLE early.other AS SELECT 1 AS id, 1 AS n FROM generate_series(1, 2)",
+    "CREATE TABLE early.shape (z text)",
+    "CREATE SEQUENCE early.item_id_seq",
+    "DROP TABLE early.item",
+    "DROP TABLE early.other",
+    "DROP TABLE early.shape",
+    "ALTER TABLE item ADD more int DEFAULT 5",
+    "ALTER TABLE item DROP more",
+    "ALTER TABLE shape ADD b int",
+    "ALTER TABLE shape DROP b",
+    "CREATE INDEX by_n ON other (n)",
+    "DROP INDEX by_n; UPDATE other SET n = 3 - n",
+    "ALTER TABLE public.other DROP CONSTRAINT other_pkey; INSERT INTO public.other VALUES (1, 2)",
+    "ALTER TABLE public.other ENABLE ROW LEVEL SECURITY",
+    "ALTER TABLE public.other DISABLE ROW LEVEL SECURITY",
+    "REVOKE SELECT ON public.item FROM clerk",
+    "GRANT SELECT ON public.item TO clerk",
+    "CREATE OR REPLACE VIEW public.seen AS SELECT id, n FROM public.item",
+    "CREATE OR REPLACE VIEW public.seen AS SELECT id, n FROM public.other",
+]
+_numbers = itertools.count()
+
+
+@pytest.fixture
+def sql(db: phantomdb.Database) -> Iterator[SqlSession]:
+    db.sql(START)
+    with db.session() as session:
+        session.frontend("sql").execute("SET search_path = early, public")
+        yield session.frontend("sql")
+
+
+def outcome(sql: SqlSession, text: str) -> Sequence[object]:
+    is_inside = sql.session.in_transaction
+    if is_inside:
+        sql.execute("SAVEPOINT s")
+    try:
+        result = sql.execute(text)
+        return result.names, result.types, result.fetchall() if result.has_rows else None
+    except PhantomError as error:
+        if is_inside:
+            sql.execute("ROLLBACK TO s")
+        return [type(error)]
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_repeated_query_answers_as_a_new_one_after_any_definition(sql: SqlSession, seed: int) -> None:
+    draw = random.Random(seed)
+    for definition in draw.choices(DEFINITIONS, k=30):
+        if not sql.session.in_transaction and draw.random() < 0.3:
+            sql.execute(f"BEGIN ISOLATION LEVEL {draw.choice(['READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'])}")
+        elif sql.session.in_transaction and draw.random() < 0.4:
+            sql.execute(draw.choice(["COMMIT", "ROLLBACK"]))
+        outcome(sql, definition)
+        sql.execute(draw.choice(["SET ROLE clerk", "RESET ROLE", "RESET ROLE"]))
+        for text in QUERIES:
+            assert outcome(sql, text) == outcome(sql, f"{text} /* {next(_numbers)} */"), (definition, text)
+        sql.execute("RESET ROLE")
+
+
+@pytest.mark.parametrize("text", [QUERIES[1], QUERIES[4], QUERIES[5], QUERIES[15]])
+def test_the_definition_of_another_table_leaves_the_plan(sql: SqlSession, text: str) -> None:
+    def plans() -> tuple[object, object]:
+        query = sql.bind(sql._plans.statements(text)[0]).statement
+        return query, sql.session.executor.prepared.of(query, sql.session.catalog)  # type: ignore[arg-type]
+
+    before = plans()
+    sql.execute("CREATE TABLE spare (id serial PRIMARY KEY); CREATE INDEX ON spare (id)")
+    assert all(
+        (one is other) is sql.session.engine.shortcuts.are_on for one, other in zip(before, plans(), strict=True)
+    )
+
+
+def test_parameters_get_the_types_of_the_table_that_hides_another(sql: SqlSession) -> None:
+    def types() -> list[str]:
+        text = "SELECT 1 FROM item WHERE n = $1"
+        return list(map(str, Statements(sql.session).prepare(sql._plans.statements(text)[0], [])[1]))
+
+    assert types() == ["integer"]
+    sql.execute("CREATE TABLE spare (a int)")
+    assert types() == ["integer"]
+    sql.execute("CREATE TABLE early.item (n date)")
+    assert types() == ["date"]
